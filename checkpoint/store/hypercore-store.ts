@@ -197,7 +197,7 @@ class HypercoreStore implements LogStore {
   }
 
   size(log: LogKey): Promise<number> {
-    return this.#inTurn(log, async () => (await this.#find(log))?.byteLength ?? 0)
+    return this.#inTurn(log, async () => (await this.#settled(log))?.byteLength ?? 0)
   }
 
   hash(log: LogKey, length: number): Promise<string> {

@@ -31,7 +31,7 @@ export interface LogStore {
   ingest(log: LogKey, proofs: readonly Uint8Array[]): Promise<number>
   /** Number of contiguous blocks from 0; 0 for an unknown log. */
   length(log: LogKey): Promise<number>
-  /** Bytes of those blocks, about: the newest may be missing. For people. */
+  /** Bytes that those blocks take in the store. */
   size(log: LogKey): Promise<number>
   /** Tree hash (hex) of the first `length` blocks, all of which must be here. The empty string for length 0. */
   hash(log: LogKey, length: number): Promise<string>
