@@ -85,7 +85,7 @@ export class MeshCore {
     this.#env = env
     this.#parts = parts
     this.#keeper = new LogKeeper(env, pointers, logs, {
-      promised: (log, ballot) => this.#leadership.promised(log, ballot),
+      promised: (log, ballot) => this.#leadership.rivalled(log, ballot),
       reachesWriter: (log) => {
         const writer = follower.writerOf(log)
         return writer !== undefined && (writer === env.boot || membership.asks(writer))

@@ -106,8 +106,8 @@ export class Leadership {
     this.#steward.keepJournals(reader)
   }
 
-  /** This store gave its promise to a candidate. */
-  promised(log: LogKey, ballot: Ballot): void {
+  /** This store gave its promise to a candidate, or a candidate says that it is at work. */
+  rivalled(log: LogKey, ballot: Ballot): void {
     if (log === this.#parts.pointers.current?.key) this.#candidate.rivalled(ballot)
   }
 
@@ -133,10 +133,15 @@ export class Leadership {
       case 'pointer':
         // A relayed message may be late, and the disk that it speaks for may be lost by now.
         if (env.connected.get(from) === boot) this.#head.told(from, message.pointer.key)
-        return pointers.adopt(message.pointer)
+        // Another candidate may have completed the take-over that this peer proposed.
+        return pointers.adopt(message.pointer, () =>
+          this.#lead(message.pointer, this.#candidate.written(message.pointer.key)),
+        )
       case 'cmd':
         if (this.#head.writing) return this.#head.submit(from, boot, message.issued)
         return pointers.tell(from)
+      case 'campaigning':
+        return this.rivalled(message.log, message.ballot)
       case 'offer':
         return this.#offered(message.log)
       case 'survey':
@@ -162,10 +167,17 @@ export class Leadership {
     const pointer = { ...log, addresses }
     pointers.adopt(pointer, () => {
       for (const peer of env.connected.keys()) env.send(peer, { kind: 'pointer', pointer })
-      if (length === undefined || pointer.writer !== env.boot || pointers.current?.key !== pointer.key) return
-      this.#head.begin(pointer, length)
-      this.#steward.reset()
+      this.#lead(pointer, length)
     })
+  }
+
+  /** Begins to work as head, once, if this boot wrote the `length` blocks with which the newest log begins. */
+  #lead(pointer: Pointer, length: number | undefined): void {
+    const { env, pointers } = this.#parts
+    if (length === undefined || pointer.writer !== env.boot || pointers.current?.key !== pointer.key) return
+    if (this.#head.writing) return
+    this.#head.begin(pointer, length)
+    this.#steward.reset()
   }
 
   /** There is a newer log, which ends all that belonged to the one before. */

@@ -150,6 +150,8 @@ export type RegistryMessage =
       readonly term: number
       readonly position: number
     }
+  /** A candidate is still taking over `log` (candidate C7). */
+  | { readonly kind: 'campaigning'; readonly log: LogKey; readonly ballot: Ballot }
   /** The head offers its place to a stable peer with a lower ID. */
   | { readonly kind: 'offer'; readonly log: LogKey }
   /** The head asks a writer to continue in a new journal. */

@@ -41,6 +41,11 @@ export class PointerStore {
     return this.#current
   }
 
+  /** A newer one is on its way to the disk. */
+  get isMoving(): boolean {
+    return this.#writing !== undefined
+  }
+
   /** Sends it the newest pointer. */
   tell(peer: PeerId): void {
     if (this.#current) this.#env.send(peer, { kind: 'pointer', pointer: this.#current })

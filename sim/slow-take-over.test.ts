@@ -56,6 +56,50 @@ test('successive candidates do not interrupt each other if every step is slow', 
   await on.whole()
 })
 
+/** Slows a simulated disk down to about a second for each sync. */
+const SLOW_DISK = 330
+
+/** Kills the head, and returns the number of terms that it takes until there is another. */
+async function replaceHead(on: Stage): Promise<number> {
+  const { term } = on.driver(on.head).pointer!
+  on.mesh.kill(on.head)
+  const hasHead = () => [...on.mesh.peers.values()].some(({ driver }) => driver.isHead)
+  await on.mesh.until('a new head', hasHead, 60_000)
+  on.sound()
+  return on.driver(on.head).pointer!.term - term
+}
+
+test('all disks take a second for a sync: the registry is taken over with few attempts', async () => {
+  for (const size of [3, 4, 5]) {
+    const on = await stage(2, size)
+    for (const id of on.ids) on.mesh.diskSlowness.set(id, SLOW_DISK)
+    const attempts = new Set<string>()
+    on.seen.push((from, _to, message) => {
+      if (message.kind === 'seal' && message.registry) attempts.add(`${from} ${message.ballot.n}`)
+    })
+    await replaceHead(on)
+    expect(attempts.size).toBeLessThan(3 * size)
+  }
+})
+
+test('another candidate completes a take-over: the peer that proposed it is head of that term', async () => {
+  const on = await stage(2, 5)
+  const first = on.ids.find((id) => id !== on.head)
+  on.mesh.network.fate = (_from, to, { kind }) => (kind === 'accepted' && to === first ? 'lost' : 0)
+  expect(await replaceHead(on)).toBe(1)
+  expect(on.head).toBe(first)
+})
+
+test('a chosen term waits for slow disks: the fast keepers let it begin', async () => {
+  const on = await stage(2, 6)
+  const { term } = on.driver(on.head).pointer!
+  on.seen.push((_from, _to, message) => {
+    if (message.kind !== 'pointer' || message.pointer.term !== term + 1) return
+    for (const { peer } of message.pointer.keepers.slice(2)) on.mesh.diskSlowness.set(peer, 3 * SLOW_DISK)
+  })
+  expect(await replaceHead(on)).toBe(1)
+})
+
 const frozen = (on: Stage, head: PeerId): void => on.mesh.freeze(head)
 const cutOff = (on: Stage, head: PeerId): void => {
   for (const id of on.ids.filter((each) => each !== head)) {

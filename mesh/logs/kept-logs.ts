@@ -22,6 +22,8 @@ export interface KeptLog {
   synced: number
   /** The seal flag in memory. It is set before the seal is on disk, and never cleared. */
   sealing: boolean
+  /** The newest promise or acceptance, until it is on disk. */
+  promising: LogFacts | undefined
   writesInFlight: number
   drained: (() => void)[]
   heardAt: number
@@ -216,6 +218,7 @@ function fresh(facts: LogFacts): KeptLog {
     length: 0,
     synced: 0,
     sealing: false,
+    promising: undefined,
     writesInFlight: 0,
     drained: [],
     heardAt: Number.NEGATIVE_INFINITY,

@@ -145,6 +145,7 @@ export class Promises {
         const before = log.facts
         if (before.retired === true) return
         if (before.promised && compareBallots(ballot, before.promised) < 0) return
+        if (isBeingWritten(log, ballot, successor)) return
         const facts: LogFacts = {
           ...before,
           seal: before.seal ?? seal,
@@ -152,8 +153,10 @@ export class Promises {
           ...(successor ? { accepted: { ballot, successor } } : {}),
         }
         log.facts = facts
+        log.promising = facts
         log.stored = true
         env.persist({ logs: { [before.key]: facts } }, () => {
+          if (log.promising === facts) log.promising = undefined
           // Another term was chosen meanwhile, so the log is retired and these facts are gone.
           if (log.facts.retired === true) return
           this.#owner.promised(before.key, ballot)
@@ -175,4 +178,10 @@ export class Promises {
     const pointer = this.#pointers.current
     return pointer?.parent?.key === key || (log.facts.order >= 0 && log.facts.order < term)
   }
+}
+
+/** The request repeats one that will be answered. Another write would only keep a slow disk from the next step. */
+function isBeingWritten({ promising }: KeptLog, ballot: Ballot, successor: Successor | undefined): boolean {
+  const written = successor ? promising?.accepted?.ballot : promising?.promised
+  return written !== undefined && compareBallots(written, ballot) === 0
 }

@@ -83,10 +83,20 @@ export class Links {
 
   /** Others reach the peer, so it lives, and the link to it may not. */
   detoured(peer: PeerId): void {
-    const boot = this.#table.connection(peer)
-    if (boot === undefined) return
-    if (this.#doubtful.get(peer)?.isSilent) this.#env.emit({ type: 'relink', peer, boot })
+    if (!this.has(peer)) return
+    this.#renewIfSilent(peer)
     this.askIfDoubtful(peer)
+  }
+
+  /** Nobody had an answer from the peer. If it is not suspect, it has refuted the earlier failures, so it lives. */
+  failed(peer: PeerId): void {
+    if (this.#table.fact(peer)?.liveness === 'alive') this.#renewIfSilent(peer)
+  }
+
+  #renewIfSilent(peer: PeerId): void {
+    const boot = this.#table.connection(peer)
+    if (boot !== undefined && this.#doubtful.get(peer)?.isSilent)
+      this.#env.emit({ type: 'relink', peer, boot })
   }
 
   askIfDoubtful(peer: PeerId): void {

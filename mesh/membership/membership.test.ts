@@ -310,6 +310,16 @@ describe('a link that carries nothing', () => {
     expect(bench.liveness('b')).toBe('alive')
   })
 
+  test('is made anew if nobody gets an answer, but the peer keeps refuting', () => {
+    const bench = connectedTo('b', 'c')
+    const effects: MembershipEffect[] = []
+    for (let incarnation = 1; bench.now < 8000; incarnation++) {
+      effects.push(...bench.run(300, ['c']))
+      bench.hear(fact('b', { incarnation }))
+    }
+    expect(relinked(effects)).toContainEqual({ type: 'relink', peer: b, boot: bBoot })
+  })
+
   test('counts as missing also while there is no other one yet', () => {
     const bench = connectedTo('b', 'c')
     detoured(bench)

@@ -163,6 +163,7 @@ export class Prober {
       this.#probes.delete(probe.target)
       // If the helpers did not answer either, the trouble may be here.
       if (probe.asked.length > 0 && probe.answers === 0) health.worse()
+      this.#links.failed(probe.target)
       this.#view.doubt(probe.target, probe.boot)
       this.#links.askIfDoubtful(probe.target)
     }

@@ -96,6 +96,13 @@ class Campaign {
     this.bench.settle()
     this.bench.sent.length = 0
   }
+  /** Lets time pass, and returns whether the attempt still runs. */
+  lasts(ms: number): boolean {
+    this.bench.env.now += ms
+    this.#candidate.tick()
+    this.bench.settle()
+    return this.#candidate.active
+  }
   /** What it proposes, if it does. */
   proposal(): Successor | undefined {
     return this.bench.take('accept')[0]?.successor
@@ -213,6 +220,14 @@ describe('another candidate gets the time to finish', () => {
     expect(waited).toBeLessThanOrEqual(2 * campaign.bench.env.settings.stepTimeoutMs)
   })
 
+  test('rivals R1 not after it has fallen silent', () => {
+    const campaign = new Campaign()
+    campaign.rivalled('b', 2)
+    campaign.bench.env.now += campaign.bench.env.settings.headTimeoutMs
+    campaign.rivalled('c', 1)
+    expect(campaign.tries).toBe(true)
+  })
+
   test('not when it is held to be gone', () => {
     const campaign = new Campaign()
     campaign.rivalled('b', 1)
@@ -252,4 +267,24 @@ test('C6 sealForNothing: a candidate without links to other keepers seals nothin
   expect(campaign.tries).toBe(false)
   campaign.findsKeepers = true
   expect(campaign.tries).toBe(true)
+})
+
+describe('C7: a slow step', () => {
+  test('keepers that are there are waited for, and everybody hears of it', () => {
+    const campaign = new Campaign()
+    const ballot = campaign.begin()
+    expect(campaign.lasts(10_000)).toBe(true)
+    expect(campaign.bench.take('campaigning')).toMatchObject(KEEPERS.map(() => ({ ballot })))
+    expect(campaign.lasts(30_000)).toBe(false)
+  })
+
+  test('not if most keepers are gone or refuse', () => {
+    const campaign = new Campaign()
+    campaign.begin()
+    campaign.gone.push(peer('a'), peer('b'))
+    campaign.unknown('c')
+    expect(campaign.lasts(1000)).toBe(true)
+    expect(campaign.bench.take('campaigning')).toEqual([])
+    expect(campaign.lasts(1000)).toBe(false)
+  })
 })

@@ -13,9 +13,11 @@
 // C6 it keeps the registry alone only if at most one other peer is there that could keep it. A peer with a bad network
 //    considers the others gone, and nobody could take over from it. Such a peer seals nothing either: it would stop the
 //    head, and hold up the candidates that can succeed.
+// C7 a slow step goes on while the peers that it waits for are there and cannot be replaced. A new attempt would only
+//    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals R1).
 
 import type { Env } from '../env.ts'
-import { type LogKey, type PeerId, peerOfBoot, type StoreId } from '../ids.ts'
+import type { LogKey, PeerId, StoreId } from '../ids.ts'
 import type { Ballot, ChosenLog, Keeper, Pointer, Successor } from '../log-types.ts'
 import { compareBallots } from '../logs/ballot.ts'
 import { LogReading } from '../logs/log-reading.ts'
@@ -24,6 +26,7 @@ import type { PointerStore } from '../pointer.ts'
 import { decides, majority } from '../quorum.ts'
 import type { Follower } from './follower.ts'
 import { NextLog } from './next-log.ts'
+import { Rivals } from './rivals.ts'
 import type { RegistryTable } from './state.ts'
 import type { RegistryState } from './types.ts'
 
@@ -43,11 +46,13 @@ type State =
       readonly kind: 'reading'
       readonly ballot: Ballot
       readonly reading: LogReading
+      readonly holder: PeerId
     }
   | {
       readonly kind: 'writing'
       readonly ballot: Ballot
       readonly next: NextLog
+      readonly table: RegistryTable
     }
   | {
       readonly kind: 'accepting'
@@ -76,6 +81,8 @@ export interface CandidateOwner {
 
 /** Under heavy overload, a step gets up to eight times its time-out. */
 const MAX_DOUBLINGS = 3
+/** A step that only waits for slow disks ends after this many time-outs (C7). */
+const SLOWEST_STEP = 16
 
 export class Candidate {
   readonly #env: Env
@@ -87,8 +94,10 @@ export class Candidate {
   #askedAt = 0
   #highest = 0
   #waitUntil = 0
-  /** The last other candidate, which has precedence until then. */
-  #rival: { readonly peer: PeerId; readonly until: number } | undefined
+  #announcedAt = 0
+  readonly #rivals: Rivals
+  /** Keepers that have answered this attempt without a vote. */
+  readonly #refusing = new Set<StoreId>()
   /** Failed attempts in a row: the time-outs were too short for this machine, or there were too many rivals. */
   #failures = 0
   /** Logs to which this peer wrote snapshots. It may find its own successor accepted under a later ballot. */
@@ -102,15 +111,22 @@ export class Candidate {
     this.#pointers = pointers
     this.#follower = follower
     this.#owner = owner
+    this.#rivals = new Rivals(env)
   }
 
   get active(): boolean {
     return this.#state.kind !== 'idle'
   }
 
+  /** The length of the snapshot that this peer wrote to that log, if it did. */
+  written(log: LogKey): number | undefined {
+    return this.#written.get(log)
+  }
+
   /** Starts a take-over of the present term, unless one is running or the back-off has not ended. */
   campaign(force: Force): void {
     const pointer = this.#pointers.current
+    if (this.#pointers.isMoving) return
     if (!pointer || this.active || this.#env.now < this.#waitUntil || this.#isRivalled()) return
     // A seal stops the head for good, so this peer seals nothing unless it can reach a majority.
     const reached = pointer.keepers.filter(({ peer }) => this.#env.reaches(peer)).length
@@ -119,24 +135,25 @@ export class Candidate {
     if (state && !this.#owner.findsKeepers(state)) return
     if (this.#alone && this.#isAlone(this.#alone)) return
     const ballot = { n: ++this.#highest, boot: this.#env.boot }
+    this.#refusing.clear()
+    this.#announcedAt = this.#env.now
     this.#become({ kind: 'sealing', ballot, answers: new Map(), force })
     this.#ask()
   }
 
-  /** A keeper gave its promise to another candidate. Two that overtake each other get nowhere, so this one lets the other finish. */
+  /** Somebody tries to take over the present term with this ballot. */
   rivalled(ballot: Ballot): void {
-    const peer = peerOfBoot(ballot.boot)
-    if (peer === this.#env.self) return
     this.#highest = Math.max(this.#highest, ballot.n)
-    // A rival that keeps asking without success has had its time. For an equally long time, others may try.
-    if (this.#rival?.peer === peer && this.#env.now < this.#rival.until + this.#stepTimeout) return
-    this.#rival = { peer, until: this.#env.now + this.#stepTimeout * (1 + this.#env.random.number()) }
+    this.#rivals.heard(ballot)
   }
 
   #isRivalled(): boolean {
-    const rival = this.#rival
-    if (!rival || this.#env.now >= rival.until) return false
-    return this.#env.reaches(rival.peer) && !this.#owner.isGone(rival.peer)
+    const { ahead } = this.#rivals
+    return ahead !== undefined && this.#isThere(ahead)
+  }
+
+  #isThere(peer: PeerId): boolean {
+    return this.#env.reaches(peer) && !this.#owner.isGone(peer)
   }
 
   /** A step that was too slow for its time-out would be too slow again, so the time doubles. */
@@ -150,7 +167,7 @@ export class Candidate {
     this.#slow.clear()
     this.#waitUntil = 0
     this.#failures = 0
-    this.#rival = undefined
+    this.#rivals.reset()
     this.#alone = undefined
   }
 
@@ -165,6 +182,10 @@ export class Candidate {
         return this.#nack(message)
       case 'accepted':
         return this.#accepted(message)
+      case 'busy':
+      case 'unknown':
+        this.#refusing.add(message.store)
+        return
       case 'fetched':
         if (state.kind === 'reading') state.reading.handle(from, message)
         return
@@ -175,15 +196,43 @@ export class Candidate {
     const { now, settings } = this.#env
     const state = this.#state
     if (state.kind === 'idle') return
-    if (now - this.#startedAt >= this.#stepTimeout) {
+    if (now - this.#startedAt >= this.#stepTimeout && !this.#isWorthWaiting(state)) {
       if (state.kind === 'writing') for (const store of state.next.missing()) this.#slow.add(store)
       return this.#backOff()
     }
+    if (now - this.#announcedAt >= settings.resendMs && this.#hasMajority()) this.#announce(state.ballot)
     if (state.kind === 'writing') {
       state.next.tick()
       return
     }
     if (now - this.#askedAt >= settings.resendMs) this.#ask()
+  }
+
+  /** C7 */
+  #isWorthWaiting(state: State): boolean {
+    const { now, settings } = this.#env
+    if (now - this.#startedAt >= SLOWEST_STEP * settings.stepTimeoutMs || !this.#hasMajority()) return false
+    if (state.kind === 'reading') return this.#isThere(state.holder)
+    return (
+      state.kind !== 'writing' ||
+      !state.next.hasStragglers ||
+      this.#isAlone(state.table, state.next.missing())
+    )
+  }
+
+  /** Enough keepers are there that may vote for this attempt. */
+  #hasMajority(): boolean {
+    const keepers = this.#pointers.current?.keepers ?? []
+    const willing = keepers.filter(({ peer, store }) => this.#isThere(peer) && !this.#refusing.has(store))
+    return willing.length >= majority(keepers.length)
+  }
+
+  #announce(ballot: Ballot): void {
+    const env = this.#env
+    const log = this.#pointers.current?.key
+    this.#announcedAt = env.now
+    this.#rivals.heard(ballot)
+    if (log) for (const peer of env.connected.keys()) env.send(peer, { kind: 'campaigning', log, ballot })
   }
 
   reconnected(peer: PeerId): void {
@@ -233,6 +282,7 @@ export class Candidate {
     const pointer = this.#pointers.current
     if (state.kind !== 'sealing' || !pointer || compareBallots(message.ballot, state.ballot) !== 0) return
     if (!this.#isKeeper(pointer, from, message.store)) return
+    this.#refusing.delete(message.store)
     state.answers.set(message.store, message)
     const answers = [...state.answers.values()]
     const own = pointer.keepers.find(({ peer }) => peer === this.#env.self)
@@ -256,7 +306,7 @@ export class Candidate {
       },
       done: (blocks) => this.#write(ballot, best, pointer, this.#follower.replay(blocks)),
     })
-    this.#become({ kind: 'reading', ballot, reading })
+    this.#become({ kind: 'reading', ballot, reading, holder })
   }
 
   /** Writes the table as the first record of a new log, and waits until every keeper of the next term has it (C3). */
@@ -286,12 +336,13 @@ export class Candidate {
         this.#backOff()
       },
     })
-    this.#become({ kind: 'writing', ballot, next })
+    this.#become({ kind: 'writing', ballot, next, table })
   }
 
   /** C6 */
-  #isAlone(table: RegistryTable): boolean {
-    return this.#owner.chooseKeepers(table, this.#slow).length === 1 && !this.#owner.mayKeepAlone(table)
+  #isAlone(table: RegistryTable, without: readonly StoreId[] = []): boolean {
+    const avoid = new Set([...this.#slow, ...without])
+    return this.#owner.chooseKeepers(table, avoid).length === 1 && !this.#owner.mayKeepAlone(table)
   }
 
   #propose(ballot: Ballot, successor: Successor): void {

@@ -158,7 +158,9 @@ export class Head {
     if (!term || term.sealed) return
     term.writer.tick()
     const { now, settings } = this.#env
-    if (!term.established || term.confirming || now - term.heartbeatAt < settings.heartbeatMs) return
+    // A term that waits for slow disks has heartbeats too. Otherwise faster peers would end it before it has begun.
+    if (!term.established && now - term.startedAt < settings.heartbeatMs) return
+    if (term.confirming || now - term.heartbeatAt < settings.heartbeatMs) return
     term.heartbeatAt = now
     // One round at a time, so that none pile up while the majority is away.
     term.confirming = true

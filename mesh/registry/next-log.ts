@@ -32,12 +32,16 @@ export class NextLog {
   readonly #init: NextLogInit
   #key: LogKey | undefined
   #writer: LogWriter | undefined
+  readonly #startedAt: number
+  /** How long the fastest keeper took for the snapshot. */
+  #fastestMs = Number.POSITIVE_INFINITY
   #blocks = 0
   #stopped = false
 
   constructor(env: Env, init: NextLogInit) {
     this.#env = env
     this.#init = init
+    this.#startedAt = env.now
     env.createLog((key) => {
       if (this.#stopped) return env.drop(key)
       this.#begin(key)
@@ -52,6 +56,8 @@ export class NextLog {
     const writer = this.#writer
     if (this.#stopped || !writer || !this.#key) return
     writer.handle(message)
+    if (writer.holders(this.#blocks).length > 0)
+      this.#fastestMs = Math.min(this.#fastestMs, this.#env.now - this.#startedAt)
     if (this.#stopped || writer.length < this.#blocks || writer.missing().length > 0) return
     this.stop()
     const { term, keepers, parent, ready } = this.#init
@@ -72,6 +78,11 @@ export class NextLog {
   /** Keepers that do not have the snapshot yet. */
   missing(): readonly StoreId[] {
     return (this.#writer?.missing() ?? []).map(({ store }) => store)
+  }
+
+  /** The missing keepers take more than twice as long as the fastest one, so others may do better. */
+  get hasStragglers(): boolean {
+    return this.#env.now - this.#startedAt > 2 * this.#fastestMs
   }
 
   stop(): void {

@@ -183,6 +183,7 @@ const samples = [
     term: 3,
     position: 4,
   },
+  { kind: 'campaigning', log, ballot },
   { kind: 'offer', log },
   { kind: 'roll', journal: log },
   { kind: 'suggest', actor: 'T/a', epoch: 2, to: 'p' },

@@ -303,6 +303,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
   confirmed: { log, store, round: count, copied: yes },
   records: { log, from: count, blocks, commit: count, round: optional(count) },
   follow: { log, from: count },
+  campaigning: { log, ballot },
   offer: { log },
   suggest: { actor, epoch: count, to: peer },
   survey: { id: count },

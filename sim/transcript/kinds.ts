@@ -18,6 +18,7 @@ const SHOWN: Readonly<Record<Kind, boolean>> = {
   fill: true,
   held: true,
   pointer: true,
+  campaigning: true,
   offer: true,
   roll: true,
   suggest: true,

@@ -75,6 +75,8 @@ export function wording(message: MeshMessage, names: Names): string {
       return `command ${message.issued.n} of ${names.boot(message.issued.boot)}: ${message.issued.command.kind}`
     case 'done':
       return `command ${message.n} of ${names.boot(message.boot)}: ${message.result.ok ? 'done' : `rejected, ${message.result.why}`}`
+    case 'campaigning':
+      return `is still taking ${log} over, ${ballotOf(message.ballot)}`
     case 'offer':
       return `offers to hand ${log} over`
     case 'roll':

@@ -61,7 +61,7 @@ test("a keeper's disk is slow: calls continue at the speed of the others", async
   const net = await createTestnet(3, { teardown: onTestFinished })
   const [host, caller] = await hostAndCaller(net)
   const keeper = net.peers.find(({ index }) => index !== host && index !== caller)!.index
-  await addAll(net, caller, () => net.slowDisk(keeper, 500))
+  await addAll(net, caller, () => net.slowDisk(keeper, 1000))
   await net.slowDisk(host, 300)
   await net.kill(caller)
   // A new head has to wait for the promises of the slow disks, and succeeds.

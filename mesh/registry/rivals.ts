@@ -1,0 +1,58 @@
+// When a candidate lets another one finish first. Two that overtake each other get nowhere. This is only an opinion: it
+// delays an attempt, and the keepers decide.
+//
+// R1 only the highest ballot has precedence, and only while its candidate is heard. Nobody waits for one that gave up.
+// R2 precedence ends, because that candidate may be the slowest peer. It grows whenever a candidate at work is
+//    overtaken, so one of them gets enough time however slow the disks are.
+
+import type { Env } from '../env.ts'
+import { type PeerId, peerOfBoot } from '../ids.ts'
+import type { Ballot } from '../log-types.ts'
+import { compareBallots } from '../logs/ballot.ts'
+
+/** A take-over has four steps that wait for disks. */
+const GROWTH = 4
+/** In time-outs of a step: precedence lasts about a minute at most. */
+const LONGEST = 16
+
+export class Rivals {
+  readonly #env: Env
+  #highest: Ballot | undefined
+  #heardAt = 0
+  #until = 0
+  /** The shortest precedence, in time-outs of a step. */
+  #steps = 1
+
+  constructor(env: Env) {
+    this.#env = env
+  }
+
+  /** The other peer that has precedence now. */
+  get ahead(): PeerId | undefined {
+    const { now, settings } = this.#env
+    if (!this.#highest || now >= this.#until) return undefined // R2
+    if (now - this.#heardAt >= settings.headTimeoutMs) return undefined // R1
+    return peerOfBoot(this.#highest.boot)
+  }
+
+  /** A keeper has given its promise to this ballot, or its candidate says that it is at work. */
+  heard(ballot: Ballot): void {
+    const { now, settings, random, self } = this.#env
+    const before = this.#highest
+    if (before && compareBallots(ballot, before) < 0) return // R1
+    const silentMs = now - this.#heardAt
+    this.#highest = ballot
+    this.#heardAt = now
+    if (before?.boot === ballot.boot) return // A candidate that keeps asking without success has had its time.
+    if (silentMs >= LONGEST * settings.stepTimeoutMs) this.#steps = 1
+    else if (before && silentMs < settings.headTimeoutMs)
+      this.#steps = Math.min(GROWTH * this.#steps, LONGEST)
+    if (peerOfBoot(ballot.boot) === self) this.#until = now
+    else this.#until = now + this.#steps * settings.stepTimeoutMs * (1 + random.number())
+  }
+
+  /** The term has moved on. The disks are as slow as before, so the length of precedence stays for a while. */
+  reset(): void {
+    this.#highest = undefined
+  }
+}
