@@ -14,7 +14,7 @@
 //    considers the others gone, and nobody could take over from it. Such a peer seals nothing either: it would stop the
 //    head, and hold up the candidates that can succeed.
 // C7 a slow step goes on while the peers that it waits for are there and cannot be replaced. A new attempt would only
-//    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals R1).
+//    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals P1).
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'

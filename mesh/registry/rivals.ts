@@ -1,8 +1,8 @@
 // When a candidate lets another one finish first. Two that overtake each other get nowhere. This is only an opinion: it
 // delays an attempt, and the keepers decide.
 //
-// R1 only the highest ballot has precedence, and only while its candidate is heard. Nobody waits for one that gave up.
-// R2 precedence ends, because that candidate may be the slowest peer. It grows whenever a candidate at work is
+// P1 only the highest ballot has precedence, and only while its candidate is heard. Nobody waits for one that gave up.
+// P2 precedence ends, because that candidate may be the slowest peer. It grows whenever a candidate at work is
 //    overtaken, so one of them gets enough time however slow the disks are.
 
 import type { Env } from '../env.ts'
@@ -30,8 +30,8 @@ export class Rivals {
   /** The other peer that has precedence now. */
   get ahead(): PeerId | undefined {
     const { now, settings } = this.#env
-    if (!this.#highest || now >= this.#until) return undefined // R2
-    if (now - this.#heardAt >= settings.headTimeoutMs) return undefined // R1
+    if (!this.#highest || now >= this.#until) return undefined // P2
+    if (now - this.#heardAt >= settings.headTimeoutMs) return undefined // P1
     return peerOfBoot(this.#highest.boot)
   }
 
@@ -39,7 +39,7 @@ export class Rivals {
   heard(ballot: Ballot): void {
     const { now, settings, random, self } = this.#env
     const before = this.#highest
-    if (before && compareBallots(ballot, before) < 0) return // R1
+    if (before && compareBallots(ballot, before) < 0) return // P1
     const silentMs = now - this.#heardAt
     this.#highest = ballot
     this.#heardAt = now
