@@ -311,7 +311,7 @@ export class MeshCore {
     this.#env.relays.connected(peer)
     this.#apart.connected(peer)
     // This comes first, so that peers of different meshes find out before they exchange anything else.
-    this.#parts.pointers.tell(peer)
+    this.#parts.pointers.sendTo(peer)
     this.#member({ type: 'connected', peer, boot })
     this.#parts.follower.reconnected(peer)
     this.#journals.reconnected(peer)

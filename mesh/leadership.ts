@@ -132,16 +132,16 @@ export class Leadership {
         return this.#candidate.handle(from, message)
       case 'pointer':
         // A relayed message may be late, and the disk that it speaks for may be lost by now.
-        if (env.connected.get(from) === boot) this.#head.told(from, message.pointer.key)
+        if (env.connected.get(from) === boot) this.#head.pointerStored(from, message.pointer.key)
         // Another candidate may have completed the take-over that this peer proposed.
         return pointers.adopt(message.pointer, () =>
-          this.#lead(message.pointer, this.#candidate.written(message.pointer.key)),
+          this.#lead(message.pointer.key, this.#candidate.written(message.pointer.key)),
         )
       case 'cmd':
         if (this.#head.writing) return this.#head.submit(from, boot, message.issued)
-        return pointers.tell(from)
+        return pointers.sendTo(from)
       case 'campaigning':
-        return this.rivalled(message.log, message.ballot)
+        return message.ballot.boot === boot ? this.rivalled(message.log, message.ballot) : undefined
       case 'offer':
         return this.#offered(message.log)
       case 'survey':
@@ -167,14 +167,15 @@ export class Leadership {
     const pointer = { ...log, addresses }
     pointers.adopt(pointer, () => {
       for (const peer of env.connected.keys()) env.send(peer, { kind: 'pointer', pointer })
-      this.#lead(pointer, length)
+      this.#lead(pointer.key, length)
     })
   }
 
   /** Begins to work as head, once, if this boot wrote the `length` blocks with which the newest log begins. */
-  #lead(pointer: Pointer, length: number | undefined): void {
+  #lead(log: LogKey, length: number | undefined): void {
     const { env, pointers } = this.#parts
-    if (length === undefined || pointer.writer !== env.boot || pointers.current?.key !== pointer.key) return
+    const pointer = pointers.current
+    if (length === undefined || pointer?.key !== log || pointer.writer !== env.boot) return
     if (this.#head.writing) return
     this.#head.begin(pointer, length)
     this.#steward.reset()
@@ -190,7 +191,7 @@ export class Leadership {
     if (!before || generationOf(before.term) === generationOf(pointer.term)) return
     // A boot ends with its generation, except the one that carried out the rescue and writes the new registry.
     if (pointer.writer !== env.boot) this.#owner.fence()
-    for (const peer of env.connected.keys()) pointers.tell(peer)
+    for (const peer of env.connected.keys()) pointers.sendTo(peer)
   }
 
   /** This boot has ended. */

@@ -46,8 +46,8 @@ export class PointerStore {
     return this.#writing !== undefined
   }
 
-  /** Sends it the newest pointer. */
-  tell(peer: PeerId): void {
+  /** Sends the newest pointer. */
+  sendTo(peer: PeerId): void {
     if (this.#current) this.#env.send(peer, { kind: 'pointer', pointer: this.#current })
   }
 

@@ -56,6 +56,9 @@ export interface MeshSettings {
   readonly leaveTimeoutMs: number
 }
 
+/** The longest wait for slow disks in one step of a take-over, as a multiple of `stepTimeoutMs`. */
+export const SLOWEST_STEP = 16
+
 export const defaultMeshSettings: MeshSettings = {
   membership: defaultMembershipSettings,
   tickMs: 25,

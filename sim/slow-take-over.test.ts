@@ -4,6 +4,7 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
+import { ANSWERED_MS } from '../testnet/bounds.ts'
 import { type Stage, stage } from './stage.ts'
 
 /** A change of head takes some ten messages and syncs of a few milliseconds each, far less than the time-out of an answer. */
@@ -98,6 +99,19 @@ test('a chosen term waits for slow disks: the fast keepers let it begin', async 
     for (const { peer } of message.pointer.keepers.slice(2)) on.mesh.diskSlowness.set(peer, 3 * SLOW_DISK)
   })
   expect(await replaceHead(on)).toBe(1)
+})
+
+test('the disk of a new head hangs before its term has begun: another peer takes over', async () => {
+  const on = await stage(1, 5)
+  const { term } = on.driver(on.head).pointer!
+  const { clock, diskSlowness } = on.mesh
+  on.seen.push((from, _to, message) => {
+    if (message.kind === 'pointer' && message.pointer.term > term && diskSlowness.size === 0)
+      diskSlowness.set(from, 1e9)
+  })
+  const since = clock.now
+  expect(await replaceHead(on)).toBe(2)
+  expect(clock.now - since).toBeLessThan(ANSWERED_MS)
 })
 
 const frozen = (on: Stage, head: PeerId): void => on.mesh.freeze(head)

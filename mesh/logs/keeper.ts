@@ -108,10 +108,10 @@ export class LogKeeper {
     if (message.store !== env.store) return answerUnknown()
     const pointer = this.#pointers.current
     if (this.#logs.isForgotten(message.log, message.class, message.order, pointer))
-      return message.class === 'registry' ? this.#pointers.tell(from) : answerUnknown()
+      return message.class === 'registry' ? this.#pointers.sendTo(from) : answerUnknown()
     const log = this.#logs.open(message.log, message.class, message.order)
     if (log.facts.retired === true) return answerUnknown()
-    if (this.#logs.isOutdated(log, pointer)) return this.#pointers.tell(from) // K7
+    if (this.#logs.isOutdated(log, pointer)) return this.#pointers.sendTo(from) // K7
     log.heardAt = env.now
     if (log.sealing) return this.#answerSealed(from, log)
     if (this.#logs.isTainted(log)) return answerUnknown()
@@ -140,7 +140,7 @@ export class LogKeeper {
     const store = () => this.#logs.whenStored(log, write)
     if (!message.pointer) return store()
     this.#pointers.adopt(message.pointer, () => {
-      this.#pointers.tell(from)
+      this.#pointers.sendTo(from)
       store()
     })
   }
@@ -179,7 +179,7 @@ export class LogKeeper {
       return env.send(from, { kind: 'unknown', log: message.log, store: message.store })
     // The log is not known yet: the writer's first `app` is still on its way, and the writer will ask again.
     if (!log) return
-    if (this.#logs.isOutdated(log, this.#pointers.current)) return this.#pointers.tell(from) // K7
+    if (this.#logs.isOutdated(log, this.#pointers.current)) return this.#pointers.sendTo(from) // K7
     log.heardAt = env.now
     if (log.sealing) return this.#answerSealed(from, log)
     env.send(from, { kind: 'confirmed', log: message.log, store, round: message.round, ...env.hearsay })

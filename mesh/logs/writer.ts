@@ -197,7 +197,7 @@ export class LogWriter {
   }
 
   /** The peer has shown that its pointer, with that log, is on its disk (W4). */
-  told(peer: string, log: LogKey): void {
+  pointerStored(peer: string, log: LogKey): void {
     if (this.#done || log !== this.key) return
     for (const replica of this.#replicas)
       if (replica.keeper.peer === peer && !replica.informed) {

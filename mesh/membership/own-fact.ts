@@ -36,8 +36,8 @@ export class OwnFact {
   /** Live peers to which this one has no working link. */
   unreached(peers: readonly PeerId[]): void {
     if (this.hasLeft) return
-    const { unreached: told = [], ...own } = renew(this.#view.self)
-    if (peers.join() !== told.join()) this.#change(peers.length > 0 ? { ...own, unreached: peers } : own)
+    const { unreached: reported = [], ...own } = renew(this.#view.self)
+    if (peers.join() !== reported.join()) this.#change(peers.length > 0 ? { ...own, unreached: peers } : own)
   }
 
   leave(): void {

@@ -220,7 +220,7 @@ describe('another candidate gets the time to finish', () => {
     expect(waited).toBeLessThanOrEqual(2 * campaign.bench.env.settings.stepTimeoutMs)
   })
 
-  test('rivals P1 not after it has fallen silent', () => {
+  test('rivals Q1 not after it has fallen silent', () => {
     const campaign = new Campaign()
     campaign.rivalled('b', 2)
     campaign.bench.env.now += campaign.bench.env.settings.headTimeoutMs

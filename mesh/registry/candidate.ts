@@ -14,7 +14,7 @@
 //    considers the others gone, and nobody could take over from it. Such a peer seals nothing either: it would stop the
 //    head, and hold up the candidates that can succeed.
 // C7 a slow step goes on while the peers that it waits for are there and cannot be replaced. A new attempt would only
-//    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals P1).
+//    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals Q1).
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'
@@ -24,6 +24,7 @@ import { LogReading } from '../logs/log-reading.ts'
 import type { Force, LogMessage, SealedMessage } from '../messages.ts'
 import type { PointerStore } from '../pointer.ts'
 import { decides, majority } from '../quorum.ts'
+import { SLOWEST_STEP } from '../settings.ts'
 import type { Follower } from './follower.ts'
 import { NextLog } from './next-log.ts'
 import { Rivals } from './rivals.ts'
@@ -81,8 +82,6 @@ export interface CandidateOwner {
 
 /** Under heavy overload, a step gets up to eight times its time-out. */
 const MAX_DOUBLINGS = 3
-/** A step that only waits for slow disks ends after this many time-outs (C7). */
-const SLOWEST_STEP = 16
 
 export class Candidate {
   readonly #env: Env

@@ -11,6 +11,7 @@ import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Keeper, Pointer } from '../log-types.ts'
 import { LogWriter } from '../logs/writer.ts'
 import type { LogMessage } from '../messages.ts'
+import { SLOWEST_STEP } from '../settings.ts'
 import type { Applied, Follower } from './follower.ts'
 import type { Command, IssuedCommand } from './types.ts'
 
@@ -137,8 +138,8 @@ export class Head {
   }
 
   /** The peer has stored the pointer to this log. */
-  told(peer: PeerId, log: LogKey): void {
-    this.#term?.writer.told(peer, log)
+  pointerStored(peer: PeerId, log: LogKey): void {
+    this.#term?.writer.pointerStored(peer, log)
   }
 
   submit(from: PeerId, boot: BootId, issued: IssuedCommand): void {
@@ -158,8 +159,7 @@ export class Head {
     if (!term || term.sealed) return
     term.writer.tick()
     const { now, settings } = this.#env
-    // A term that waits for slow disks has heartbeats too. Otherwise faster peers would end it before it has begun.
-    if (!term.established && now - term.startedAt < settings.heartbeatMs) return
+    if (!term.established && !this.#waitsForKeepers(term)) return
     if (term.confirming || now - term.heartbeatAt < settings.heartbeatMs) return
     term.heartbeatAt = now
     // One round at a time, so that none pile up while the majority is away.
@@ -169,8 +169,18 @@ export class Head {
       if (this.#term !== term) return
       term.round++
       this.#follower.confirmed(term.round)
-      this.#tell([], term.applied)
+      this.#push([], term.applied)
     })
+  }
+
+  /**
+   * A new term that waits for slow keepers has heartbeats, or faster peers would end it before it has begun. It has none
+   * until this peer has read its snapshot: its own disk may hang.
+   */
+  #waitsForKeepers({ blocks, startedAt }: Term): boolean {
+    const { now, settings } = this.#env
+    const age = now - startedAt
+    return blocks.size > 0 && age >= settings.heartbeatMs && age < SLOWEST_STEP * settings.stepTimeoutMs
   }
 
   /** Appends the queued commands. Only one block is written at a time, so that the next batch can fill meanwhile. */
@@ -219,7 +229,7 @@ export class Head {
     }
     if (blocks.length === 0) return
     term.established = term.applied >= term.snapshot
-    this.#tell(blocks, from)
+    this.#push(blocks, from)
     for (const { issued, result } of applied) {
       this.#queued.delete(`${issued.boot}#${issued.n}`)
       this.#answer(issued, result, term.applied - 1)
@@ -244,7 +254,7 @@ export class Head {
   }
 
   /** Pushes committed blocks to the followers, so that every peer can look things up locally. */
-  #tell(blocks: readonly Uint8Array[], from: number): void {
+  #push(blocks: readonly Uint8Array[], from: number): void {
     const term = this.#term
     if (!term) return
     const { key: log } = term.pointer

@@ -1,19 +1,18 @@
 // When a candidate lets another one finish first. Two that overtake each other get nowhere. This is only an opinion: it
 // delays an attempt, and the keepers decide.
 //
-// P1 only the highest ballot has precedence, and only while its candidate is heard. Nobody waits for one that gave up.
-// P2 precedence ends, because that candidate may be the slowest peer. It grows whenever a candidate at work is
+// Q1 only the highest ballot has precedence, and only while its candidate is heard. Nobody waits for one that gave up.
+// Q2 precedence ends, because that candidate may be the slowest peer. It grows whenever a candidate at work is
 //    overtaken, so one of them gets enough time however slow the disks are.
 
 import type { Env } from '../env.ts'
 import { type PeerId, peerOfBoot } from '../ids.ts'
 import type { Ballot } from '../log-types.ts'
 import { compareBallots } from '../logs/ballot.ts'
+import { SLOWEST_STEP } from '../settings.ts'
 
 /** A take-over has four steps that wait for disks. */
 const GROWTH = 4
-/** In time-outs of a step: precedence lasts about a minute at most. */
-const LONGEST = 16
 
 export class Rivals {
   readonly #env: Env
@@ -30,8 +29,8 @@ export class Rivals {
   /** The other peer that has precedence now. */
   get ahead(): PeerId | undefined {
     const { now, settings } = this.#env
-    if (!this.#highest || now >= this.#until) return undefined // P2
-    if (now - this.#heardAt >= settings.headTimeoutMs) return undefined // P1
+    if (!this.#highest || now >= this.#until) return undefined // Q2
+    if (now - this.#heardAt >= settings.headTimeoutMs) return undefined // Q1
     return peerOfBoot(this.#highest.boot)
   }
 
@@ -39,14 +38,15 @@ export class Rivals {
   heard(ballot: Ballot): void {
     const { now, settings, random, self } = this.#env
     const before = this.#highest
-    if (before && compareBallots(ballot, before) < 0) return // P1
+    if (before && compareBallots(ballot, before) < 0) return // Q1
     const silentMs = now - this.#heardAt
     this.#highest = ballot
     this.#heardAt = now
-    if (before?.boot === ballot.boot) return // A candidate that keeps asking without success has had its time.
-    if (silentMs >= LONGEST * settings.stepTimeoutMs) this.#steps = 1
+    if (silentMs >= SLOWEST_STEP * settings.stepTimeoutMs) this.#steps = 1
+    // A candidate that keeps asking without success has had its time.
+    else if (before?.boot === ballot.boot) return
     else if (before && silentMs < settings.headTimeoutMs)
-      this.#steps = Math.min(GROWTH * this.#steps, LONGEST)
+      this.#steps = Math.min(GROWTH * this.#steps, SLOWEST_STEP)
     if (peerOfBoot(ballot.boot) === self) this.#until = now
     else this.#until = now + this.#steps * settings.stepTimeoutMs * (1 + random.number())
   }
