@@ -4,7 +4,7 @@
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { knownNames, withNames } from '../mesh/peer-names.ts'
-import { createRuntime, type Runtime } from './actors/runtime.ts'
+import { Runtime } from './actors/runtime.ts'
 import { fileOf } from './actors/type/modules.ts'
 import { checkLabels, checkResources } from './actors/type/placement.ts'
 import type { MeshNode, NodeOptions } from './api/node.ts'
@@ -117,7 +117,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       ),
     )
     undo.push(() => network.stop())
-    const runtime: Runtime = createRuntime({
+    const runtime: Runtime = new Runtime({
       mesh: driver,
       store,
       clock: realClock,

@@ -7,7 +7,7 @@ import type { ActorEntry, JournalEntry, RegistryState } from '../mesh/registry/t
 import type { MeshSettings } from '../mesh/settings.ts'
 import { KV_TYPE } from '../node/actors/kv/shard.ts'
 import type { Frame } from '../node/actors/messages/frames.ts'
-import { createRuntime, type Runtime } from '../node/actors/runtime.ts'
+import { Runtime } from '../node/actors/runtime.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import type { MeshHandle } from '../node/driver/mesh-handle.ts'
 import type { AlarmFailed, SendFailed } from '../node/runtime-events.ts'
@@ -193,7 +193,7 @@ export class ActorMesh {
     const types = typeof given === 'function' ? given(peer.id) : given
     const threads = new SimThreads(types, peer.clock, seededRandom(this.#options.seed ?? 1))
     this.threads.set(peer.id, threads)
-    const runtime = createRuntime({
+    const runtime = new Runtime({
       mesh: this.#watched(peer),
       store: peer.store,
       clock: peer.clock,

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { MeshSettings } from '../mesh/settings.ts'
-import { createRuntime, type Runtime } from '../node/actors/runtime.ts'
+import { Runtime } from '../node/actors/runtime.ts'
 import { Actor } from '../node/api/actor.ts'
 import { SimMesh } from './mesh.ts'
 import { replicated, stage } from './stage.ts'
@@ -39,7 +39,7 @@ async function startMesh(settings: Partial<MeshSettings>): Promise<[SimMesh, Map
     types: ['Board', 'Broken'],
     settings,
     onStart: ({ id, driver, store, clock }) =>
-      void runtimes.set(id, createRuntime({ mesh: driver, store, clock, types: [Board, Broken] })),
+      void runtimes.set(id, new Runtime({ mesh: driver, store, clock, types: [Board, Broken] })),
   })
   for (const index of [0, 1, 2]) await mesh.start(mesh.name(index), index === 0)
   await mesh.until('all are admitted', () => [...mesh.peers.values()].every(({ driver }) => driver.admitted))

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { createRuntime, type Runtime } from '../node/actors/runtime.ts'
+import { Runtime } from '../node/actors/runtime.ts'
 import { Actor } from '../node/api/actor.ts'
 import { Invariants } from './invariants.ts'
 import { SimMesh } from './mesh.ts'
@@ -27,7 +27,7 @@ test.each(losses)('%s', async (_title, comeBack) => {
     onStart: (peer) => {
       invariants.watch(peer)
       const { id, driver, store, clock } = peer
-      runtimes.set(id, createRuntime({ mesh: driver, store, clock, types: [Counter] }))
+      runtimes.set(id, new Runtime({ mesh: driver, store, clock, types: [Counter] }))
     },
   })
   const invariants = new Invariants(mesh)

@@ -3,18 +3,19 @@
 
 import { isError } from '../../checkpoint/realms.ts'
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
-import type { JournalIndexes as Indexes } from '../../checkpoint/records/journal-index.ts'
 import { JournalIndexes } from '../../checkpoint/records/journal-index.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
+import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { Abilities } from '../../mesh/abilities.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import { knownNames } from '../../mesh/peer-names.ts'
-import type { ActorClass, ActorRef, AnyActor, AnyRef, DeactivateReason } from '../api/actor.ts'
+import type { ActorClass, ActorClasses, ActorRef, AnyActor, AnyRef, DeactivateReason } from '../api/actor.ts'
 import type { CreateOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { BadInputError, MeshUnavailableError, UnknownTypeError } from '../api/errors.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import { outside } from '../api/running-call.ts'
+import type { ActorStatus } from '../api/status.ts'
 import { Fenced, type MeshHandle } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { ending, type RuntimeEvents, type RuntimeLogger, silent } from '../runtime-events.ts'
@@ -47,21 +48,32 @@ import { KeyValue } from './kv/kv.ts'
 import { KV_TYPE, kvShardOn } from './kv/shard.ts'
 import { encrypted } from './messages/encryption.ts'
 import { Refs } from './refs.ts'
-import type { Runtime, RuntimeInit } from './runtime-types.ts'
 import { ActorTypes } from './type/known-types.ts'
 import { refuseReserved } from './type/reserved.ts'
 import { optionsOf } from './type/type-info.ts'
 import { executorOpener } from './worker/open-executor.ts'
 import type { PeerCalls } from './worker/requests.ts'
-import { startWorkers } from './worker/thread.ts'
+import { type StartThread, startWorkers } from './worker/thread.ts'
 
-export type { Runtime, RuntimeInit } from './runtime-types.ts'
-
-export function createRuntime(init: RuntimeInit): Runtime {
-  return new ActorRuntime(init)
+export interface RuntimeInit {
+  readonly mesh: MeshHandle
+  readonly store: LogStore
+  readonly clock: Clock
+  readonly types: ActorClasses
+  /** Encrypts what actors store. The mesh has no other key. */
+  readonly cipher?: Cipher
+  readonly logger?: RuntimeLogger
+  readonly events?: RuntimeEvents
+  readonly limits?: Partial<RuntimeLimits>
+  /** Lets other work run between two slices of long work. Default: a timer of the clock. */
+  readonly pause?: () => Promise<void>
+  /** For actors with isolation. Default: a worker thread for each. */
+  readonly startThread?: StartThread
+  /** Answers `status()` of references. Without it, they return undefined. */
+  readonly statusOf?: (actor: ActorKey) => ActorStatus | undefined
 }
 
-class ActorRuntime implements Runtime {
+export class Runtime {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
   readonly #types: ActorTypes
@@ -69,14 +81,17 @@ class ActorRuntime implements Runtime {
   readonly #events: RuntimeEvents
   readonly #limits: RuntimeLimits
   readonly #cipher: Cipher | undefined
-  readonly #indexes: Indexes
+  readonly #indexes: JournalIndexes
   readonly #reader: JournalReader
   readonly #refs: Refs
   readonly #creation: Creation
   readonly #cycles: Cycles
   readonly #client: Client
+  /** The mesh's key-value store; its shards live on peers like other actors. */
   readonly kv: KeyValueStore
+  /** Backups of the whole mesh. */
   readonly backups: Backups
+  /** What people can see of single actors. */
   readonly inspection: Inspection
   readonly #ending: Ending
   readonly #daemons: Daemons
@@ -199,21 +214,27 @@ class ActorRuntime implements Runtime {
     this.#follow()
   }
 
+  /** Names of the types that can run here, for the peer's description. */
   get types(): readonly string[] {
     return this.#types.names
   }
+  /** The abilities of those types, for the registry. */
   get abilities(): Abilities {
     return this.#types.abilities
   }
+  /** Number of actors with an object here. */
   get live(): number {
     return this.#home.host.count
   }
+  /** Number of passivated actors here. */
   get passive(): number {
     return this.#home.host.passive
   }
+  /** Number of unanswered calls from here. */
   get pending(): number {
     return this.#client.pending
   }
+  /** Number of waiting sends and alarms of the actors here. */
   get agenda(): { readonly sends: number; readonly alarms: number } {
     return this.#home.host.agenda
   }
@@ -253,11 +274,16 @@ class ActorRuntime implements Runtime {
     return this.#client.iterate(this.#appTarget(type, name, []), method, args, options)
   }
 
+  /** IDs of the peers that have a daemon of the type. They are the daemons' names. */
   daemons(type: string | ActorClass): readonly string[] {
     const { type: name } = this.#appTarget(type, this.#mesh.self, [])
     return daemonsIn(this.#mesh.registry, name)
   }
 
+  /**
+   * Creates an actor, even if its name was stopped. (A first call creates only an actor that never existed.) Rejects if
+   * it exists.
+   */
   async create(
     type: string | ActorClass,
     name: string,
@@ -283,45 +309,55 @@ class ActorRuntime implements Runtime {
     if (!result.ok) throw new BadInputError(`${key} can't be created: ${result.detail}`)
   }
 
+  /** Ends an actor; resolves when the registry says so. */
   async stop(type: string, name: string, timeoutMs?: number): Promise<void> {
     refuseReserved(type)
     return this.#ending.stop(type, name, timeoutMs)
   }
+  /** Interrupts an actor. Without `restart`, it is dead. */
   async kill(type: string, name: string, restart: boolean, timeoutMs?: number): Promise<void> {
     if (!restart) refuseReserved(type)
     return this.#ending.kill(type, name, restart, timeoutMs)
   }
+  /** Stops and forgets an actor; resolves when the name is free. */
   async delete(type: string, name: string, timeoutMs?: number): Promise<void> {
     refuseReserved(type)
     return this.#ending.delete(type, name, timeoutMs)
   }
 
+  /** Resolves when this boot has no actors in the registry any more. Issue the command `leaving` first. */
   drained(timeoutMs: number): Promise<boolean> {
     return this.#until(() => this.load() === 0, timeoutMs)
   }
 
+  /** Number of actors that the registry gives to this boot, for placement. */
   load(): number {
     let load = 0
     for (const entry of this.#mesh.registry?.actors.values() ?? []) if (entry.home === this.#mesh.boot) load++
     return load
   }
 
+  /** The actors here that have calls, and what these are doing. */
   activity(): Iterable<readonly [ActorKey, Activity]> {
     return this.#home.host.activity()
   }
 
+  /** Why an actor of this host does not answer; empty if nothing is wrong. */
   problemOf(actor: ActorKey): string {
     return this.#home.host.problemOf(actor)
   }
 
+  /** For an actor that is in memory here. */
   savedOf(actor: ActorKey): Saved | undefined {
     return this.#home.host.savedOf(actor)
   }
 
+  /** Ends the actors here in good order, within a few seconds. The registry keeps them at this host. Must be followed by `close`. */
   async finish(reason: DeactivateReason): Promise<void> {
     if (!this.#closed) await this.#home.host.close(reason)
   }
 
+  /** Drops everything at once, like a crash. Open calls fail. */
   close(): void {
     if (this.#closed) return
     this.#closed = true

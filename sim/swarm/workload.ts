@@ -3,7 +3,7 @@
 
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId } from '../../mesh/ids.ts'
-import { createRuntime, type Runtime } from '../../node/actors/runtime.ts'
+import { Runtime } from '../../node/actors/runtime.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import { History } from '../history.ts'
 import type { Listed, Relayed, Seen } from '../ledger.ts'
@@ -63,7 +63,7 @@ export class Workload {
     const types = ledgersOf(this.demand, this.#profile)
     const threads = new SimThreads(types, clock, this.#random)
     this.threads.set(peer.id, threads)
-    const runtime = createRuntime({
+    const runtime = new Runtime({
       mesh: driver,
       store,
       clock,

@@ -5,7 +5,7 @@ import { actorKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { ActorEntry, RegistryState } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
-import { createRuntime, type Runtime } from '../../node/actors/runtime.ts'
+import { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
 import type { ActorOptionsInput } from '../../node/api/actor-options.ts'
 import { Invariants } from '../invariants.ts'
@@ -175,7 +175,7 @@ export class Stage {
       if (peer.driver.isHead) this.recorder.committed(state)
     })
     const { driver: mesh, store, clock } = peer
-    this.#runtimes.set(peer.id, createRuntime({ mesh, store, clock, types: [Counter] }))
+    this.#runtimes.set(peer.id, new Runtime({ mesh, store, clock, types: [Counter] }))
   }
 
   #trigger(side: Trigger['side'], from: PeerId, to: PeerId, kind: Kind): void {

@@ -28,7 +28,7 @@ import { MeshUnavailableError } from '../../api/errors.ts'
 import { Fenced, type OpenJournal } from '../../driver/mesh-handle.ts'
 import type { ServiceFrame } from '../../ports.ts'
 import { KV_TYPE } from '../kv/shard.ts'
-import { createRuntime, type Runtime, type RuntimeInit } from '../runtime.ts'
+import { Runtime, type RuntimeInit } from '../runtime.ts'
 import { FakeLog } from './fake-log.ts'
 import { FakePeer } from './fake-peer.ts'
 import { seeded } from './seeded.ts'
@@ -81,7 +81,7 @@ export class FakeMesh {
       store,
     )
     const recovered: FakeNode['recovered'] = []
-    const runtime = createRuntime({
+    const runtime = new Runtime({
       mesh: peer,
       store,
       clock: this.clock,
