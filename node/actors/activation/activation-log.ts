@@ -11,7 +11,7 @@ import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { Restored } from '../../../checkpoint/records/replay.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
-import { Backoff } from '../../timing.ts'
+import { Backoff, sleep } from '../../timing.ts'
 import { SourceUnreachable } from '../journal/journal-reader.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
 import { newestOf, type Passive } from '../journal/passive.ts'
@@ -155,7 +155,7 @@ export class ActivationLog {
           services.warn(entry, 'reading back an actor failed; it waits', error)
         last = problem
       }
-      await services.sleep(backoff.next())
+      await sleep(services.clock, backoff.next())
     }
   }
 

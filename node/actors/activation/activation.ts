@@ -102,7 +102,7 @@ export class Activation implements ActivatorOwner {
   /** Undefined while it has no calls. */
   get activity(): Activity | undefined {
     if (this.#live !== undefined) return this.#live.calls > 0 ? this.#live.activity : undefined
-    return this.#waiting.size > 0 ? this.#waiting.activity(this.#init.services.now()) : undefined
+    return this.#waiting.size > 0 ? this.#waiting.activity(this.#init.services.clock.now()) : undefined
   }
 
   /** Of an actor that is not ready: the hook that waits for other actors. */
@@ -111,7 +111,7 @@ export class Activation implements ActivatorOwner {
     const waitsFor = this.#waiting.hook?.actors ?? []
     if (waitsFor.length === 0) return []
     const method = this.#activating === undefined ? 'onDeactivate' : 'onActivate'
-    const { waitingMs: forMs } = this.#waiting.activity(this.#init.services.now())
+    const { waitingMs: forMs } = this.#waiting.activity(this.#init.services.clock.now())
     return [{ method, forMs, by: this.entry.key, waitsFor }]
   }
 
@@ -127,7 +127,7 @@ export class Activation implements ActivatorOwner {
   receive(frame: CallFrame, reply: Reply): void {
     if (this.#ended !== undefined || !this.isOpen) return reply(MOVING) // H3
     if (this.#live !== undefined) return this.#live.receive(frame, reply)
-    const deadline = this.#init.services.now() + frame.leftMs
+    const deadline = this.#init.services.clock.now() + frame.leftMs
     if (this.#waiting.add({ frame, reply, deadline })) void this.activate()
   }
 
@@ -173,7 +173,7 @@ export class Activation implements ActivatorOwner {
     const recovered = this.log.takeRecovered()
     if (recovered !== undefined) services.reportRecovered(this.entry, recovered)
     for (const { frame, reply, deadline } of this.#waiting.takeAll()) {
-      const leftMs = deadline - services.now()
+      const leftMs = deadline - services.clock.now()
       // The results of callers that are over were removed. So the call may have run before, and must not run again.
       if (services.isGone(frame.id.caller)) reply(callerGone(frame, 'unknown'))
       else if (leftMs > 0) live.receive({ ...frame, leftMs }, reply)
@@ -236,7 +236,7 @@ export class Activation implements ActivatorOwner {
     const idleMs = info?.idleMs ?? services.limits.idleMs
     const log = this.log.now
     if (idleMs === 0 || log === undefined || this.#users > 0 || !this.isStaying) return
-    const isIdle = this.#live?.isIdleSince(services.now() - idleMs) ?? this.#activating === undefined
+    const isIdle = this.#live?.isIdleSince(services.clock.now() - idleMs) ?? this.#activating === undefined
     if (!isIdle) return
     if (log.durable === log.sequence)
       void this.#passivate(log) // passive P1

@@ -4,7 +4,7 @@
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { actorActivated } from '../../api/channels.ts'
 import { outside } from '../../api/running-call.ts'
-import { Backoff } from '../../timing.ts'
+import { Backoff, sleep } from '../../timing.ts'
 import { besideCalls } from '../call/scope.ts'
 import { type Executor, ExecutorLost, versionOf } from '../execute/executor.ts'
 import { migrateState, UnfitState } from '../execute/migration.ts'
@@ -62,7 +62,7 @@ export class Activator {
   /** Resolves when the object serves. Rejects if the actor ends here first. */
   async start(): Promise<LiveActor> {
     const { entry, services, log, owner } = this.#init
-    const since = services.now()
+    const since = services.clock.now()
     await this.#pauseAfterFailures()
     services.trials.expectStart(entry)
     await log.load()
@@ -74,7 +74,7 @@ export class Activator {
         live.executor.check() // the owner only learns of a loss after this
         if (live.log !== log.now) log.begin(live.log) // activation H2: every base is at or after it
         live.begin()
-        this.#servedAt = services.now()
+        this.#servedAt = services.clock.now()
         this.#succeeded()
         if (actorActivated.hasSubscribers) {
           const { restored } = live
@@ -92,7 +92,7 @@ export class Activator {
   /** Replaces a lost object by a new one from the log. */
   async startAgain(cause: string): Promise<LiveActor> {
     const { services, log } = this.#init
-    if (services.now() - this.#servedAt >= STEADY_MS) this.#pause = undefined
+    if (services.clock.now() - this.#servedAt >= STEADY_MS) this.#pause = undefined
     this.#pause ??= new Backoff(START_AGAIN_MS, START_MOST_MS)
     await this.#failed('its object', cause, this.#pause)
     // The last record says which sends were answered. The next agenda must not begin before it is written (outbox S3).
@@ -166,7 +166,7 @@ export class Activator {
     // The registry is on every disk, and a message can contain parts of an encrypted state.
     const isSecret = entry.options.keyId !== undefined
     const reported = isSecret ? `${what} failed. The log of its host says why` : cause
-    await Promise.all([services.restarts.failed(entry, reported, how), services.sleep(pause.next())])
+    await Promise.all([services.restarts.failed(entry, reported, how), sleep(services.clock, pause.next())])
   }
 
   #succeeded(): void {
@@ -180,13 +180,13 @@ export class Activator {
     const delayMs = log.position === undefined ? services.restarts.delayMs(entry) : 0
     if (delayMs === 0) return
     waiting.report(`its host was lost again and again; it is started in ${Math.round(delayMs)} ms`)
-    await services.sleep(delayMs)
+    await sleep(services.clock, delayMs)
   }
 
   /** Puts the start of an actor that has lost its host on record (trials.ts). If it is set aside, it waits here. */
   async #tryStart(): Promise<EndTrial | undefined> {
     const { entry, services, waiting, owner } = this.#init
-    const { trials, sleep, warn } = services
+    const { trials, clock, warn } = services
     let isTold = false
     while (trials.isRestart(entry)) {
       const end = await trials.begin(entry, START)
@@ -196,7 +196,7 @@ export class Activator {
       waiting.report(why)
       if (!isTold) warn(entry, 'an actor waits', new Error(why))
       isTold = true
-      await sleep(SET_ASIDE_LOOK_MS)
+      await sleep(clock, SET_ASIDE_LOOK_MS)
       owner.checkStaying()
     }
     return undefined

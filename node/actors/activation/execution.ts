@@ -197,12 +197,12 @@ export class Execution {
     job.waits = waits
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
     const scope = { id, floors, chain, deadline, cancellation, gate, goesOn, agenda, waits, span }
-    const since = services.now()
+    const since = services.clock.now()
     job.runsSince = since
     const run = (): Outcome | Promise<Outcome> => executor.run({ kind, method, args, base, scope })
     const outcome = this.#busy(run, job, kind === 'write')
     if (!methodRan.hasSubscribers && span === undefined) return outcome
-    return measured(outcome, job, since, { entry, now: services.now, span })
+    return measured(outcome, job, since, { entry, clock: services.clock, span })
   }
 
   /** Counts the work as running until it has returned. */

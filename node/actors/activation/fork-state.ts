@@ -5,6 +5,7 @@
 //     longer accepts the state. The command names the epoch, so a state that another home has accepted meanwhile stays.
 
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { sleep, within } from '../../timing.ts'
 import { BECOME } from '../type/reserved.ts'
 import type { HomeServices } from './services.ts'
 import type { FirstState } from './system-calls.ts'
@@ -17,7 +18,7 @@ const AGAIN_MS = 5000
 
 export interface FirstStateParts {
   readonly copyOf: string
-  readonly services: Pick<HomeServices, 'mesh' | 'now' | 'sleep' | 'within' | 'makeRef'>
+  readonly services: Pick<HomeServices, 'mesh' | 'clock' | 'makeRef'>
   /** The call with the state arrives here. */
   readonly waiting: WaitingCalls
   /** Throws if the actor has ended here. */
@@ -28,22 +29,22 @@ export async function firstStateOf(
   { key: actor, incarnation, epoch }: ActorEntry,
   { copyOf, services, waiting, check }: FirstStateParts,
 ): Promise<FirstState> {
-  const until = services.now() + PATIENCE_MS
+  const until = services.clock.now() + PATIENCE_MS
   for (;;) {
     check()
     const frame = waiting.find(BECOME)
     if (frame !== undefined) return stateIn(frame, services.makeRef)
-    const leftMs = until - services.now()
+    const leftMs = until - services.clock.now()
     if (leftMs <= 0) break
     waiting.report(`it is a copy of ${copyOf}, and its state has not arrived yet`) // N1
-    await services.within(waiting.arrival(), leftMs, undefined)
+    await within(services.clock, waiting.arrival(), leftMs, undefined)
   }
   for (;;) {
     waiting.report(`the copy of ${copyOf} failed, because its state did not arrive`)
     await services.mesh
       .command({ kind: 'kill', actor, incarnation, epoch, restart: false }) // N2
       .catch(() => {})
-    await services.sleep(AGAIN_MS)
+    await sleep(services.clock, AGAIN_MS)
     check()
   }
 }

@@ -66,7 +66,7 @@ export async function runHook(
         id: undefined,
         floors: { own: 0, all: 0 },
         chain: [entry.key],
-        deadline: services.now() + limitMs,
+        deadline: services.clock.now() + limitMs,
         cancellation,
         gate: async () => {
           leaves?.()

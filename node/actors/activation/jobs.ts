@@ -4,6 +4,7 @@ import type { AlarmEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { actorOfCaller, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { MailboxFullError } from '../../api/errors.ts'
+import type { Clock } from '../../ports.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
@@ -49,13 +50,13 @@ export class Jobs {
   /** Made on demand: most actors are idle most of the time, and a table needs more memory than all else here. */
   #jobs: Map<string, Job> | undefined
   readonly #queue = new Mailbox<Job>()
-  readonly #now: () => number
+  readonly #clock: Clock
   #usedAt: number
   #isOver = false
 
-  constructor(now: () => number) {
-    this.#now = now
-    this.#usedAt = now()
+  constructor(clock: Clock) {
+    this.#clock = clock
+    this.#usedAt = clock.now()
   }
 
   /** When a call last arrived or was answered. */
@@ -78,7 +79,7 @@ export class Jobs {
 
   /** Notes that the actor is in use. Returns the time. */
   touch(): number {
-    this.#usedAt = this.#now()
+    this.#usedAt = this.#clock.now()
     return this.#usedAt
   }
 
@@ -116,7 +117,7 @@ export class Jobs {
   }
 
   activity(): Activity {
-    const now = this.#now()
+    const now = this.#clock.now()
     const running = this.running().map(({ frame, runsSince = now, waits }): Running => {
       const awaits = waits?.calls?.[0]?.actor
       return { method: frame.method, forMs: now - runsSince, ...(awaits && { awaits }) }
@@ -129,7 +130,7 @@ export class Jobs {
 
   /** Those that run, the longest first. */
   runs(): readonly Run[] {
-    const now = this.#now()
+    const now = this.#clock.now()
     return this.running()
       .map(({ frame: { method, chain, id }, runsSince = now, waits }) => ({
         method,

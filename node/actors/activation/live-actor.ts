@@ -26,7 +26,7 @@ import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { outside } from '../../api/running-call.ts'
-import { within } from '../../timing.ts'
+import { sleep, within } from '../../timing.ts'
 import { AgendaRunner } from '../agenda/agenda-runner.ts'
 import { ALARM_RETRY_MS } from '../agenda/limits.ts'
 import type { Holder } from '../call/cycles.ts'
@@ -72,7 +72,7 @@ export class LiveActor {
   constructor(init: LiveActorInit) {
     this.#init = init
     this.log = init.log
-    this.#jobs = new Jobs(init.services.now)
+    this.#jobs = new Jobs(init.services.clock)
     this.#gate = new OutputGate(init)
     this.#answeredCalls = new AnsweredCalls(init, this.#gate)
     this.agenda = new AgendaRunner(init, (frame, alarm) => this.#runAlarm(frame, alarm))
@@ -130,7 +130,7 @@ export class LiveActor {
 
   /** A move now would interrupt a long call or a generator. */
   get isBusy(): boolean {
-    const since = this.#init.services.now() - LONG_CALL_MS
+    const since = this.#init.services.clock.now() - LONG_CALL_MS
     return this.#streams.size > 0 || this.#jobs.running().some((job) => job.runsSince! < since)
   }
 
@@ -279,12 +279,12 @@ export class LiveActor {
     const { entry, info, services } = this.#init
     const elsewhere = services.elsewhere.moveFor(entry, info, frame.method)
     if (elsewhere !== undefined) {
-      await services.sleep(ALARM_RETRY_MS)
+      await sleep(services.clock, ALARM_RETRY_MS)
       return { kind: 'retry', why: elsewhere }
     }
     return new Promise((reply) => {
       if (this.#accepts !== 'everything') reply(MOVING)
-      else this.#accept(jobOf(frame, reply, services.now(), alarm))
+      else this.#accept(jobOf(frame, reply, services.clock.now(), alarm))
     })
   }
 
@@ -302,12 +302,12 @@ export class LiveActor {
   #pump(): void {
     if (this.#pumping) return
     this.#pumping = true
-    const { now, sleep } = this.#init.services
-    const until = now() + TURN_MS
+    const { clock } = this.#init.services
+    const until = clock.now() + TURN_MS
     let later: Later
     try {
       while (later === undefined && this.#jobs.queued > 0) {
-        if (now() > until) later = sleep(0)
+        if (clock.now() > until) later = sleep(clock, 0)
         else later = this.#execution.prepare()?.then(() => this.#next()) ?? this.#next()
       }
     } finally {
@@ -330,7 +330,7 @@ export class LiveActor {
     // Its caller has given up. So after a jam, the actor catches up at once.
     // Alarms are not in the table of calls, although the actor may be its own caller there.
     const isExpired = job.alarm === undefined && this.#answeredCalls.isExpired(job.frame.id)
-    if (isExpired || this.#init.services.now() > job.deadline) {
+    if (isExpired || this.#init.services.clock.now() > job.deadline) {
       this.#jobs.answer(job, { kind: 'retry', why: 'it waited too long' })
       return undefined
     }

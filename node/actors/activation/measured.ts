@@ -4,6 +4,7 @@ import { nameOfActor, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
 import type { ActorName } from '../../api/status.ts'
+import type { Clock } from '../../ports.ts'
 import type { RunSpan } from '../../tracing.ts'
 import type { Outcome } from '../execute/executor.ts'
 import { typeOfFrame } from '../messages/error-type.ts'
@@ -35,7 +36,7 @@ const errorType = (error: ErrorFrame | 'INTERRUPTED'): string =>
 
 interface Measuring {
   readonly entry: ActorEntry
-  readonly now: () => number
+  readonly clock: Clock
   readonly span: RunSpan | undefined
 }
 
@@ -44,14 +45,14 @@ export function measured(
   outcome: Outcome | Promise<Outcome>,
   { frame, alarm, deadline }: Job,
   since: number,
-  { entry, now, span }: Measuring,
+  { entry, clock, span }: Measuring,
 ): Outcome | Promise<Outcome> {
   const publish = (error: ErrorFrame | 'INTERRUPTED' | undefined): void => {
     span?.end(error && errorType(error))
     if (!methodRan.hasSubscribers) return
     const waitedMs = since - (deadline - frame.leftMs)
     const by = alarm === undefined ? 'call' : 'alarm'
-    publishRun(entry, { method: frame.method, by, waitedMs, durationMs: now() - since }, error)
+    publishRun(entry, { method: frame.method, by, waitedMs, durationMs: clock.now() - since }, error)
   }
   const returned = (done: Outcome): Outcome => {
     publish('error' in done ? done.error : undefined)

@@ -34,10 +34,6 @@ export interface HomeServices {
   /** For encrypted actors; undefined if this peer has no key. */
   readonly cipher: Cipher | undefined
   readonly clock: Clock
-  readonly now: () => number
-  readonly sleep: (ms: number) => Promise<void>
-  /** Settles like `work`, or resolves with `late` after `ms`. */
-  readonly within: <T, L>(work: Promise<T>, ms: number, late: L) => Promise<T | L>
   /** Reports an error that no caller gets. */
   readonly warn: (entry: ActorEntry, text: string, error: unknown) => void
   readonly context: (entry: ActorEntry, restored: boolean) => Context

@@ -14,7 +14,7 @@
 import type { AgendaChange, SendEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallFloors } from '../../../checkpoint/records/call-table.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
-import { Backoff, Debounce } from '../../timing.ts'
+import { Backoff, Debounce, sleep } from '../../timing.ts'
 import {
   DELIVERY_PAUSE_FIRST_MS,
   DELIVERY_PAUSE_MOST_MS,
@@ -140,7 +140,7 @@ export class Outbox {
         const { error } = await services.deliver(call, () => this.#stopped)
         return error
       } catch {
-        await services.sleep(pause.next()) // there was no answer, so the same number is sent again
+        await sleep(services.clock, pause.next()) // there was no answer, so the same number is sent again
       }
     }
   }

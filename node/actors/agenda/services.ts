@@ -22,7 +22,6 @@ export interface AgendaServices {
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   /** Makes one attempt to get an answer to a call. Rejects if there was none. `over` ends it early. */
   readonly deliver: (call: OutgoingCallInit, over: () => boolean) => Promise<Delivered>
-  readonly sleep: (ms: number) => Promise<void>
   /** Sets when the actor's next alarm is due, in wall-clock milliseconds; undefined: it has none. */
   readonly wakeAt: (actor: ActorKey, at: number | undefined) => void
   readonly sendFailed: (event: SendFailed) => void

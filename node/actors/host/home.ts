@@ -12,7 +12,6 @@ import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import type { RuntimeEvents, RuntimeLogger } from '../../runtime-events.ts'
 import type { RuntimeLimits } from '../../runtime-limits.ts'
-import { sleep, within } from '../../timing.ts'
 import { isOver } from '../activation/callers.ts'
 import { Elsewhere } from '../activation/elsewhere.ts'
 import { Restarts } from '../activation/restarts.ts'
@@ -100,9 +99,6 @@ export function makeHome(init: HomeInit): Home {
     slicing: { ...init.limits, pause: init.pause },
     makeRef: init.makeRef,
     cipher: init.cipher,
-    now: () => clock.now(),
-    sleep: (ms) => sleep(clock, ms),
-    within: (work, ms, late) => within(clock, work, ms, late),
     warn: ({ key }, text, error) => logger.warn({ actor: key, err: plainError(toFrame(error)) }, text),
     context,
     openExecutor: init.openExecutor,
@@ -132,7 +128,6 @@ function agendaServices(
     lifeOf: ({ key }) => lifeOf(mesh.registry, key),
     target,
     deliver,
-    sleep: (ms) => sleep(clock, ms),
     wakeAt: (actor, at) => wakeUps.set(actor, at),
     sendFailed: (event) => {
       logger.warn({ ...event, err: event.error }, 'a send failed')

@@ -7,7 +7,6 @@ import { type ActorKey, type BootId, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError, UnknownTypeError } from '../../api/errors.ts'
-import type { Clock } from '../../ports.ts'
 import { Debounce, sleep, within } from '../../timing.ts'
 import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
@@ -56,7 +55,6 @@ const IDLE_LOOK_MOST_MS = 30_000
 
 export interface HostInit extends HomeServices {
   readonly boot: BootId
-  readonly clock: Clock
   readonly types: ActorTypes
   readonly wakeUps: WakeUps
 }

@@ -8,7 +8,7 @@ import type { ActorKey, BootId, LogKey } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import type { Clock } from '../../ports.ts'
-import { Backoff } from '../../timing.ts'
+import { Backoff, sleep } from '../../timing.ts'
 import type { Activation } from '../activation/activation.ts'
 import { Batches } from '../activation/command-batches.ts'
 import type { HomeServices } from '../activation/services.ts'
@@ -80,7 +80,7 @@ export class Releaser {
       } catch {
         // No head at present.
       }
-      await this.#init.sleep(backoff.next())
+      await sleep(this.#init.clock, backoff.next())
     }
   }
 
