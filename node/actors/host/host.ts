@@ -15,7 +15,6 @@ import { isSend, standingOf } from '../activation/callers.ts'
 import type { HomeServices } from '../activation/services.ts'
 import type { WakeUps } from '../agenda/alarm-clock.ts'
 import { callerGone, diedError, inCycle } from '../call/call-errors.ts'
-import { Recent } from '../call/cancellation.ts'
 import type { Holder } from '../call/cycles.ts'
 import { newestOf, type Passive } from '../journal/passive.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
@@ -34,8 +33,6 @@ const SAVE_MS = 1000
 const SCAN_DELAY_MS = 10
 /** Checks take at most a tenth of the time, however many actors there are. */
 const SCAN_REST = 9
-/** Copies of a frame arrive within moments of each other. So it is enough to remember the newest attempts that have ended. */
-const MAX_OVER = 10_000
 
 /**
  * The time for the actors when a peer closes. Together with a leave before it, this is less than the 10 s after which
@@ -64,8 +61,6 @@ export class Host {
   readonly #activations = new Map<ActorKey, Activation>()
   readonly #passive = new Map<ActorKey, Passive>()
   readonly #early: EarlyCalls
-  /** Attempts that must not begin here any more, because their callers have abandoned them or got the answer "not executed". */
-  readonly #ended = new Recent<Answer | 'cancelled'>(MAX_OVER)
   readonly #seen = new SeenCalls()
   readonly #copier: Copier
   readonly #releaser: Releaser
@@ -158,7 +153,7 @@ export class Host {
       reply({ kind: 'retry', why: this.#over ? 'its host lost its journals' : 'its host is closing' })
       return
     }
-    const ended = this.#ended.get(frame.token)
+    const ended = this.#seen.endOf(frame.token)
     if (ended === 'cancelled') return // a late copy, for whose answer nobody waits
     if (ended !== undefined) return reply(ended)
     const decision = this.#decide(frame)
@@ -189,7 +184,7 @@ export class Host {
 
   /** The attempt must not begin here any more, whatever has happened to it so far. */
   cancel(frame: CancelFrame): void {
-    this.#ended.add(frame.token, 'cancelled')
+    this.#seen.end(frame.token, 'cancelled')
     this.#early.drop(frame.token)
     this.#activations.get(frame.actor)?.cancel(frame)
   }
@@ -315,7 +310,7 @@ export class Host {
   #deliver(activation: Activation, frame: CallFrame, reply: Reply): void {
     this.#seen.add(frame.id) // outgoing-call C5
     activation.receive(frame, (answer) => {
-      if (answer.kind === 'error' && answer.isRefusal === true) this.#ended.add(frame.token, answer)
+      if (answer.kind === 'error' && answer.isRefusal === true) this.#seen.end(frame.token, answer)
       reply(answer)
     })
   }

@@ -1,12 +1,27 @@
-// Remembers the highest call numbers that each caller has sent to an actor here. So when a host refuses a call, it can
-// often say for sure that it has not executed it before.
+// A host's memory of the calls that reached it. The highest number of each caller often proves that a refused call was
+// not executed before. The attempts that have ended keep a late copy of their frame from running.
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type CallerId, isBoot } from '../../../mesh/ids.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
+import { Recent } from '../call/cancellation.ts'
+import type { Answer } from '../messages/frames.ts'
+
+/** Copies of a frame arrive within moments of each other. So it is enough to remember the newest attempts that have ended. */
+const MAX_ENDED = 10_000
 
 export class SeenCalls {
   readonly #newest = new Map<CallerId, number>()
+  readonly #ended = new Recent<Answer | 'cancelled'>(MAX_ENDED)
+
+  /** The attempt must not begin here any more: its caller has abandoned it, or got the answer "not executed". */
+  end(token: string, how: Answer | 'cancelled'): void {
+    this.#ended.add(token, how)
+  }
+
+  endOf(token: string): Answer | 'cancelled' | undefined {
+    return this.#ended.get(token)
+  }
 
   add({ caller, n }: CallId): void {
     if (isBoot(caller) && n > (this.#newest.get(caller) ?? 0)) this.#newest.set(caller, n)
