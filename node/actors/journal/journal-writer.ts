@@ -41,39 +41,11 @@ export interface JournalSide {
   readonly carry: (journal: LogKey, records: readonly EncodedRecord[]) => Promise<number | undefined>
 }
 
-/** Called before an append; the returned function, once it is acknowledged. */
-type MeasureAppend = (bytes: number) => () => void
-
-/** An open journal that knows how much of it is acknowledged. */
-class CountedLog implements BlockLog {
-  readonly #journal: OpenJournal
-  readonly #pause: Pause
-  readonly #measure: MeasureAppend
-  acknowledged = 0
+/** An open journal, as its batcher appends to it. */
+interface Written extends BlockLog {
+  acknowledged: number
   /** Appended blocks that are not acknowledged yet. */
-  underWay = 0
-
-  constructor(journal: OpenJournal, pause: Pause, measure: MeasureAppend) {
-    this.#journal = journal
-    this.#pause = pause
-    this.#measure = measure
-  }
-  get key(): LogKey {
-    return this.#journal.key
-  }
-  get rolled(): boolean {
-    return this.#journal.rolled
-  }
-  async append(block: Uint8Array): Promise<number> {
-    if (this.#pause.isOn) await this.#pause.over()
-    this.underWay++
-    const acknowledged = blockAppended.hasSubscribers ? this.#measure(block.length) : undefined
-    const index = await this.#journal.append(block)
-    acknowledged?.()
-    this.underWay--
-    this.acknowledged = Math.max(this.acknowledged, index + 1)
-    return index
-  }
+  underWay: number
 }
 
 export class JournalWriter {
@@ -82,7 +54,7 @@ export class JournalWriter {
   readonly #sides = new Map<string, JournalSide>()
   readonly #confirming = new Map<string, Promise<void>>()
   readonly #rolled = new Set<() => void>()
-  readonly #written = new Map<LogKey, CountedLog>()
+  readonly #written = new Map<LogKey, Written>()
   /** The last journal of each class. */
   readonly #open = new Map<LogKey, OpenJournal>()
   readonly #pause = new Pause()
@@ -116,7 +88,7 @@ export class JournalWriter {
     let side = this.#sides.get(key)
     if (side === undefined) {
       const batcher = new Batcher({
-        journal: async () => this.#counted(await this.current(wanted)),
+        journal: async () => this.#writtenOf(await this.current(wanted)),
         failed: this.#init.failed,
         wall: () => this.#init.clock.wall(),
       })
@@ -140,21 +112,37 @@ export class JournalWriter {
   }
 
   /** Always returns the same object for a journal, because the batcher compares them. */
-  #counted(journal: OpenJournal): CountedLog {
+  #writtenOf(journal: OpenJournal): Written {
     const known = this.#written.get(journal.key)
     if (known !== undefined) return known
     const { journals } = this.#init.mesh.registry ?? {}
     for (const key of this.#written.keys())
       if (journals?.get(key)?.status.kind !== 'open') this.#written.delete(key)
-    const counted = new CountedLog(journal, this.#pause, this.#measure)
-    this.#written.set(journal.key, counted)
-    return counted
+    const written: Written = {
+      key: journal.key,
+      get rolled() {
+        return journal.rolled
+      },
+      append: (block) => this.#append(journal, written, block),
+      acknowledged: 0,
+      underWay: 0,
+    }
+    this.#written.set(journal.key, written)
+    return written
   }
 
-  readonly #measure: MeasureAppend = (bytes) => {
+  async #append(journal: OpenJournal, written: Written, block: Uint8Array): Promise<number> {
     const { clock, mesh } = this.#init
-    const since = clock.now()
-    return () => blockAppended.publish({ peer: mesh.self, bytes, durationMs: clock.now() - since })
+    if (this.#pause.isOn) await this.#pause.over()
+    written.underWay++
+    const bytes = block.length
+    const since = blockAppended.hasSubscribers ? clock.now() : undefined
+    const index = await journal.append(block)
+    if (since !== undefined)
+      blockAppended.publish({ peer: mesh.self, bytes, durationMs: clock.now() - since })
+    written.underWay--
+    written.acknowledged = Math.max(written.acknowledged, index + 1)
+    return index
   }
 
   /** Resolves with the present journal. Retries, and rejects only if this boot may not write any more. */
