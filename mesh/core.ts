@@ -266,7 +266,7 @@ export class MeshCore {
       case 'confirmed':
       case 'logSealed':
       case 'unknown':
-        this.#journals.handle(message)
+        if (this.#journals.handle(message)) return
         return this.#leadership.handle(from, boot, message)
       case 'records':
         if (from === env.self) return

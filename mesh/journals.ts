@@ -109,8 +109,11 @@ export class Journals {
     this.#open(journal.class, [])
   }
 
-  handle(message: LogMessage): void {
-    this.#written.get(message.log)?.writer.handle(message)
+  /** False if the message is not about a journal of this boot. */
+  handle(message: LogMessage): boolean {
+    const journal = this.#written.get(message.log)
+    journal?.writer.handle(message)
+    return journal !== undefined
   }
 
   tick(): void {
