@@ -1,8 +1,11 @@
 // Finds an actor in this peer's copy of the registry, and says what a caller has to do first.
 
-import type { ActorKey, BootId } from '../../../mesh/ids.ts'
+import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
+import { knownNames } from '../../../mesh/peer-names.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { ActorDiedError, type Executed } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { diedError } from './call-errors.ts'
 
 export type Located =
   | { readonly kind: 'home'; readonly entry: ActorEntry; readonly home: BootId }
@@ -11,6 +14,11 @@ export type Located =
   | { readonly kind: 'missing' }
   /** Stopped or dead. This counts only after catching up with the head (outgoing-call C4). */
   | { readonly kind: 'over'; readonly entry: ActorEntry }
+
+export const NOT_HEARD = 'it was just created, and this peer does not know it yet'
+
+export const notConnected = (mesh: MeshHandle, home: BootId): string =>
+  `its host ${knownNames(mesh)(peerOfBoot(home))} is not connected`
 
 export function locate(mesh: MeshHandle, key: ActorKey): Located {
   const { registry } = mesh
@@ -29,19 +37,21 @@ function whyNoHome(mesh: MeshHandle, key: ActorKey): string {
 }
 
 /**
- * Catches up with the head. Resolves with the entry if the actor is really over, undefined if this peer was behind, and
- * `unknown` if there was no head to ask.
+ * Catches up with the head. Resolves with the error if the actor is really over, undefined if this peer was behind, and
+ * a reason to wait if there was no head to ask.
  */
 export async function confirmOver(
   mesh: MeshHandle,
   entry: ActorEntry,
   timeoutMs: number,
-): Promise<ActorEntry | undefined | 'unknown'> {
+  executed: Executed,
+): Promise<ActorDiedError | string | undefined> {
   try {
     await mesh.catchUp(timeoutMs)
   } catch {
-    return 'unknown'
+    return 'it seems to have ended, but there is no head to confirm that'
   }
   const now = mesh.registry?.actors.get(entry.key)
-  return now?.incarnation === entry.incarnation && now.status.kind === entry.status.kind ? now : undefined
+  const isOver = now?.incarnation === entry.incarnation && now.status.kind === entry.status.kind
+  return isOver ? new ActorDiedError(diedError(now).message, { executed }) : undefined
 }

@@ -15,25 +15,24 @@
 //     while thousands of changes arrive.
 
 import { type ActorKey, type BootId, type CallerId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
-import { knownNames } from '../../../mesh/peer-names.ts'
 import { nextLife } from '../../../mesh/registry/life-numbers.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { Durability } from '../../api/call-options.ts'
 import { callEnded } from '../../api/channels.ts'
-import { ActorDiedError, CallExpiredError, type Executed, MeshUnavailableError } from '../../api/errors.ts'
+import { CallExpiredError, type Executed, MeshUnavailableError } from '../../api/errors.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
-import { Backoff, Signal } from '../../timing.ts'
+import { Signal } from '../../timing.ts'
 import type { TraceHeaders } from '../../tracing.ts'
 import type { Awaited } from '../messages/cycle-frames.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
-import { cancelled, diedError, recreated, retriesUsedUp, timedOut, unavailable } from './call-errors.ts'
+import { cancelled, recreated, retriesUsedUp } from './call-errors.ts'
 import type { Identity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
-import { confirmOver, locate } from './locate.ts'
-import type { Target } from './target.ts'
+import { confirmOver, locate, NOT_HEARD, notConnected } from './locate.ts'
+import { Outage, type Outgoing, PAUSE_MOST_MS } from './outage.ts'
 import type { Waiting } from './waits.ts'
 
 /**
@@ -43,18 +42,13 @@ import type { Waiting } from './waits.ts'
 const RESEND_MS = 3000
 /** Large arguments get as much time as the slowest link needs for them, because each copy makes its queue longer. */
 const SLOWEST_BYTES_PER_MS = 1024
-const PAUSE_FIRST_MS = 10
-const PAUSE_MOST_MS = 500
-export const NOT_HEARD = 'it was just created, and this peer does not know it yet'
 
-export interface OutgoingCallInit {
-  readonly target: Target
+export interface OutgoingCallInit extends Outgoing {
   /**
    * The only incarnation of the target that may get the call. 0 is the first, which does not exist yet; -1 is the
    * second if one was deleted, and so on. Undefined: any.
    */
   readonly incarnation?: number
-  readonly method: string
   readonly args: Uint8Array
   readonly chain: readonly ActorKey[]
   /**
@@ -62,9 +56,6 @@ export interface OutgoingCallInit {
    * is sent.
    */
   readonly identity?: Identity
-  readonly timeoutMs: number
-  /** The time limit is what remained to the method that makes this call. */
-  readonly isForAnother?: true
   /** -1: no limit except the time. */
   readonly retries: number
   /** An abort ends the call at once, and it is never sent again. */
@@ -102,7 +93,8 @@ export class OutgoingCall implements Waiting, Listener {
   #done: Done | undefined
   /** Wakes the loop. Undefined until something unusual happens. */
   #signal: Signal | undefined
-  #pauses: Backoff | undefined
+  /** Undefined until it is needed, so that an ordinary call does not pay for it. */
+  #knownOutage: Outage | undefined
   #identity: Identity | undefined
   /** The first host that got frames with this ID, and whether there were others. */
   #firstHost: BootId | undefined
@@ -118,12 +110,9 @@ export class OutgoingCall implements Waiting, Listener {
   #lost: number
   #answer: Answer | undefined
   #isOver = false
-  #why = 'it has not been tried yet'
-  #isUnavailable = false
   #isFinal = false
   /** It ran, and what it threw is its answer. */
   #hasThrown = false
-  #unavailableSince: number | undefined
 
   constructor(services: CallServices, init: OutgoingCallInit) {
     this.#services = services
@@ -188,7 +177,7 @@ export class OutgoingCall implements Waiting, Listener {
     const entry = this.#services.mesh.registry?.actors.get(this.#init.target.key)
     if (entry !== undefined && entry === this.#seen) return // C6
     const isThere = sent?.delivered && entry?.home === sent.boot && entry.epoch === sent.epoch
-    if (!isThere || entry.status.kind !== 'running' || this.#isUnavailable) this.look()
+    if (!isThere || entry.status.kind !== 'running' || this.#knownOutage?.why !== undefined) this.look()
   }
 
   /** Frames to that peer may be lost, so the call is sent again as soon as the peer can be reached. */
@@ -245,7 +234,7 @@ export class OutgoingCall implements Waiting, Listener {
     if (answer !== undefined) return this.#take(answer)
     if (this.#services.closed())
       throw new MeshUnavailableError('this node was closed during the call', { executed: this.#executed })
-    if (this.#services.clock.now() >= this.#deadline) throw this.#timedOut()
+    if (this.#services.clock.now() >= this.#deadline) throw this.#outage.timedOut(this.#init, this.#executed)
     if (this.#expired === this.#services.mesh.boot) return this.#awaitBoot()
     const located = locate(this.#services.mesh, this.#init.target.key)
     if (located.kind === 'missing') return this.#create()
@@ -268,10 +257,7 @@ export class OutgoingCall implements Waiting, Listener {
     }
     const due = isNew || now - sent.at >= this.#resendMs
     if (due && !this.#send(entry, home, isNew))
-      return this.#unavailable(
-        `its host ${knownNames(this.#services.mesh)(peerOfBoot(home))} is not connected`,
-        PAUSE_MOST_MS,
-      )
+      return this.#unavailable(notConnected(this.#services.mesh, home), PAUSE_MOST_MS)
     if (this.#answer === undefined) await this.#wait(Math.min(this.#deadline - now, this.#resendMs))
   }
 
@@ -320,7 +306,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(trace && { trace }),
       ...(this.#lost > 0 && { lost: this.#lost }),
     }
-    this.#isUnavailable = false // this peer itself may answer at once that it cannot
+    if (this.#knownOutage) this.#knownOutage.why = undefined // this peer itself may answer at once that it cannot
     if (!exchange.send(peerOfBoot(home), frame, isLate)) {
       sent.at = Number.NEGATIVE_INFINITY
       return false
@@ -349,7 +335,7 @@ export class OutgoingCall implements Waiting, Listener {
     if (answer.kind === 'result') {
       this.#isFinal = true
       this.#end(answer)
-    } else if (answer.kind === 'waiting') this.#note(answer.why)
+    } else if (answer.kind === 'waiting') this.#outage.note(answer.why)
     else {
       this.#answer = answer
       this.look()
@@ -366,14 +352,14 @@ export class OutgoingCall implements Waiting, Listener {
     if (answer.kind === 'lost') this.#tryAgain(answer.why)
     // This attempt was not executed. The next look at the registry sends the call to the present home.
     if (this.#sent !== undefined) this.#sent.at = Number.NEGATIVE_INFINITY
-    if (answer.kind === 'moved') this.#note('it is moving to another host')
-    else if (answer.kind === 'retry' || answer.kind === 'lost') this.#note(answer.why)
-    await this.#wait(this.#pause.next())
+    if (answer.kind === 'moved') this.#outage.note('it is moving to another host')
+    else if (answer.kind === 'retry' || answer.kind === 'lost') this.#outage.note(answer.why)
+    await this.#wait(this.#outage.pause.next())
   }
 
-  get #pause(): Backoff {
-    this.#pauses ??= new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
-    return this.#pauses
+  get #outage(): Outage {
+    this.#knownOutage ??= new Outage(this.#services.clock)
+    return this.#knownOutage
   }
 
   /** The host refuses this peer's boot (C5). */
@@ -388,7 +374,7 @@ export class OutgoingCall implements Waiting, Listener {
     this.#identity = undefined
     this.#firstHost = undefined
     this.#attempts = 0
-    this.#pause.reset()
+    this.#outage.pause.reset()
   }
 
   /** The registry already has the next boot. So any peer with a copy of it can tell this one at once. */
@@ -420,24 +406,17 @@ export class OutgoingCall implements Waiting, Listener {
 
   async #believe(entry: ActorEntry): Promise<void> {
     const left = Math.max(1, this.#deadline - this.#services.clock.now())
-    const over = await confirmOver(this.#services.mesh, entry, left)
-    if (over === 'unknown')
-      return this.#unavailable('it seems to have ended, but there is no head to confirm that')
+    const over = await confirmOver(this.#services.mesh, entry, left, this.#executed)
+    if (typeof over === 'string') return this.#unavailable(over)
     if (over === undefined) return
     this.#isFinal = true
-    throw new ActorDiedError(diedError(over).message, { executed: this.#executed }) // C4
+    throw over // C4
   }
 
   /** Records the reason, and waits for a change. The pause can be long if a new home or a new link ends the wait (C6). */
-  async #unavailable(why: string, pauseMs = this.#pause.next()): Promise<void> {
-    this.#note(why)
+  async #unavailable(why: string, pauseMs = this.#outage.pause.next()): Promise<void> {
+    this.#outage.note(why)
     await this.#wait(Math.min(pauseMs, this.#deadline - this.#services.clock.now()))
-  }
-
-  #note(why: string): void {
-    this.#why = why
-    this.#isUnavailable = true
-    this.#unavailableSince ??= this.#services.clock.now()
   }
 
   /** Ends the attempt as if its host had been lost. The next one may go to the same host. */
@@ -448,8 +427,8 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   #countRetry(why: string): void {
-    this.#unavailableSince = undefined
-    this.#pause.reset()
+    this.#outage.end()
+    this.#outage.pause.reset()
     const { retries, target } = this.#init
     if (retries < 0 || this.#attempts <= retries) return
     throw retriesUsedUp(target, retries, why)
@@ -462,14 +441,6 @@ export class OutgoingCall implements Waiting, Listener {
   #recreated(): Error {
     this.#isFinal = true
     return recreated(this.#init.target)
-  }
-
-  #timedOut(): Error {
-    const { target, method } = this.#init
-    const executed = this.#executed
-    if (!this.#isUnavailable || this.#unavailableSince === undefined)
-      return timedOut(target, method, this.#init, executed)
-    return unavailable(target, this.#why, this.#services.clock.now() - this.#unavailableSince, executed)
   }
 }
 

@@ -10,37 +10,26 @@
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey, BootId, PeerId } from '../../../mesh/ids.ts'
 import { peerOfBoot } from '../../../mesh/ids.ts'
-import { knownNames } from '../../../mesh/peer-names.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
-import { ActorDiedError, MeshUnavailableError } from '../../api/errors.ts'
+import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
-import { Backoff, Signal } from '../../timing.ts'
+import { Signal } from '../../timing.ts'
 import type { Awaited } from '../messages/cycle-frames.ts'
 import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
 import { SERIES_ALIVE_MS, SERIES_BYTES, SERIES_ITEMS } from '../messages/stream-limits.ts'
-import { cancelled, deleted, diedError, lostInStream, timedOut, unavailable } from './call-errors.ts'
+import { cancelled, deleted, lostInStream } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { unlessAborted } from './cancellation.ts'
 import type { Listener } from './exchange.ts'
-import { confirmOver, locate } from './locate.ts'
-import { NOT_HEARD } from './outgoing-call.ts'
-import type { Target } from './target.ts'
+import { confirmOver, locate, NOT_HEARD, notConnected } from './locate.ts'
+import { Outage, type Outgoing } from './outage.ts'
 import type { Waiting } from './waits.ts'
 
-const PAUSE_FIRST_MS = 10
-const PAUSE_MOST_MS = 500
-
-export interface OutgoingStreamInit {
-  readonly target: Target
-  readonly method: string
+export interface OutgoingStreamInit extends Outgoing {
   readonly args: Uint8Array
   readonly chain: readonly ActorKey[]
-  /** Longest wait for one item. */
-  readonly timeoutMs: number
-  /** The time limit is what remained to the method that makes this call. */
-  readonly isForAnother?: true
   readonly signal: AbortSignal | undefined
   /** The run waits for the next item until the returned function is called. */
   readonly wait: (call: Waiting) => () => void
@@ -59,7 +48,7 @@ export class OutgoingStream implements Waiting, Listener {
   readonly #services: CallServices
   readonly #init: OutgoingStreamInit
   readonly #signal: Signal
-  readonly #pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
+  readonly #outage: Outage
   #opened: Opened | undefined
   #arrived: Uint8Array[] = []
   /** Numbers of items in this life: received, taken by the caller, and reported as taken. */
@@ -71,8 +60,6 @@ export class OutgoingStream implements Waiting, Listener {
   #failure: Error | undefined
   #askedAt = -1
   #waitingSince: number
-  #why = 'it has not been tried yet'
-  #unavailableSince: number | undefined
   #timer: { cancel(): void } | undefined
   /** The stream was sent to an actor that exists. */
   #wasOpened = false
@@ -83,6 +70,7 @@ export class OutgoingStream implements Waiting, Listener {
     this.#services = services
     this.#init = init
     this.#signal = new Signal(services.clock)
+    this.#outage = new Outage(services.clock)
     this.#waitingSince = services.clock.now()
   }
 
@@ -165,15 +153,18 @@ export class OutgoingStream implements Waiting, Listener {
     if (closed())
       throw new MeshUnavailableError('this node was closed during the call', { executed: 'unknown' })
     const left = this.#waitingSince + timeoutMs - clock.now()
-    if (left <= 0) throw this.#timedOut()
+    if (left <= 0) throw this.#outage.timedOut(this.#init, 'unknown')
     const located = locate(mesh, target.key)
     if (located.kind === 'missing') {
       if (this.#wasOpened) throw this.#deleted()
       const why = await this.#services.creation.create(target)
       if (why !== '' || !mesh.registry?.actors.has(target.key))
         await this.#unavailable(why || NOT_HEARD, left)
-    } else if (located.kind === 'over') await this.#believe(located.entry, left)
-    else if (located.kind === 'nowhere') {
+    } else if (located.kind === 'over') {
+      const over = await confirmOver(mesh, located.entry, left, 'unknown')
+      if (typeof over === 'string') await this.#unavailable(over, left)
+      else if (over !== undefined) throw over
+    } else if (located.kind === 'nowhere') {
       if (this.#opened !== undefined) this.#lost(located.why)
       await this.#unavailable(located.why, left)
     } else {
@@ -182,12 +173,9 @@ export class OutgoingStream implements Waiting, Listener {
       if (at !== undefined && !isSame(at, entry, home)) this.#lost('its host was lost, or it moved')
       if (this.#refused) {
         this.#refused = false
-        await this.#signal.wait(Math.min(this.#pause.next(), left))
+        await this.#signal.wait(Math.min(this.#outage.pause.next(), left))
       } else if (this.#opened?.delivered !== true && !this.#open(entry, home))
-        await this.#unavailable(
-          `its host ${knownNames(this.#services.mesh)(peerOfBoot(home))} is not connected`,
-          left,
-        )
+        await this.#unavailable(notConnected(mesh, home), left)
       else if (!this.#hasNews()) await this.#signal.wait(left)
     }
   }
@@ -234,7 +222,7 @@ export class OutgoingStream implements Waiting, Listener {
       this.#end = { count: answer.count, error: answer.error }
       if (answer.count > this.#received) this.#askAgain()
     } else if (answer.kind === 'error') this.#failure ??= fromFrame(answer.error, this.#services.makeRef)
-    else if (answer.kind === 'waiting') this.#note(answer.why)
+    else if (answer.kind === 'waiting') this.#outage.note(answer.why)
     else if (answer.kind !== 'result') {
       const why = answer.kind === 'moved' ? 'it is moving to another host' : answer.why
       this.#refused = true
@@ -249,7 +237,7 @@ export class OutgoingStream implements Waiting, Listener {
 
   #hearItems(first: number, items: readonly Uint8Array[]): void {
     if (first > this.#received) return this.#askAgain()
-    this.#unavailableSince = undefined
+    this.#outage.end()
     for (const [index, item] of items.entries()) {
       if (first + index !== this.#received) continue // I1: here already
       this.#received++
@@ -291,7 +279,7 @@ export class OutgoingStream implements Waiting, Listener {
     this.#received = 0
     this.#askedAt = -1
     this.#end = undefined
-    this.#note(why)
+    this.#outage.note(why)
   }
 
   /** I2 */
@@ -312,21 +300,9 @@ export class OutgoingStream implements Waiting, Listener {
     this.#signal.raise()
   }
 
-  async #believe(entry: ActorEntry, left: number): Promise<void> {
-    const over = await confirmOver(this.#services.mesh, entry, left)
-    if (over === 'unknown')
-      await this.#unavailable('it seems to have ended, but there is no head to confirm that', left)
-    else if (over !== undefined) throw new ActorDiedError(diedError(over).message, { executed: 'unknown' })
-  }
-
   async #unavailable(why: string, left: number): Promise<void> {
-    this.#note(why)
-    await this.#signal.wait(Math.min(this.#pause.next(), left))
-  }
-
-  #note(why: string): void {
-    this.#why = why
-    this.#unavailableSince ??= this.#services.clock.now()
+    this.#outage.note(why)
+    await this.#signal.wait(Math.min(this.#outage.pause.next(), left))
   }
 
   #cancelled(): Error {
@@ -337,13 +313,6 @@ export class OutgoingStream implements Waiting, Listener {
       signal,
       this.#opened === undefined && this.#taken === 0 ? 'no' : 'unknown',
     )
-  }
-
-  #timedOut(): Error {
-    const { target, method } = this.#init
-    if (this.#unavailableSince === undefined) return timedOut(target, method, this.#init, 'unknown')
-    const since = this.#services.clock.now() - this.#unavailableSince
-    return unavailable(target, this.#why, since, 'unknown')
   }
 }
 

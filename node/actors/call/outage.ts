@@ -1,0 +1,48 @@
+// Why a call or a stream cannot reach its actor, since when, and how long it pauses before it looks again.
+
+import type { Executed } from '../../api/errors.ts'
+import type { Clock } from '../../ports.ts'
+import { Backoff } from '../../timing.ts'
+import { timedOut, unavailable } from './call-errors.ts'
+import type { Target } from './target.ts'
+
+const PAUSE_FIRST_MS = 10
+export const PAUSE_MOST_MS = 500
+
+/** The part that calls and streams have in common. */
+export interface Outgoing {
+  readonly target: Target
+  readonly method: string
+  /** For a stream, the longest wait for one item. */
+  readonly timeoutMs: number
+  /** The time limit is what remained to the method that makes this call. */
+  readonly isForAnother?: true
+}
+
+export class Outage {
+  readonly #clock: Clock
+  readonly pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
+  /** Undefined while a new attempt is on its way. If that fails too, it is still the same outage. */
+  why: string | undefined
+  #since: number | undefined
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  note(why: string): void {
+    this.why = why
+    this.#since ??= this.#clock.now()
+  }
+
+  end(): void {
+    this.#since = undefined
+  }
+
+  /** The error when the time is over: the actor was either unavailable, or there and too slow. */
+  timedOut(call: Outgoing, executed: Executed): Error {
+    if (this.why === undefined || this.#since === undefined)
+      return timedOut(call.target, call.method, call, executed)
+    return unavailable(call.target, this.why, this.#clock.now() - this.#since, executed)
+  }
+}
