@@ -93,6 +93,7 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
     checkRooms,
     [at('node/actors/call/x.ts', "import type { A } from '../host/a.ts'")],
   ],
+  ['a room needs the runtime above it', checkRooms, [at('node/actors/call/x.ts', "import '../refs.ts'")]],
   ['a room that has no place', checkRooms, [at('node/new/x.ts', "import { a } from '../api/a.ts'")]],
   [
     'types in a circle',

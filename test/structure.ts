@@ -52,6 +52,9 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
   },
 }
 
+/** No subfolder may import the files directly in these folders. Elsewhere, such files include shared ones: IDs, ports. */
+const BUILT_ON_ROOMS: readonly string[] = ['node/actors']
+
 /** With more files, nobody finds anything in a folder. Tests do not count, and cli/ may have one file for each command. */
 const MOST_FILES = 30
 
@@ -111,6 +114,9 @@ export function checkImportDirection(files: readonly SourceFile[]): Violation[] 
 export function checkRooms(files: readonly SourceFile[]): Violation[] {
   return files.flatMap((file) =>
     needsOf(file).flatMap((target) => {
+      const above = dirname(target)
+      if (BUILT_ON_ROOMS.includes(above) && dirname(file.path).startsWith(`${above}/`))
+        return [{ rule: 'import from above', path: file.path, detail: `imports ${target}` }]
       const [from, to] = parting(file.path, target)
       if (from === undefined || to === undefined) return []
       const rooms = ROOMS[dirname(from)]
