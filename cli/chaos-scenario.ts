@@ -29,18 +29,18 @@ type TrialOptions = Omit<ChaosOptions, 'seconds' | 'kinds' | 'scenario' | 'netns
 /** Runs each scenario `times` times, with consecutive seeds. A mesh that does not recover is replaced by a new one. */
 export async function runTrials(
   { names, ...options }: TrialOptions & { readonly names: readonly ScenarioName[] },
-  tell: (text: string) => void,
+  print: (text: string) => void,
 ): Promise<TrialsReport> {
   const [trials, problems]: [Trial[], string[]] = [[], []]
   const scenarios: Partial<Record<ScenarioName, Figures>> = {}
   for (const name of names) {
-    tell(`${name}: ${SCENARIOS[name].text}\n`)
+    print(`${name}: ${SCENARIOS[name].text}\n`)
     for (let done = 0; done < options.times; ) {
       const seed = options.seed + done
       const run = await runOnOneMesh(name, { ...options, seed, times: options.times - done })
-      for (const trial of run.trials) tell(textOf(trial))
+      for (const trial of run.trials) print(textOf(trial))
       const found = run.problems.map((text) => `${name}, from seed ${seed} on: ${text}`)
-      for (const problem of found) tell(`${problem}\n`)
+      for (const problem of found) print(`${problem}\n`)
       trials.push(...run.trials)
       problems.push(...found)
       done += Math.max(1, run.trials.length)

@@ -119,7 +119,7 @@ async function watch(control: ControlClient, [key = '']: readonly string[], run:
     const request = after === undefined ? what : { ...what, after }
     await control.kvWatch(
       request,
-      (change) => run.io.out(json ? `${JSON.stringify(change)}\n` : told(change)),
+      (change) => run.io.out(json ? `${JSON.stringify(change)}\n` : changeLine(change)),
       over.signal,
     )
   } finally {
@@ -129,7 +129,7 @@ async function watch(control: ControlClient, [key = '']: readonly string[], run:
 }
 
 type Change = NonNullable<KvWatchLine['change']>
-const told = (change: Change): string =>
+const changeLine = (change: Change): string =>
   change.kind === 'put'
     ? `${printable(change.key)} ${change.version} ${JSON.stringify(change.value)}\n`
     : `${printable(change.key)} ${change.version} deleted\n`

@@ -8,7 +8,7 @@ import { type CommandSpec, type CommonOptions, collect, type Run } from './helpe
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { loadActors } from './helpers/load-actors.ts'
-import { tellEvents } from './helpers/node-events.ts'
+import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
 import { startText } from './helpers/node-text.ts'
 import { parseAddress, parseDuration, parseLabels, parseResources } from './helpers/parse.ts'
@@ -91,12 +91,12 @@ Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the las
     // Joining can take long, and the first process of a container ignores signals for which it has no listener.
     const unlisten = run.io.onSignal(() => run.io.exit(EXIT.interrupted))
     const node = await run.services.createNode(nodeOptions(options, types, log, run.io.cwd)).finally(unlisten)
-    await tellStart(run, options, node, Object.keys(types), log)
-    const stopTelling = tellEvents(node, log.tell)
+    await reportStart(run, options, node, Object.keys(types), log)
+    const stopLogging = logEvents(node, log.command)
     try {
-      return await untilStopped(node, run.io, log.tell)
+      return await untilStopped(node, run.io, log.command)
     } finally {
-      stopTelling()
+      stopLogging()
     }
   },
 }
@@ -153,11 +153,11 @@ function readTextFile(flag: string, file: string): string {
 function readSecret(file: string, log: NodeLog): string {
   const secret = readTextFile('--secret-file', file)
   if ((statSync(file).mode & 0o077) !== 0)
-    log.tell.warn(`others on this machine can read ${file}: run "chmod 600 ${file}"`)
+    log.command.warn(`others on this machine can read ${file}: run "chmod 600 ${file}"`)
   return secret
 }
 
-async function tellStart(
+async function reportStart(
   run: Run,
   options: Options,
   node: MeshNode,
@@ -168,7 +168,7 @@ async function tellStart(
   if (options.json) {
     // Without the invite: it contains the secret, and logs are collected.
     const addresses = node.members().find((member) => member.self)?.addresses ?? []
-    log.tell.info(
+    log.command.info(
       {
         peerId: node.peerId,
         name: node.name,

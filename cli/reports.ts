@@ -40,13 +40,13 @@ function describe(report: Report, nameOf: NameOf, all: boolean): string {
     .filter((outcome) => by(outcome) > 0)
     .map((outcome) => `${by(outcome)} ${outcome}`)
   const more = report.more > 0 ? `, and ${report.more} more` : ''
-  const told = report.actors.filter((actor) => all || actor.outcome !== 'recovered')
+  const listed = report.actors.filter((actor) => all || actor.outcome !== 'recovered')
   const when = new Date(report.at).toISOString()
   const line = (text: string, indent = '  '): string => wrap(withNames(text, nameOf), `${indent}  `, indent)
   if (report.kind === 'rescue') return line(`${when}  rescue on ${name}: ${report.cause}`, '')
   return [
     line(`${when}  ${name} was lost: ${report.cause}`, ''),
     line(`${count(report.actors.length + report.more, 'actor')}: ${counts.join(', ') || 'none'}${more}`),
-    ...told.map(({ actor, outcome, detail }) => line(`${actor}: ${outcome}, ${detail}`)),
+    ...listed.map(({ actor, outcome, detail }) => line(`${actor}: ${outcome}, ${detail}`)),
   ].join('')
 }

@@ -14,7 +14,7 @@ import { parseCount, parseDuration } from './helpers/parse.ts'
 
 const POLL_MS = 100
 /** At most this many actors are named for an unfulfilled condition. */
-const TOLD = 3
+const MAX_LISTED = 3
 
 /** A node's answers about its mesh at one moment. */
 export interface Seen {
@@ -57,15 +57,15 @@ A node that is not running yet is waited for, too. Exits 10 when the time is ove
     for (;;) {
       const lacking = await lackingNow(run, conditions)
       const waitedMs = Math.round(performance.now() - began)
-      const told = lacking.map(({ name, lacks }) => ({ condition: name, is: lacks }))
+      const listed = lacking.map(({ name, lacks }) => ({ condition: name, is: lacks }))
       if (lacking.length === 0) {
-        run.print({ ok: true, waitedMs, lacking: told }, () => `after ${duration(waitedMs)}\n`)
+        run.print({ ok: true, waitedMs, lacking: listed }, () => `after ${duration(waitedMs)}\n`)
         return EXIT.ok
       }
       if (performance.now() >= deadline) {
         const [{ error } = {}] = lacking
         if (error !== undefined) throw error
-        if (json) run.print({ ok: false, waitedMs, lacking: told }, () => '')
+        if (json) run.print({ ok: false, waitedMs, lacking: listed }, () => '')
         else run.io.err(`mesh: not after ${duration(timeout)}: ${textOf(lacking)}\n`)
         return EXIT.unavailable
       }
@@ -139,16 +139,16 @@ function lackingCopies({ status: { registrySafe }, members, actors }: Seen): str
   const lacking = notWhole({ members, actors })
   if (lacking.length === 0)
     return registrySafe ? undefined : 'the registry has fewer live keepers than it could'
-  const told = lacking.map((actor) => {
+  const listed = lacking.map((actor) => {
     const { type, name, status, keepersWanted, cause } = actor
     const copies = `${copiesOf(actor, members)} of ${count(keepersWanted, 'copy', 'copies')}`
     return `${type}/${name} ${status === 'running' ? copies : status}${cause === undefined ? '' : ` (${cause})`}`
   })
-  return `${lacking.length} of ${count(actors.length, 'actor')}: ${some(told, '; ')}`
+  return `${lacking.length} of ${count(actors.length, 'actor')}: ${some(listed, '; ')}`
 }
 
 function some(names: readonly string[], separator = ', '): string {
-  const more = names.length - TOLD
-  const told = names.slice(0, TOLD).join(separator)
-  return more > 0 ? `${told}${separator}and ${more} more` : told
+  const more = names.length - MAX_LISTED
+  const listed = names.slice(0, MAX_LISTED).join(separator)
+  return more > 0 ? `${listed}${separator}and ${more} more` : listed
 }

@@ -158,7 +158,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       ofMesh: () => meshTroubles(driver, performance.now() - startedAt),
       head: () => driver.head() && peerRef(driver, driver.head()!).name,
       freeBytes: () => freeBytes(directory.path),
-      tell: (code, text) => driver.warning(code, text),
+      warn: (code, text) => driver.warning(code, text),
     })
     const disk = inTime(realClock, () => diskUse(directory.path, store, keptLogs(driver)))
     const questions = new PeerQuestions(driver, realClock)

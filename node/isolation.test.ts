@@ -154,7 +154,7 @@ describe.each([
   })
 
   test('its own history and copies; bounded reads run in its own thread', async () => {
-    const actor = here('past')
+    const actor = here('history')
     for (const by of [1, 2, 3]) await actor.add(by)
     const { records } = await actor.history()
     expect(records.filter(({ method }) => method === 'add')).toHaveLength(3)
@@ -267,8 +267,8 @@ describe('the end of a worker affects only its actor, which continues from its l
     expect(await actor.starts()).toBe(2)
   })
 
-  test('a series that was begun ends with an error, and an alarm goes on', async () => {
-    const actor = isolated('series')
+  test('a stream that was begun ends with an error, and an alarm goes on', async () => {
+    const actor = isolated('stream')
     await actor.plan(300)
     let seen = 0
     const error = await failure(

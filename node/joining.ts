@@ -29,9 +29,9 @@ export interface Joining {
 /** The default limit of a first join: long enough for machines that start at the same time, short enough for a wrong address. */
 const JOIN_TIMEOUT_MS = 45_000
 /** If a start takes longer, the log says what it waits for… */
-const TELL_AFTER_MS = 3_000
+const REPORT_AFTER_MS = 3_000
 /** …and repeats it after this time. */
-const TELL_EVERY_MS = 60_000
+const REPORT_EVERY_MS = 60_000
 /**
  * A mesh that has grown copies its registry to more peers at once. A joiner waits for that, so that the loss of any one
  * peer is survived.
@@ -100,7 +100,7 @@ export interface JoiningParts {
 export async function join({ kind, addresses }: Joining, parts: JoiningParts): Promise<void> {
   const { driver, network, logger, timeoutMs = JOIN_TIMEOUT_MS, signal } = parts
   let refusal: unknown
-  const telling = tellWhy(() => whyNotYet(driver, network), logger)
+  const reporting = reportWhy(() => whyNotYet(driver, network), logger)
   const contact =
     addresses.length === 0
       ? undefined
@@ -112,7 +112,7 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
   if (kind === 'return') {
     // The disk has the addresses of the others. The given ones are only another way to find them.
     void Promise.resolve(contact).then(() => {
-      clearInterval(telling)
+      clearInterval(reporting)
       if (isError(refusal) && !isStop(refusal)) logger.warn(refusal.message)
     })
     return
@@ -120,7 +120,7 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
   try {
     await until(() => driver.admitted || refusal !== undefined || signal.aborted, timeoutMs)
   } finally {
-    clearInterval(telling)
+    clearInterval(reporting)
   }
   if (refusal !== undefined) throw refusal
   if (!driver.admitted) throw new JoinFailedError(whyNotYet(driver, network))
@@ -144,16 +144,16 @@ function whyNotYet(driver: MeshDriver, network: LibP2pNetwork): string {
 }
 
 /** Logs what a start waits for if it takes long, and again when that changes. */
-function tellWhy(why: () => string, logger: Logger): NodeJS.Timeout {
-  let [told, toldAt] = ['', Number.NEGATIVE_INFINITY]
-  const telling = setInterval(() => {
+function reportWhy(why: () => string, logger: Logger): NodeJS.Timeout {
+  let [reported, reportedAt] = ['', Number.NEGATIVE_INFINITY]
+  const reporting = setInterval(() => {
     const [text, now] = [why(), performance.now()]
-    if (text === '' || (text === told && now - toldAt < TELL_EVERY_MS)) return
-    told = text
-    toldAt = now
+    if (text === '' || (text === reported && now - reportedAt < REPORT_EVERY_MS)) return
+    reported = text
+    reportedAt = now
     logger.warn(`still joining: ${text}`)
-  }, TELL_AFTER_MS)
-  return telling.unref()
+  }, REPORT_AFTER_MS)
+  return reporting.unref()
 }
 
 /** Resolves with whether the condition became true in time. */

@@ -12,7 +12,7 @@ interface Gap {
   readonly link: MissingLink
   readonly since: number
   seen: number
-  isTold: boolean
+  isReported: boolean
 }
 
 export class LastingGaps {
@@ -26,18 +26,18 @@ export class LastingGaps {
 
   /** The links that have been missing for long and were not returned before. `now` in monotonic milliseconds. */
   news(missing: readonly MissingLink[], now: number): readonly MissingLink[] {
-    for (const [peer, { link, seen, isTold }] of this.#gaps) {
+    for (const [peer, { link, seen, isReported }] of this.#gaps) {
       if (now - seen < MENDED_MS) continue
       this.#gaps.delete(peer)
-      if (isTold) this.#mended(link)
+      if (isReported) this.#mended(link)
     }
     return missing.filter((link) => {
       const { peerId } = link.to
-      const gap = this.#gaps.get(peerId) ?? { link, since: now, seen: now, isTold: false }
+      const gap = this.#gaps.get(peerId) ?? { link, since: now, seen: now, isReported: false }
       this.#gaps.set(peerId, gap)
       gap.seen = now
-      if (gap.isTold || now - gap.since < LASTING_MS) return false
-      gap.isTold = true
+      if (gap.isReported || now - gap.since < LASTING_MS) return false
+      gap.isReported = true
       return true
     })
   }

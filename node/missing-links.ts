@@ -59,10 +59,10 @@ export function missingLinks({ self, members, dials, refOf }: Seen): readonly Mi
 
   // Peers with the most missing links come first, so one peer without a network is one line, not one for each of the others.
   const others = [...apart].sort(([, a], [, b]) => b.size - a.size).map(([peer]) => peer)
-  const told = new Set<PeerId>()
+  const reported = new Set<PeerId>()
   const live = [self, ...others.filter((peer) => peer !== self)].flatMap((from) => {
-    told.add(from)
-    const missing = [...(apart.get(from) ?? [])].filter((to) => !told.has(to))
+    reported.add(from)
+    const missing = [...(apart.get(from) ?? [])].filter((to) => !reported.has(to))
     return missing.map((to) => link(from, to, from === self ? ownWhy(to) : whyOfOthers(from, to)))
   })
   const lost = [...dials.keys()].filter((peer) => (known.get(peer)?.liveness ?? 'dead') === 'dead')

@@ -20,7 +20,7 @@ export const FENCED_TEXT =
   'the other peers considered this one lost. Its actors now run elsewhere, and it joins the mesh again'
 
 /** At most this many actors are named in one line of the log. */
-const MAX_TOLD = 5
+const MAX_LISTED = 5
 
 export class NodeEventSource {
   readonly #emitter = new EventEmitter()
@@ -127,11 +127,11 @@ export class NodeEventSource {
         bad.push(`${actor} is ${outcome}: ${detail}`)
     }
     if (bad.length === 0) return
-    const more = bad.length - MAX_TOLD
+    const more = bad.length - MAX_LISTED
     const rest = more > 0 ? `; and ${more} more` : ''
     this.#unheard(
       { report: id },
-      `not every actor was recovered: ${bad.slice(0, MAX_TOLD).join('; ')}${rest}`,
+      `not every actor was recovered: ${bad.slice(0, MAX_LISTED).join('; ')}${rest}`,
     )
   }
 }

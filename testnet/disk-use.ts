@@ -26,7 +26,7 @@ export interface DiskUsePlan {
   /** State of each actor. */
   readonly stateKiB: number
   /** The actors promise to keep their last thousand records. */
-  readonly keepsPast: boolean
+  readonly keepsHistory: boolean
   readonly say: (line: string) => void
   readonly teardown: (end: () => Promise<void>) => void
   readonly settings?: TestPeerOptions['settings']
@@ -49,8 +49,8 @@ export interface DiskUse {
 }
 
 export async function runDiskUse(plan: DiskUsePlan): Promise<DiskUse> {
-  const { calls, actors, stateKiB, keepsPast, say, teardown, settings } = plan
-  const type = keepsPast ? 'KeptBoard' : 'Board'
+  const { calls, actors, stateKiB, keepsHistory, say, teardown, settings } = plan
+  const type = keepsHistory ? 'KeptBoard' : 'Board'
   let acknowledged = 0
   let failed = 0
   const net = await createTestnet(PEERS, {
@@ -84,12 +84,12 @@ export async function runDiskUse(plan: DiskUsePlan): Promise<DiskUse> {
       prefix: `from-${index}`,
       timeoutMs: 60_000,
     })
-  let nextTold = calls / 20
+  let nextReport = calls / 20
   while (acknowledged < calls) {
     await sleep(SAMPLE_MS)
     const usages = await sample()
-    if (acknowledged < nextTold) continue
-    nextTold += calls / 20
+    if (acknowledged < nextReport) continue
+    nextReport += calls / 20
     const each = usages.map(({ total }) => `${round(total / MIB)} MiB`).join(', ')
     say(`${round((performance.now() - since) / 1000)} s: ${acknowledged} calls, ${each} ${mixOf(usages)}`)
   }
@@ -101,7 +101,7 @@ export async function runDiskUse(plan: DiskUsePlan): Promise<DiskUse> {
   const allowed = DISK_FACTOR * live + DISK_CONSTANT_BYTES
   return {
     // Kept history comes on top. It is measured, but has no bound.
-    ok: keepsPast || maximal.every((bytes) => bytes <= allowed),
+    ok: keepsHistory || maximal.every((bytes) => bytes <= allowed),
     calls: acknowledged,
     failed,
     seconds: round(seconds),

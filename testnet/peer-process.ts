@@ -43,7 +43,7 @@ let load: Load | undefined
 let clients: Clients | undefined
 
 /** Resolves when the message has left this process, or nobody listens any more. */
-const tell = (message: PeerMessage): Promise<void> =>
+const send = (message: PeerMessage): Promise<void> =>
   new Promise((resolve) => {
     if (process.connected) process.send?.(message, () => resolve())
     else resolve()
@@ -70,7 +70,7 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   for (const event of EVENTS) {
     node.on(
       event,
-      (detail) => void tell({ kind: 'event', event: { event, detail, at: Date.now() } as PeerEvent }),
+      (detail) => void send({ kind: 'event', event: { event, detail, at: Date.now() } as PeerEvent }),
     )
   }
   // If a node stops by itself, for example because its disk is full, its process ends, as with `mesh node`.
@@ -119,13 +119,13 @@ const handlers: {
   },
   load: async (plan) => {
     await unload()
-    load = new Load(running(), plan, (report) => void tell({ kind: 'load', report }))
+    load = new Load(running(), plan, (report) => void send({ kind: 'load', report }))
     return undefined
   },
   unload,
   drive: async (plan) => {
     await rest()
-    clients = await Clients.start(running(), plan, (event) => tell({ kind: 'operation', event }))
+    clients = await Clients.start(running(), plan, (event) => send({ kind: 'operation', event }))
     return undefined
   },
   rest,
@@ -154,8 +154,8 @@ process.on('message', (request: PeerRequest) => {
   Promise.resolve()
     .then(() => handle(request.body))
     .then(
-      (value) => tell({ kind: 'answer', id: request.id, value }),
-      (error: unknown) => tell({ kind: 'failure', id: request.id, error: errorToWire(error) }),
+      (value) => send({ kind: 'answer', id: request.id, value }),
+      (error: unknown) => send({ kind: 'failure', id: request.id, error: errorToWire(error) }),
     )
 })
 surviveFullDisk()

@@ -7,13 +7,13 @@ import { EVENT_TEXT, recoveredLines } from './node-text.ts'
 /** Longer than the spread of one report's events, shorter than a reader's patience. */
 const GATHER_MS = 250
 
-type Telling = Pick<MeshNode, 'on' | 'peerId'>
+type Emitter = Pick<MeshNode, 'on' | 'peerId'>
 
 /** Returns the function that ends it. */
-export function tellEvents(node: Telling, log: Logger): () => void {
+export function logEvents(node: Emitter, log: Logger): () => void {
   let gathered: ActorRecovered[] = []
   let timer: NodeJS.Timeout | undefined
-  const tellGathered = (): void => {
+  const logGathered = (): void => {
     timer = undefined
     for (const line of recoveredLines(gathered)) log.info(line)
     gathered = []
@@ -33,12 +33,12 @@ export function tellEvents(node: Telling, log: Logger): () => void {
     line('warning'),
     node.on('actor:recovered', (actor) => {
       gathered.push(actor)
-      timer ??= setTimeout(tellGathered, GATHER_MS)
+      timer ??= setTimeout(logGathered, GATHER_MS)
     }),
   ]
   return () => {
     for (const end of ends) end()
     if (timer !== undefined) clearTimeout(timer)
-    tellGathered()
+    logGathered()
   }
 }

@@ -11,7 +11,7 @@ const WARN = 40
 
 export interface NodeLog {
   /** For the command's own messages. */
-  readonly tell: Logger
+  readonly command: Logger
   /** For the node: only warnings, or everything with --verbose. */
   readonly library: Logger
 }
@@ -20,7 +20,7 @@ export function nodeLog(io: Io, options: { readonly json: boolean; readonly verb
   const write = options.json ? (line: string) => io.out(line) : (line: string) => io.out(forPeople(line))
   const logger = pino({ level: options.verbose ? 'debug' : 'info', base: null }, { write })
   return {
-    tell: logger,
+    command: logger,
     library: logger.child({ from: 'node' }, { level: options.verbose ? 'debug' : 'warn' }),
   }
 }

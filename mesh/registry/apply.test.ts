@@ -279,7 +279,7 @@ describe('journals are retired only when nothing may be read from them (A4)', ()
     expect(table.apply('a', { kind: 'retire', journals: [logKey('J')] }).ok).toBe(true)
   })
 
-  test('older sources of an actor whose past is promised outlive its move, and no trim comes between', () => {
+  test('older sources of an actor whose history is promised outlive its move, and no trim comes between', () => {
     const table = mesh()
     table.open('b', 'J')
     table.create('b')

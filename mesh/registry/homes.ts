@@ -59,7 +59,7 @@ export const stoppedActor = (actor: ActorEntry): ActorEntry => overFor(actor, { 
 export const deadActor = (actor: ActorEntry, cause: string): ActorEntry =>
   overFor(actor, { kind: 'dead', cause })
 
-/** Its past is not needed any more. The rest distinguishes it from the next actor with its name. */
+/** Its history is not needed any more. The rest distinguishes it from the next actor with its name. */
 function overFor(
   { version: _version, unfit: _unfit, trials: _trials, ...actor }: ActorEntry,
   status: ActorEntry['status'],

@@ -242,9 +242,9 @@ export class Rescue {
         why: 'not-needed',
         detail: `${ahead} knows of a newer head. Run "mesh status" in a moment`,
       }
-    const told = [...answers].filter(([, { hearsHead }]) => hearsHead)
-    const hears = this.#owner.hearsHead() ? self : told.find(([, answer]) => !this.#isOldNews(answer))?.[0]
-    const silent = told[0]?.[0]
+    const hearing = [...answers].filter(([, { hearsHead }]) => hearsHead)
+    const hears = this.#owner.hearsHead() ? self : hearing.find(([, answer]) => !this.#isOldNews(answer))?.[0]
+    const silent = hearing[0]?.[0]
     if (!hears && silent)
       return {
         why: 'busy',

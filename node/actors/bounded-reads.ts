@@ -39,7 +39,7 @@ import type { TypeInfo } from './type/type-info.ts'
 /** The number of states kept here. The least recently read one is dropped. */
 const MAX_COPIES = 200
 /** Time limit for the host's answer. The ordinary call that follows has its own limit. */
-const PROOF_MS = 1000
+const REFRESH_MS = 1000
 const MAX_LAG_MS = 3_600_000
 const METHOD_MS = 30_000
 
@@ -55,7 +55,7 @@ interface Known {
   copy: Copy | undefined
   /** Copies from before this time are not used (D4). */
   floor: number
-  proving: Promise<void> | undefined
+  refreshing: Promise<void> | undefined
 }
 
 export type Life = Pick<ActorEntry, 'key' | 'incarnation' | 'epoch'>
@@ -97,8 +97,8 @@ export class BoundedReads {
     const isPlain = currentScope() === undefined && receipt !== true && durability === undefined
     if (info?.methods.has(method) !== true || !isPlain || signal?.aborted || !canCopy(info)) return ask()
     const known = this.#knownOf(key)
-    if (!this.#isFresh(known, maxLagMs)) await this.#prove(key, known)
-    else if (!this.#isFresh(known, maxLagMs / 2)) void this.#prove(key, known)
+    if (!this.#isFresh(known, maxLagMs)) await this.#refresh(key, known)
+    else if (!this.#isFresh(known, maxLagMs / 2)) void this.#refresh(key, known)
     const { copy } = known
     if (copy !== undefined && this.#isFresh(known, maxLagMs)) {
       const answer = await this.#run(info, copy, method, encodeArguments(args, `${key}.${method}`))
@@ -117,7 +117,7 @@ export class BoundedReads {
     const known = this.#known.get(key) ?? {
       copy: undefined,
       floor: Number.NEGATIVE_INFINITY,
-      proving: undefined,
+      refreshing: undefined,
     }
     this.#known.delete(key)
     this.#known.set(key, known)
@@ -131,9 +131,9 @@ export class BoundedReads {
     return this.#init.clock.now() - copy.asOf <= maxLagMs
   }
 
-  /** Asks the host for its newest record. Always resolves, and within {@link PROOF_MS}. */
-  #prove(key: ActorKey, known: Known): Promise<void> {
-    known.proving ??= this.#copyOf(key, known)
+  /** Asks the host for its newest record. Always resolves, and within {@link REFRESH_MS}. */
+  #refresh(key: ActorKey, known: Known): Promise<void> {
+    known.refreshing ??= this.#copyOf(key, known)
       .then(
         (copy) => {
           // An earlier question may be answered after a later one.
@@ -142,9 +142,9 @@ export class BoundedReads {
         () => {},
       )
       .finally(() => {
-        known.proving = undefined
+        known.refreshing = undefined
       })
-    return within(this.#init.clock, known.proving, PROOF_MS, undefined)
+    return within(this.#init.clock, known.refreshing, REFRESH_MS, undefined)
   }
 
   async #copyOf(key: ActorKey, known: Known): Promise<Copy | undefined> {

@@ -109,7 +109,7 @@ export class Moments {
       } catch (error) {
         if (this.#init.closed() || clock.now() >= until) throw error
       } finally {
-        this.#tellAll('go-on')
+        this.#notifyAll('go-on')
       }
       await sleep(clock, AGAIN_MS)
     }
@@ -117,12 +117,12 @@ export class Moments {
 
   /** Keeps the journals while they are read, whatever the registry needs. Must be called again and again. */
   keepJournals(): void {
-    this.#tellAll('keep')
+    this.#notifyAll('keep')
   }
 
   /** Nobody reads the journals any more. */
   done(): void {
-    this.#tellAll('done')
+    this.#notifyAll('done')
   }
 
   async #take(): Promise<Moment> {
@@ -140,19 +140,19 @@ export class Moments {
     const at = clock.wall()
     if (clock.now() - since >= HOLD_MS)
       throw new MeshUnavailableError('the mesh is too busy for a backup. Try again later') // M4
-    const told = new Map(held.flatMap(({ lengths = [] }) => lengths))
+    const reported = new Map(held.flatMap(({ lengths = [] }) => lengths))
     const lengths = new Map<LogKey, number>()
     for (const { key, boot, status } of state.journals.values()) {
       if (status.kind === 'open' && !isHeld(state, boot, peers))
         throw new MeshUnavailableError(
           `the actors of ${this.#nameOf(peerOfBoot(boot))} are not recovered yet. Start that peer again, or try again when "mesh status" has no warnings`,
         )
-      lengths.set(key, status.kind === 'open' ? (told.get(key) ?? 0) : status.length)
+      lengths.set(key, status.kind === 'open' ? (reported.get(key) ?? 0) : status.length)
     }
     return { at, registry, lengths, busy: peers.filter((_, i) => quiet[i]!.quiet !== true) }
   }
 
-  #tellAll(step: Step): void {
+  #notifyAll(step: Step): void {
     for (const peer of peersOf(this.#init.mesh.registry)) this.#ask(peer, step, HOLD_MS).catch(() => {})
   }
 

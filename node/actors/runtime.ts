@@ -148,7 +148,7 @@ export class Runtime {
       boot: () => mesh.boot,
       holder: (call) => this.#home.host.holder(call),
       refuse: (frame) => this.#home.host.refuse(frame),
-      send: (to, frame) => exchange.tell(to, frame),
+      send: (to, frame) => exchange.notify(to, frame),
     })
     this.#creation = new Creation({ mesh, clock, exchange, cipher: init.cipher })
     this.#client = new Client(

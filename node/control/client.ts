@@ -149,13 +149,13 @@ export class ControlClient {
   /** Resolves when the signal is aborted. Rejects with the error that ended the watch, or `NO_ANSWER` if the node is gone. */
   kvWatch(
     watched: KvWatchRequest,
-    tell: (change: NonNullable<KvWatchLine['change']>) => void,
+    onChange: (change: NonNullable<KvWatchLine['change']>) => void,
     signal: AbortSignal,
   ): Promise<void> {
     const heard = (line: unknown): void => {
       const { change, error } = line as KvWatchLine
       if (error !== undefined) throw errorFromWire({ error })
-      if (change !== undefined) tell(change)
+      if (change !== undefined) onChange(change)
     }
     return this.#socket.lines(KV_WATCH_ROUTE, watched, heard, signal)
   }

@@ -57,18 +57,18 @@ export async function streamWatch(kv: KeyValueStore, body: unknown, response: Se
   const { key = '', prefix, ...from } = bodyOf(watch, body)
   const gone = new AbortController()
   response.once('close', () => gone.abort())
-  const tell = (line: KvWatchLine): boolean => response.write(`${JSON.stringify(line)}\n`)
+  const send = (line: KvWatchLine): boolean => response.write(`${JSON.stringify(line)}\n`)
   const changes = kv.watch(prefix === undefined ? key : { prefix }, { signal: gone.signal, ...from })
   response.writeHead(200, { 'content-type': 'application/x-ndjson', connection: 'close' })
   response.flushHeaders()
   try {
     for await (const change of changes) {
       const line = change.kind === 'put' ? { ...change, value: toReadable(change.value) ?? null } : change
-      if (!tell({ change: line })) await drained(response, gone.signal)
+      if (!send({ change: line })) await drained(response, gone.signal)
       if (gone.signal.aborted) return
     }
   } catch (error) {
-    if (!gone.signal.aborted) tell({ error: errorToWire(error) })
+    if (!gone.signal.aborted) send({ error: errorToWire(error) })
   }
   response.end()
 }

@@ -264,11 +264,11 @@ export class MeshDriver implements MeshHandle, NetworkListener {
 
   connected(peer: PeerId, boot: BootId): void {
     this.#input({ type: 'connected', peer, boot })
-    this.#tellWay(peer, 'link')
+    this.#reportWay(peer, 'link')
   }
   disconnected(peer: PeerId, boot: BootId, refused: boolean): void {
     this.#input({ type: 'disconnected', peer, boot, refused })
-    this.#tellWay(peer, 'none')
+    this.#reportWay(peer, 'none')
   }
   message(from: PeerId, boot: BootId, message: MeshMessage): void {
     this.#received++
@@ -286,7 +286,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#options.onEvent({ kind: 'warning', code, text })
   }
 
-  #tellWay(peer: PeerId, way: Way): void {
+  #reportWay(peer: PeerId, way: Way): void {
     for (const listener of this.#wayListeners) listener(peer, way)
   }
 
@@ -352,7 +352,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'relink':
         return this.#network?.relink(effect.peer, effect.boot)
       case 'detour':
-        return this.#tellWay(effect.peer, 'detour')
+        return this.#reportWay(effect.peer, 'detour')
       case 'probe':
         void this.#network
           ?.probe(effect.addresses)

@@ -72,7 +72,7 @@ export function explain(known: Known): ActorExplained {
       ...failures(self!, known),
       ...place(self!, known),
       ...copies(self!, known),
-      ...past(self!, known),
+      ...history(self!, known),
     ],
     advice: [...(root.advice ? [root.advice] : []), ...moreKeepers(self!, known)],
     status,
@@ -244,7 +244,7 @@ const moreKeepers = ({ status }: Seen, { canKeep, isLive }: Known): readonly str
     : []
 
 /** What happened to it. */
-function past({ entry, status }: Seen, { reports, nameOf, now }: Known): readonly string[] {
+function history({ entry, status }: Seen, { reports, nameOf, now }: Known): readonly string[] {
   const blamed = (entry.trials ?? []).filter(({ lost }) => lost === 1)
   const tried = blamed.map(
     ({ method }) =>

@@ -27,7 +27,7 @@ interface Known {
   readonly since: number
   seen: number
   /** As it was told; undefined if it was not. */
-  told: Trouble | undefined
+  reported: Trouble | undefined
 }
 
 export class LastingTroubles {
@@ -38,17 +38,17 @@ export class LastingTroubles {
     const news: News[] = []
     for (const [key, troubles] of Map.groupBy(present, (trouble) => trouble.key)) {
       const [first] = troubles
-      const known = this.#known.get(key) ?? { since: now, seen: now, told: undefined }
+      const known = this.#known.get(key) ?? { since: now, seen: now, reported: undefined }
       this.#known.set(key, known)
       known.seen = now
-      if (known.told !== undefined || now - known.since < (first!.afterMs ?? LASTING_MS)) continue
-      known.told = first
+      if (known.reported !== undefined || now - known.since < (first!.afterMs ?? LASTING_MS)) continue
+      known.reported = first
       news.push({ code: first!.code, text: troubles.map(inFull).join('; ') })
     }
-    for (const [key, { seen, told }] of this.#known) {
-      if (seen === now || (told !== undefined && now - seen < CALM_MS)) continue
+    for (const [key, { seen, reported }] of this.#known) {
+      if (seen === now || (reported !== undefined && now - seen < CALM_MS)) continue
       this.#known.delete(key)
-      if (told !== undefined) news.push({ code: told.code, text: `over: ${told.over}` })
+      if (reported !== undefined) news.push({ code: reported.code, text: `over: ${reported.over}` })
     }
     return news
   }

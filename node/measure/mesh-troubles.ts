@@ -79,20 +79,20 @@ export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Tro
 const isBound = ({ options }: ActorEntry): boolean => options.placement?.peer !== undefined
 
 /** `mesh status` names this many waiting actors; `mesh actors` lists all. */
-const WAITING_TOLD = 3
+const WAITING_LISTED = 3
 
 function waitingActors(driver: MeshDriver): readonly Trouble[] {
   let waiting = 0
-  const told: string[] = []
+  const listed: string[] = []
   for (const actor of driver.registry?.actors.values() ?? []) {
     if (actor.status.kind !== 'running' || (isHomeless(actor) && isBound(actor))) continue
     const why = isHomeless(actor) || actor.failures || actor.trials ? whyItWaits(actor, driver) : ''
-    if (why !== '' && ++waiting <= WAITING_TOLD) told.push(why)
+    if (why !== '' && ++waiting <= WAITING_LISTED) listed.push(why)
   }
-  const more = waiting - WAITING_TOLD
-  if (more > 0) told.push(`${more} more actors wait. "mesh actors" lists them`)
+  const more = waiting - WAITING_LISTED
+  if (more > 0) listed.push(`${more} more actors wait. "mesh actors" lists them`)
   const trouble = { key: 'waiting', code: 'ACTORS_WAIT', over: 'no actor waits any more' }
-  return told.map((text) => ({ ...trouble, text }))
+  return listed.map((text) => ({ ...trouble, text }))
 }
 
 /** Empty if it does not, or is about to get a home. */

@@ -8,7 +8,7 @@ import { Questions } from '../questions.ts'
 
 /** Questions and answers are two services: each has one listener. */
 const ASK_SERVICE = 'ask'
-const TELL_SERVICE = 'tell'
+const ANSWER_SERVICE = 'tell'
 
 /** Somebody is looking at a screen, and a healthy peer answers from memory. */
 const ANSWER_MS = 2000
@@ -24,7 +24,7 @@ export class PeerQuestions {
     this.#mesh = mesh
     this.#questions = new Questions({ mesh, clock, service: ASK_SERVICE, timeoutMs: ANSWER_MS })
     mesh.onService(ASK_SERVICE, (from, _boot, body) => void this.#reply(from, body))
-    mesh.onService(TELL_SERVICE, (_from, _boot, body) => {
+    mesh.onService(ANSWER_SERVICE, (_from, _boot, body) => {
       const { id, answer, why } = fieldsOf(body)
       if (typeof id === 'string') this.#questions.hear(id, typeof why === 'string' ? new Error(why) : answer)
     })
@@ -54,7 +54,7 @@ export class PeerQuestions {
         (said) => ({ id, answer: said }),
         (error: unknown) => ({ id, why: textOf(error) }),
       )
-    this.#mesh.sendService(to, { service: TELL_SERVICE, body: answer })
+    this.#mesh.sendService(to, { service: ANSWER_SERVICE, body: answer })
   }
 }
 

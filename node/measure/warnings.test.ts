@@ -55,7 +55,7 @@ async function watched(ofMesh: () => readonly Trouble[] = () => []): Promise<Wat
     ofMesh,
     head: () => 'a',
     freeBytes: async () => 100 * GB,
-    tell: (code, text) => void told.push(`${code} ${text}`),
+    warn: (code, text) => void told.push(`${code} ${text}`),
   })
   ends.push(() => runtime.close())
   const pass = async (seconds: number): Promise<void> => {

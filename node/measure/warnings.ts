@@ -15,7 +15,7 @@ export interface WarningsInit {
   /** Bytes that the peer's disk has left. */
   readonly freeBytes: () => Promise<number>
   /** Called once when a trouble has lasted for a moment, and once when it is over. */
-  readonly tell: (code: string, text: string) => void
+  readonly warn: (code: string, text: string) => void
 }
 
 const DISK_EVERY_MS = 60_000
@@ -61,6 +61,6 @@ export class Warnings {
       ...this.#head.look(this.#init.head(), now),
       ...this.#disk.look(),
     ]
-    for (const { code, text } of this.#lasting.news(this.#present, now)) this.#init.tell(code, text)
+    for (const { code, text } of this.#lasting.news(this.#present, now)) this.#init.warn(code, text)
   }
 }

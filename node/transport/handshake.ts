@@ -188,8 +188,8 @@ export class Handshake {
 
   #introduce(): Introduction {
     const { boot, meshId, name, addresses } = this.#side.introduce()
-    const told = { boot, name: name.slice(0, MAX_TEXT), addresses: addresses.slice(0, MAX_ADDRESSES) }
-    return meshId === undefined ? told : { ...told, meshId }
+    const stated = { boot, name: name.slice(0, MAX_TEXT), addresses: addresses.slice(0, MAX_ADDRESSES) }
+    return meshId === undefined ? stated : { ...stated, meshId }
   }
 
   // H1
@@ -209,12 +209,12 @@ export class Handshake {
     if (!sameBytes(Buffer.from(given), Buffer.from(expected))) throw refuse('WRONG_SECRET')
   }
 
-  #trust(told: Introduction): Introduction {
-    if (peerOfBoot(told.boot) !== this.#side.remote)
+  #trust(stated: Introduction): Introduction {
+    if (peerOfBoot(stated.boot) !== this.#side.remote)
       throw new Stop({ kind: 'failed', detail: 'the peer introduced itself as another' }, 'MALFORMED')
     const own = this.#side.introduce().meshId
-    if (own !== undefined && told.meshId !== undefined && own !== told.meshId) throw refuse('OTHER_MESH')
-    return told
+    if (own !== undefined && stated.meshId !== undefined && own !== stated.meshId) throw refuse('OTHER_MESH')
+    return stated
   }
 }
 

@@ -157,14 +157,14 @@ export class LibP2pNetwork implements Network {
     this.#listening = listening
     this.#gossip = gossip
     this.self = peerId(node.peerId.toString())
-    this.#warnings = new Warnings((code, text) => this.#tell((to) => to.warning(code, text)))
+    this.#warnings = new Warnings((code, text) => this.#notify((to) => to.warning(code, text)))
     this.#discovery = new Discovery((peer, addresses) => void this.#meeting.dial(peer, addresses))
     this.#links = new LinkTable({
       boot: () => options.boot(),
       opened: (link) => this.#opened(link),
       closed: (link, end, replacedBy) => this.#closed(link, end, replacedBy),
     })
-    this.#losses = new Losses((peer, boot) => this.#tell((to) => to.disconnected(peer, boot, true)))
+    this.#losses = new Losses((peer, boot) => this.#notify((to) => to.disconnected(peer, boot, true)))
     this.#meeting = new Meeting({
       node,
       connect,
@@ -181,8 +181,8 @@ export class LibP2pNetwork implements Network {
         }
       },
       events: {
-        message: (link, message) => this.#tell((to) => to.message(link.peer, link.boot, message)),
-        service: (link, frame) => this.#tell((to) => to.service(link.peer, link.boot, frame)),
+        message: (link, message) => this.#notify((to) => to.message(link.peer, link.boot, message)),
+        service: (link, frame) => this.#notify((to) => to.service(link.peer, link.boot, frame)),
         unknown: (link, what) =>
           this.#warnings.warn('BAD_MESSAGE', link.peer, `${this.#called(link)}: ${what}`),
       },
@@ -360,14 +360,14 @@ export class LibP2pNetwork implements Network {
     this.#discovery.drop(link.peer)
     this.#gossip.admit(link.connection)
     this.#options.logger?.debug({ boot: link.boot, name: link.remote.name }, 'link opened')
-    this.#tell((to) => to.connected(link.peer, link.boot))
+    this.#notify((to) => to.connected(link.peer, link.boot))
   }
 
   #closed(link: Link, end: StreamEnd, replacedBy: Link | undefined): void {
     const abandoned = replacedBy?.connection !== link.connection
     if (abandoned) this.#gossip.dismiss(link.peer)
     this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, end }, 'link closed')
-    this.#tell((to) => to.disconnected(link.peer, link.boot, false))
+    this.#notify((to) => to.disconnected(link.peer, link.boot, false))
     // Without its link, the rest of the connection is useless, and a new one is certainly complete.
     if (abandoned) abort(link.connection)
     if (this.#stopped !== undefined || replacedBy !== undefined) return
@@ -387,8 +387,8 @@ export class LibP2pNetwork implements Network {
   #probeTargets(link: Link): ReturnType<typeof probeTargets> {
     const { remoteAddr, direction } = link.connection
     const dialled = direction === 'outbound' ? [remoteAddr.toString()] : []
-    const told = [...link.remote.addresses, ...this.#redialer.addressesOf(link.peer)]
-    return probeTargets([...dialled, ...told], tcpTarget(remoteAddr)?.host)
+    const announced = [...link.remote.addresses, ...this.#redialer.addressesOf(link.peer)]
+    return probeTargets([...dialled, ...announced], tcpTarget(remoteAddr)?.host)
   }
 
   #gossiped(from: string, bytes: Uint8Array): void {
@@ -400,7 +400,7 @@ export class LibP2pNetwork implements Network {
         from,
         `peer ${from} published something that is no list of facts; it was dropped`,
       )
-    else this.#tell((to) => to.gossip(peerId(from), facts))
+    else this.#notify((to) => to.gossip(peerId(from), facts))
   }
 
   #found(found: PeerInfo): void {
@@ -419,7 +419,7 @@ export class LibP2pNetwork implements Network {
     this.#discovery.tick(now)
   }
 
-  #tell(call: (listener: NetworkListener) => void): void {
+  #notify(call: (listener: NetworkListener) => void): void {
     if (this.#stopped !== undefined) return
     try {
       call(this.#listener)

@@ -13,7 +13,7 @@ const EXIT_AFTER_MS = 200
 let net: Testnet | undefined
 let ending: Promise<void> | undefined
 
-const tell = (answer: UpAnswer): void => {
+const send = (answer: UpAnswer): void => {
   if (process.connected) process.send?.(answer)
 }
 
@@ -64,10 +64,10 @@ async function up({ dir, peers, actors }: UpRequest): Promise<void> {
 
 process.once('message', (request: UpRequest) => {
   up(request).then(
-    () => tell({ kind: 'up' }),
+    () => send({ kind: 'up' }),
     (error: unknown) => {
       const { code = 'INTERNAL', message } = error as Error & { code?: string }
-      tell({ kind: 'failed', code, message })
+      send({ kind: 'failed', code, message })
       setTimeout(() => process.exit(1), EXIT_AFTER_MS)
     },
   )

@@ -301,7 +301,7 @@ class Chaos {
       this.#broken = this.#judgeSoFar()
       this.#checkTook = machineNow() - this.#checkedAt
     }
-    this.#tell()
+    this.#reportProgress()
   }
 
   #hear(by: number, { event, detail, at }: PeerEvent): void {
@@ -328,10 +328,10 @@ class Chaos {
 
   #enter(phase: string): void {
     this.#phase = phase
-    this.#tell()
+    this.#reportProgress()
   }
 
-  #tell(): void {
+  #reportProgress(): void {
     this.#options.onProgress?.({
       phase: this.#phase,
       elapsedMs: machineNow() - this.#began,

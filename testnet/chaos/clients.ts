@@ -17,30 +17,34 @@ import {
 } from './workload.ts'
 
 /** Resolves when the event has left the process, which may then be killed. */
-export type TellOperation = (event: OperationEvent) => Promise<void>
+export type ReportOperation = (event: OperationEvent) => Promise<void>
 
 export class Clients {
   readonly #node: Pick<MeshNode, 'call'>
   readonly #plan: DrivePlan
   readonly #workloads: readonly Workload[]
-  readonly #tell: TellOperation
+  readonly #report: ReportOperation
   readonly #running: readonly Promise<void>[]
   #stopped = false
 
-  static async start(node: Pick<MeshNode, 'call'>, plan: DrivePlan, tell: TellOperation): Promise<Clients> {
-    return new Clients(node, plan, await loadWorkloads(plan.workloads, plan.names), tell)
+  static async start(
+    node: Pick<MeshNode, 'call'>,
+    plan: DrivePlan,
+    report: ReportOperation,
+  ): Promise<Clients> {
+    return new Clients(node, plan, await loadWorkloads(plan.workloads, plan.names), report)
   }
 
   private constructor(
     node: Pick<MeshNode, 'call'>,
     plan: DrivePlan,
     workloads: readonly Workload[],
-    tell: TellOperation,
+    report: ReportOperation,
   ) {
     this.#node = node
     this.#plan = plan
     this.#workloads = workloads
-    this.#tell = tell
+    this.#report = report
     this.#running = Array.from({ length: plan.clients }, (_, index) => this.#run(index))
   }
 
@@ -62,7 +66,7 @@ export class Clients {
         this.#begin(client, workload, `${prefix}.${index}-${n}`, random)
       } catch (error) {
         if (!(error instanceof WorkloadError)) throw error
-        void this.#tell({ kind: 'broken', text: error.message })
+        void this.#report({ kind: 'broken', text: error.message })
         break
       }
     }
@@ -81,13 +85,13 @@ export class Clients {
 
   async #operate({ results }: Client, id: string, operation: Operation): Promise<void> {
     const { type, name, method, args } = operation
-    await this.#tell({ kind: 'begun', id, start: machineNow(), operation })
+    await this.#report({ kind: 'begun', id, start: machineNow(), operation })
     try {
       const result = await this.#node.call(type, name, method, args, { timeoutMs: this.#plan.timeoutMs })
       results.set(`${type}/${name}`, result)
-      void this.#tell({ kind: 'ended', id, end: machineNow(), outcome: 'ok', result })
+      void this.#report({ kind: 'ended', id, end: machineNow(), outcome: 'ok', result })
     } catch (error) {
-      void this.#tell({ kind: 'ended', id, end: machineNow(), ...failure(error) })
+      void this.#report({ kind: 'ended', id, end: machineNow(), ...failure(error) })
     }
   }
 }

@@ -222,15 +222,15 @@ class Demo {
   async #look(): Promise<void> {
     if (this.#options.onProgress === undefined) return
     if (this.#net !== undefined) this.#views = await this.#net.views()
-    this.#tell()
+    this.#reportProgress()
   }
 
   #enter(phase: string): void {
     this.#phase = phase
-    this.#tell()
+    this.#reportProgress()
   }
 
-  #tell(): void {
+  #reportProgress(): void {
     const last = this.#tally.kills.at(-1)
     this.#options.onProgress?.({
       phase: this.#phase,

@@ -7,10 +7,10 @@ import type { StoreAnswer, StoreQuestion } from './remote-store.ts'
 import { WatchedDisk } from './watched-disk.ts'
 
 const [directory = ''] = process.argv.slice(2)
-const tell = (answer: StoreAnswer): void => void process.send?.(answer)
+const send = (answer: StoreAnswer): void => void process.send?.(answer)
 
 const walDisk = new WatchedDisk()
-walDisk.onSynced = (path, bytes) => tell({ kind: 'synced', path, bytes })
+walDisk.onSynced = (path, bytes) => send({ kind: 'synced', path, bytes })
 const store = await openHypercoreStore({
   directory,
   random: () => randomBytes(16).toString('hex'),
@@ -22,10 +22,10 @@ const store = await openHypercoreStore({
 process.on('message', ({ id, method, args }: StoreQuestion) => {
   const operation = store[method] as (...args: unknown[]) => Promise<unknown>
   operation.apply(store, [...args]).then(
-    (value) => tell({ kind: 'done', id, value }),
+    (value) => send({ kind: 'done', id, value }),
     (error: Error & { code?: string }) =>
-      tell({ kind: 'failed', id, code: error.code ?? '', text: error.message }),
+      send({ kind: 'failed', id, code: error.code ?? '', text: error.message }),
   )
 })
 process.once('disconnect', () => process.exit())
-tell({ kind: 'open', facts: store.facts, systemBoot: store.systemBoot })
+send({ kind: 'open', facts: store.facts, systemBoot: store.systemBoot })

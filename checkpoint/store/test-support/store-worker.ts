@@ -9,7 +9,7 @@ import { openHypercoreStore } from '../hypercore-store.ts'
 
 const [writerDirectory, keeperDirectory] = process.argv.slice(2)
 const random = () => randomBytes(16).toString('hex')
-const tell = (line: object) => writeSync(1, `${JSON.stringify(line)}\n`)
+const print = (line: object) => writeSync(1, `${JSON.stringify(line)}\n`)
 
 const writer = await openHypercoreStore({
   directory: writerDirectory ?? '',
@@ -21,21 +21,21 @@ const keeper = await openHypercoreStore({
   random,
   writeBufferBytes: 256 * 1024,
 })
-tell({ kind: 'open', writer: writer.facts.storeId, keeper: keeper.facts.storeId })
+print({ kind: 'open', writer: writer.facts.storeId, keeper: keeper.facts.storeId })
 
 async function appendAndIngest(log: LogKey): Promise<never> {
   for (let n = 0; ; n += 1) {
     const block = Buffer.from(`${n} `.repeat(1 + (n % 400)))
     const { length, proof } = await writer.append(log, block)
-    tell({ kind: 'append', log, length })
-    tell({ kind: 'ingest', log, length: await keeper.ingest(log, [proof]) })
+    print({ kind: 'append', log, length })
+    print({ kind: 'ingest', log, length: await keeper.ingest(log, [proof]) })
   }
 }
 
 async function persist(): Promise<never> {
   for (let n = 0; ; n += 1) {
     await keeper.persist({ peers: { [peerId('p')]: [`${n}`] } })
-    tell({ kind: 'persist', n })
+    print({ kind: 'persist', n })
   }
 }
 

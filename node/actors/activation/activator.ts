@@ -187,15 +187,15 @@ export class Activator {
   async #tryStart(): Promise<EndTrial | undefined> {
     const { entry, services, waiting, owner } = this.#init
     const { trials, clock, warn } = services
-    let isTold = false
+    let hasWarned = false
     while (trials.isRestart(entry)) {
       const end = await trials.begin(entry, START)
       if (end !== undefined) return end
       owner.checkStaying()
       const why = setAside(entry, START)
       waiting.report(why)
-      if (!isTold) warn(entry, 'an actor waits', new Error(why))
-      isTold = true
+      if (!hasWarned) warn(entry, 'an actor waits', new Error(why))
+      hasWarned = true
       await sleep(clock, SET_ASIDE_LOOK_MS)
       owner.checkStaying()
     }

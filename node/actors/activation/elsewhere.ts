@@ -7,7 +7,7 @@ import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { sleep } from '../../timing.ts'
-import { OWN_CALLS } from '../type/reserved.ts'
+import { SYSTEM_CALLS } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
 /**
@@ -29,7 +29,7 @@ export class Elsewhere {
 
   /** Why the method has to wait for another home; undefined if it runs here, or no other peer has it either. */
   moveFor({ key: actor, epoch }: ActorEntry, info: TypeInfo, method: string): string | undefined {
-    if (info.allMethods.has(method) || OWN_CALLS.has(method)) return undefined
+    if (info.allMethods.has(method) || SYSTEM_CALLS.has(method)) return undefined
     const to = this.#mesh.homeWith(actor, method)
     if (to === undefined) return undefined
     if (!this.#asked.has(actor)) {

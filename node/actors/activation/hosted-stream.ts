@@ -4,7 +4,7 @@
 //     changes the state, the next item is never sent.
 //  S2 No item leaves before the state that it depends on is acknowledged (guarantees G5), and the journal confirmed
 //     after the start.
-//  S3 Items are numbered and kept until the caller has taken them. With SERIES_ITEMS or SERIES_BYTES of them, the
+//  S3 Items are numbered and kept until the caller has taken them. With STREAM_ITEMS or STREAM_BYTES of them, the
 //     generator waits. If items were lost with a link, the caller asks for them again.
 //  S4 A generator ends when its caller ends it, when the caller's peer is silent for too long, or when the actor's life
 //     here is over.
@@ -17,7 +17,7 @@ import type { Waits } from '../call/waits.ts'
 import { type Executor, ExecutorLost, type GeneratorRun, type Version } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
-import { SERIES_BYTES, SERIES_ITEMS, SERIES_SILENT_MS } from '../messages/stream-limits.ts'
+import { STREAM_BYTES, STREAM_ITEMS, STREAM_SILENT_MS } from '../messages/stream-limits.ts'
 import { publishRun } from './measured.ts'
 
 export interface HostedStreamInit {
@@ -158,7 +158,7 @@ export class HostedStream {
 
   /** S3 */
   get #isFull(): boolean {
-    return !this.#over && (this.#kept.length >= SERIES_ITEMS || this.#bytes >= SERIES_BYTES)
+    return !this.#over && (this.#kept.length >= STREAM_ITEMS || this.#bytes >= STREAM_BYTES)
   }
 
   #nextRoom(): Promise<void> {
@@ -180,8 +180,8 @@ export class HostedStream {
 
   #watch(): void {
     const { clock } = this.#init
-    this.#timer = clock.setTimer(SERIES_SILENT_MS, () => {
-      if (clock.now() - this.#lastHeard >= SERIES_SILENT_MS) this.close()
+    this.#timer = clock.setTimer(STREAM_SILENT_MS, () => {
+      if (clock.now() - this.#lastHeard >= STREAM_SILENT_MS) this.close()
       else this.#watch()
     })
   }

@@ -85,7 +85,7 @@ export class Exchange {
   }
 
   /** Sends a frame to another peer. Best effort: the waiting peer repeats it. */
-  tell(to: PeerId, frame: ProbeFrame | RefuseFrame): void {
+  notify(to: PeerId, frame: ProbeFrame | RefuseFrame): void {
     this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })
   }
 

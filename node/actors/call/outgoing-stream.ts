@@ -18,7 +18,7 @@ import { Signal } from '../../timing.ts'
 import type { Awaited } from '../messages/cycle-frames.ts'
 import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
-import { SERIES_ALIVE_MS, SERIES_BYTES, SERIES_ITEMS } from '../messages/stream-limits.ts'
+import { STREAM_ALIVE_MS, STREAM_BYTES, STREAM_ITEMS } from '../messages/stream-limits.ts'
 import { cancelled, deleted, lostInStream } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { unlessAborted } from './cancellation.ts'
@@ -54,8 +54,8 @@ export class OutgoingStream implements Waiting, Listener {
   /** Numbers of items in this life: received, taken by the caller, and reported as taken. */
   #received = 0
   #taken = 0
-  #told = 0
-  #untoldBytes = 0
+  #reported = 0
+  #unreportedBytes = 0
   #end: { readonly count: number; readonly error: ErrorFrame | undefined } | undefined
   #failure: Error | undefined
   #askedAt = -1
@@ -136,9 +136,9 @@ export class OutgoingStream implements Waiting, Listener {
 
   #take(item: Uint8Array): void {
     this.#taken++
-    this.#untoldBytes += item.length
-    const untold = this.#taken - this.#told
-    if (untold >= SERIES_ITEMS / 2 || this.#untoldBytes >= SERIES_BYTES / 2) this.#report(false) // I3
+    this.#unreportedBytes += item.length
+    const unreported = this.#taken - this.#reported
+    if (unreported >= STREAM_ITEMS / 2 || this.#unreportedBytes >= STREAM_BYTES / 2) this.#report(false) // I3
   }
 
   #isOver(): boolean {
@@ -255,8 +255,8 @@ export class OutgoingStream implements Waiting, Listener {
   #report(again: boolean): void {
     if (this.#opened === undefined) return
     const { token, boot } = this.#opened
-    this.#told = this.#taken
-    this.#untoldBytes = 0
+    this.#reported = this.#taken
+    this.#unreportedBytes = 0
     const { exchange } = this.#services
     const { key } = this.#init.target
     exchange.more(peerOfBoot(boot), { t: 'more', token, actor: key, taken: this.#taken, again })
@@ -264,7 +264,7 @@ export class OutgoingStream implements Waiting, Listener {
 
   #keepAlive(): void {
     this.#timer?.cancel()
-    this.#timer = this.#services.clock.setTimer(SERIES_ALIVE_MS, () => {
+    this.#timer = this.#services.clock.setTimer(STREAM_ALIVE_MS, () => {
       this.#report(this.#arrived.length === 0)
       this.#keepAlive()
     })

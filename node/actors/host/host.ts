@@ -40,7 +40,7 @@ const SCAN_REST = 9
  */
 const CLOSE_MS = 4000
 /** The part of it for objects with something to do at their end. */
-const CLOSE_TOLD_MS = 3000
+const CLOSE_HOOKS_MS = 3000
 /** The part of it for running calls. */
 const CLOSE_CALLS_MS = 1500
 
@@ -231,8 +231,8 @@ export class Host {
     const close = (all: readonly Activation[]): Promise<unknown> =>
       Promise.allSettled(all.map((activation) => activation.close(reason, late.promise)))
     const closeAll = async (): Promise<void> => {
-      const told = [...this.#activations.values()].filter(({ info }) => info?.hooks.has('onDeactivate'))
-      await within(clock, close(told), CLOSE_TOLD_MS, undefined)
+      const withHook = [...this.#activations.values()].filter(({ info }) => info?.hooks.has('onDeactivate'))
+      await within(clock, close(withHook), CLOSE_HOOKS_MS, undefined)
       this.#isClosing = true
       await Promise.all([this.#init.trials.close(), close([...this.#activations.values()])])
     }

@@ -269,7 +269,7 @@ function recordsOf(line: HistoryLine, isHidden: boolean): readonly HistoryRecord
   const common = { epoch, at: at === 0 ? undefined : at }
   const own = {
     ...common,
-    ...told(line.method, line.caller, kind === 'delta' ? (isHidden ? 'encrypted' : 'agenda') : kind),
+    ...originOf(line.method, line.caller, kind === 'delta' ? (isHidden ? 'encrypted' : 'agenda') : kind),
     record: sequence,
     bytes,
     whole: kind !== 'delta',
@@ -280,7 +280,7 @@ function recordsOf(line: HistoryLine, isHidden: boolean): readonly HistoryRecord
     .filter(([record]) => record !== sequence)
     .map(([record, method, caller]) => ({
       ...common,
-      ...told(method, caller, 'agenda'),
+      ...originOf(method, caller, 'agenda'),
       record,
       bytes: 0,
       whole: false,
@@ -291,7 +291,7 @@ function recordsOf(line: HistoryLine, isHidden: boolean): readonly HistoryRecord
 }
 
 /** Decodes `#<kind> <detail>`, which cannot be the name of a method. */
-function told(
+function originOf(
   did: string,
   caller: CallerId | null,
   otherwise: HistoryKind,

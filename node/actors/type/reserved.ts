@@ -35,4 +35,4 @@ export const STATE = '#state'
 /** `[state, of, version]`: brings the first state of an actor that was created as a copy. `of`: the original. */
 export const BECOME = '#become'
 
-export const OWN_CALLS: ReadonlySet<string> = new Set([RESTORE, STATE, BECOME])
+export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, STATE, BECOME])

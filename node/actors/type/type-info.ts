@@ -11,7 +11,7 @@ import { erasedIn } from './erased-words.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { type KeptHistory, keptHistoryOf } from './kept-history.ts'
 import { checkLabels, placementOf } from './placement.ts'
-import { BUILT_IN, isReserved, OWN_CALLS } from './reserved.ts'
+import { BUILT_IN, isReserved, SYSTEM_CALLS } from './reserved.ts'
 import { nameOf } from './type-names.ts'
 
 export interface TypeInfo {
@@ -270,7 +270,7 @@ export type How = 'call' | 'stream' | 'system' | 'alarm'
 
 /** Throws UnknownMethodError, also if a generator is called like an ordinary method, or an ordinary method like a generator. */
 export function checkMethod(info: TypeInfo, method: string, how: How): void {
-  if (how === 'system' && OWN_CALLS.has(method)) return
+  if (how === 'system' && SYSTEM_CALLS.has(method)) return
   if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) {
     const isStream = info.generators.has(method)
     if (isStream === (how === 'stream')) return

@@ -11,7 +11,7 @@ import {
   UnknownMethodError,
 } from '../api/errors.ts'
 import type { ServiceFrame } from '../ports.ts'
-import { SERIES_BYTES, SERIES_ITEMS, SERIES_SILENT_MS } from './messages/stream-limits.ts'
+import { STREAM_BYTES, STREAM_ITEMS, STREAM_SILENT_MS } from './messages/stream-limits.ts'
 import { FakeMesh, hostOf, type NodeInit } from './test-support/fake-mesh.ts'
 
 interface Numbers {
@@ -200,24 +200,24 @@ describe('generators', () => {
     const mesh = await start()
     const items = from(mesh).count(10_000)[Symbol.asyncIterator]()
     await mesh.clock.until(items.next())
-    await mesh.clock.run(5 * SERIES_SILENT_MS) // the caller takes nothing, but is still there
-    expect(produced.length).toBeLessThanOrEqual(SERIES_ITEMS + 1)
+    await mesh.clock.run(5 * STREAM_SILENT_MS) // the caller takes nothing, but is still there
+    expect(produced.length).toBeLessThanOrEqual(STREAM_ITEMS + 1)
     for (let n = 1; n < 100; n++) expect((await mesh.clock.until(items.next())).value).toBe(n)
-    expect(produced.length).toBeLessThanOrEqual(100 + SERIES_ITEMS)
+    expect(produced.length).toBeLessThanOrEqual(100 + STREAM_ITEMS)
     await mesh.clock.until(items.return!())
   })
 
   test('hosted-stream S3: the size of these items is limited as well, but a single item may be larger', async () => {
     const mesh = await start()
-    const bytes = SERIES_BYTES / 4
+    const bytes = STREAM_BYTES / 4
     const items = from(mesh).count(100, bytes)[Symbol.asyncIterator]()
     await mesh.clock.until(items.next())
     await mesh.clock.run(1000)
     expect(produced.length).toBeLessThanOrEqual(6)
     await mesh.clock.until(items.return!())
-    const large = await mesh.clock.until(collect(from(mesh).count(5, 3 * SERIES_BYTES)))
+    const large = await mesh.clock.until(collect(from(mesh).count(5, 3 * STREAM_BYTES)))
     expect(large.map((item) => [(item as Uint8Array).length, (item as Uint8Array)[0]])).toEqual(
-      range(5).map((n) => [3 * SERIES_BYTES, n]),
+      range(5).map((n) => [3 * STREAM_BYTES, n]),
     )
   })
 
@@ -250,7 +250,7 @@ describe('generators', () => {
     const items = from(mesh).heed()[Symbol.asyncIterator]()
     await mesh.clock.until(items.next())
     mesh.crash('a')
-    await mesh.clock.run(2 * SERIES_SILENT_MS)
+    await mesh.clock.run(2 * STREAM_SILENT_MS)
     expect(ended).toEqual(['heed'])
   })
 
