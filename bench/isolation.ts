@@ -16,15 +16,15 @@ export class Here extends Actor<{ n: number }> {
     return ++this.state.n
   }
 }
-export class Apart extends Here {
+export class InThread extends Here {
   static readonly options = { isolation: { worker: import.meta.url } } as const
 }
 
 async function measure(): Promise<void> {
   const dataDir = mkdtempSync(join(tmpdir(), 'isolation-'))
-  const node = await createNode({ dataDir, actors: { Here, Apart } })
+  const node = await createNode({ dataDir, actors: { Here, InThread } })
   try {
-    for (const type of [Here, Apart]) {
+    for (const type of [Here, InThread]) {
       await node.actor(type, 'first').add()
       const before = process.memoryUsage().rss
       const began = performance.now()
@@ -36,7 +36,7 @@ async function measure(): Promise<void> {
       for (let n = 0; n < CALLS; n++) await node.actor(type, '0').add()
       const callMs = (performance.now() - calls) / CALLS
       process.stdout.write(
-        `${type.name.padEnd(6)} ${mb.toFixed(1)} MB and ${startMs.toFixed(0)} ms for the first call of each, ${callMs.toFixed(2)} ms a call\n`,
+        `${type.name.padEnd(8)} ${mb.toFixed(1)} MB and ${startMs.toFixed(0)} ms for the first call of each, ${callMs.toFixed(2)} ms a call\n`,
       )
     }
   } finally {

@@ -8,7 +8,7 @@ import { SCENARIOS, type Scenario, type ScenarioName } from '../testnet/chaos/sc
 import { availabilityTable } from './helpers/chaos-text.ts'
 import { withoutDump } from './helpers/testnet-errors.ts'
 
-export interface Trial extends JudgedFault {
+export interface ScenarioTrial extends JudgedFault {
   readonly scenario: ScenarioName
   readonly seed: number
 }
@@ -17,7 +17,7 @@ export interface TrialsReport {
   /** All trials took place, none broke a promise, and waits were within their bounds unless the machine was too busy. */
   readonly ok: boolean
   readonly scenarios: Readonly<Partial<Record<ScenarioName, Figures>>>
-  readonly trials: readonly Trial[]
+  readonly trials: readonly ScenarioTrial[]
   /** Broken promises, trials that did not recover, and meshes that did not start. */
   readonly problems: readonly string[]
 }
@@ -31,7 +31,7 @@ export async function runTrials(
   { names, ...options }: TrialOptions & { readonly names: readonly ScenarioName[] },
   print: (text: string) => void,
 ): Promise<TrialsReport> {
-  const [trials, problems]: [Trial[], string[]] = [[], []]
+  const [trials, problems]: [ScenarioTrial[], string[]] = [[], []]
   const scenarios: Partial<Record<ScenarioName, Figures>> = {}
   for (const name of names) {
     print(`${name}: ${SCENARIOS[name].text}\n`)
@@ -47,7 +47,7 @@ export async function runTrials(
     }
     scenarios[name] = figuresOf(trials.filter(({ scenario }) => scenario === name))
   }
-  const isGood = ({ breaches, isBusy }: Trial): boolean => isBusy || breaches.length === 0
+  const isGood = ({ breaches, isBusy }: ScenarioTrial): boolean => isBusy || breaches.length === 0
   const ok = problems.length === 0 && trials.length === options.times * names.length && trials.every(isGood)
   return { ok, scenarios, trials, problems }
 }
@@ -72,7 +72,7 @@ async function runOnOneMesh(
   }
 }
 
-function textOf({ scenario, seed, breaches, isBusy }: Trial): string {
+function textOf({ scenario, seed, breaches, isBusy }: ScenarioTrial): string {
   const busy = isBusy && breaches.length > 0 ? ' (the machine was too busy to tell)' : ''
   const found = breaches.map((text) => `\n  ${text}`).join('')
   return `${scenario}, seed ${seed}${busy}:${found || ' within all bounds'}\n`

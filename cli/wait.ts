@@ -17,7 +17,7 @@ const POLL_MS = 100
 const MAX_LISTED = 3
 
 /** A node's answers about its mesh at one moment. */
-export interface Seen {
+export interface MeshAnswers {
   readonly status: NodeStatus
   readonly members: readonly MemberStatus[]
   readonly actors: readonly ActorStatus[]
@@ -27,7 +27,7 @@ export interface Condition {
   /** The condition as the user wrote it. */
   readonly name: string
   /** The present value, or undefined if the condition holds. */
-  readonly lacks: (seen: Seen) => string | undefined
+  readonly lacks: (seen: MeshAnswers) => string | undefined
 }
 
 interface Options extends CommonOptions {
@@ -128,14 +128,14 @@ const members = (wanted: number): Condition => ({
   },
 })
 
-function headless({ status, members }: Seen): string | undefined {
+function headless({ status, members }: MeshAnswers): string | undefined {
   const { head } = status
   if (head === null) return 'no peer is known as the head'
   const liveness = members.find(({ peerId }) => peerId === head.peerId)?.liveness ?? 'unknown'
   return liveness === 'alive' ? undefined : `the head ${head.name} is ${liveness}`
 }
 
-function lackingCopies({ status: { registrySafe }, members, actors }: Seen): string | undefined {
+function lackingCopies({ status: { registrySafe }, members, actors }: MeshAnswers): string | undefined {
   const lacking = notWhole({ members, actors })
   if (lacking.length === 0)
     return registrySafe ? undefined : 'the registry has fewer live keepers than it could'

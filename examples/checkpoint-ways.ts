@@ -51,7 +51,7 @@ export class InKv extends Actor<Record<string, never>> {
 }
 
 /** 4. "Write the state to an actor placed on the head node": this actor follows the head, and is as durable as any other. */
-export class Checkpoints extends Actor<{ sums: Record<string, Sum> }> {
+export class SavedSums extends Actor<{ sums: Record<string, Sum> }> {
   static readonly options: ActorOptionsInput = { home: 'head', readOnly: ['load'] }
   override state = { sums: {} as Record<string, Sum> }
   load(name: string): Sum {
@@ -64,7 +64,7 @@ export class Checkpoints extends Actor<{ sums: Record<string, Sum> }> {
 export class OnTheHead extends Actor<Record<string, never>> {
   override state = {}
   async process(n: number, value: number): Promise<number> {
-    const checkpoints = this.context.actor(Checkpoints, 'all')
+    const checkpoints = this.context.actor(SavedSums, 'all')
     const sum = add(await checkpoints.load(this.context.name), n, value)
     await checkpoints.save(this.context.name, sum)
     return sum.total
@@ -99,7 +99,7 @@ async function through(
 }
 
 export async function main(): Promise<readonly number[]> {
-  const mesh = await startLocalMesh(8, [...WAYS.map(([, type]) => type as ActorClass), Checkpoints])
+  const mesh = await startLocalMesh(8, [...WAYS.map(([, type]) => type as ActorClass), SavedSums])
   try {
     const down = new Set<MeshNode>()
     for (const node of mesh.nodes) {

@@ -8,7 +8,7 @@ import type { MissingLink } from './api/node.ts'
 import type { PeerRef } from './api/status.ts'
 import { type Attempt, isOfOneMachine, refusalText } from './transport/index.ts'
 
-export interface Seen {
+export interface SeenPeers {
   readonly self: PeerId
   readonly members: readonly Member[]
   /** Peers that this one tries to reach, with the result of the last attempt. */
@@ -28,7 +28,7 @@ const BAD_LINK = {
 
 type Why = Pick<MissingLink, 'cause' | 'help'>
 
-export function missingLinks({ self, members, dials, refOf }: Seen): readonly MissingLink[] {
+export function missingLinks({ self, members, dials, refOf }: SeenPeers): readonly MissingLink[] {
   const known = new Map(members.map((member) => [member.peer, member]))
   const { apart } = new Reach(members.filter(({ liveness }) => isLive(liveness)))
   const isLocal = (peer: PeerId): boolean =>

@@ -14,7 +14,7 @@ export interface Owed {
   readonly what: string
 }
 
-export class History {
+export class LedgerHistory {
   readonly wrong: string[] = []
   readonly lives = new Lives()
   readonly #appends = new Map<string, Map<string, ListOperation & { kind: 'append' }>>()

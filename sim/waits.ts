@@ -15,7 +15,7 @@ interface Client {
   longestMs: number
 }
 
-export class Waits {
+export class WaitTimes {
   readonly #clock: VirtualClock
   readonly #clients: readonly Client[]
 
@@ -47,15 +47,15 @@ export class Waits {
 }
 
 /** Each of these peers calls each of the actors. */
-export const calls = (at: ActorMesh, from: readonly PeerId[], actors: readonly string[]): Waits =>
-  new Waits(
+export const calls = (at: ActorMesh, from: readonly PeerId[], actors: readonly string[]): WaitTimes =>
+  new WaitTimes(
     at.mesh.clock,
     from.flatMap((id) => actors.map((actor) => () => at.send(id, actor, 'size'))),
   )
 
 /** Each of these peers issues commands to the head. */
-export const commands = (at: ActorMesh, from: readonly PeerId[]): Waits =>
-  new Waits(
+export const commands = (at: ActorMesh, from: readonly PeerId[]): WaitTimes =>
+  new WaitTimes(
     at.mesh.clock,
     from.map((id) => () => at.mesh.peers.get(id)!.driver.command({ kind: 'noop' })),
   )

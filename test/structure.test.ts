@@ -8,6 +8,7 @@ import { checkRuleCodes } from './rule-codes.ts'
 import { blank, type SourceFile, type Violation } from './source-text.ts'
 import {
   checkAll,
+  checkClassNames,
   checkConfinement,
   checkDefaultExports,
   checkFileCycles,
@@ -124,6 +125,11 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
     'a document cites a rule that the file has not',
     checkRuleCodes,
     [at('docs/x.md', 'K1 and K2 in\n`mesh/keeper.ts` say so.'), at('mesh/keeper.ts', '// K1 It keeps.')],
+  ],
+  [
+    'two classes of one name',
+    checkClassNames,
+    ['mesh/x.ts', 'node/y.ts'].map((path) => at(path, 'export class A {}')),
   ],
   ['a comment names a file that is gone', checkMentions, [at('node/x.ts', '// As in gone.ts.')]],
   ['node: in the protocol', checkPurity, [at('mesh/x.ts', "import { hash } from 'node:crypto'")]],

@@ -150,6 +150,22 @@ export function checkFolderSizes(files: readonly SourceFile[]): Violation[] {
     }))
 }
 
+/** A search for an exported class of the package must find one class. */
+export function checkClassNames(files: readonly SourceFile[]): Violation[] {
+  const first = new Map<string, string>()
+  return files
+    .filter(
+      ({ path }) => folderOf(path) in MAY_IMPORT && folderOf(path) !== 'sim' && isCode(path) && !isTest(path),
+    )
+    .flatMap(({ path, text }) =>
+      [...codeOf(text).matchAll(/^export (?:abstract )?class (\w+)/gm)].flatMap(([, name]) => {
+        const other = first.get(name!)
+        first.set(name!, other ?? path)
+        return other === undefined ? [] : [{ rule: 'class name', path, detail: `${other} has a ${name} too` }]
+      }),
+    )
+}
+
 /** Files that comments name must exist. A comment can use the whole path or its end. */
 export function checkMentions(files: readonly SourceFile[]): Violation[] {
   const ends = new Set(
@@ -248,6 +264,7 @@ export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkFolderCycles(files),
   ...checkFileCycles(files),
   ...checkFolderSizes(files),
+  ...checkClassNames(files),
   ...checkMentions(files),
   ...checkRuleCodes(files),
   ...checkPurity(files),

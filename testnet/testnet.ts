@@ -15,7 +15,7 @@ import { basename, join } from 'node:path'
 import type { OperationEvent } from './chaos/workload.ts'
 import { fillDisk } from './disk/full.ts'
 import type { LoadPlan, LoadReport, PeerEvent, PeerOptions, PeerSnapshot } from './ipc.ts'
-import type { Links } from './links/links.ts'
+import type { TestnetLinks } from './links/links.ts'
 import { ProxiedLinks } from './links/proxied.ts'
 import { packetsHere } from './packets/available.ts'
 import { RoutedLinks } from './packets/routed.ts'
@@ -74,7 +74,7 @@ export async function createTestnet(size: number, options: TestnetOptions = {}):
   }
 }
 
-async function linksFor(size: number, { links }: TestnetOptions): Promise<Links | undefined> {
+async function linksFor(size: number, { links }: TestnetOptions): Promise<TestnetLinks | undefined> {
   if (typeof links !== 'string') return links ? ProxiedLinks.open(size) : undefined
   const found = packetsHere()
   if ('missing' in found) throw new Error(`no packets can be lost here: ${found.missing}`)
@@ -85,11 +85,11 @@ export class Testnet {
   readonly dir: string
   readonly peers: readonly Peer[]
   readonly #options: TestnetOptions
-  readonly #links: Links | undefined
+  readonly #links: TestnetLinks | undefined
   #invite: string | undefined
   #ended = false
 
-  constructor(size: number, options: TestnetOptions, links?: Links) {
+  constructor(size: number, options: TestnetOptions, links?: TestnetLinks) {
     this.#options = options
     this.#links = links
     this.dir = options.dir ?? mkdtempSync(join(tmpdir(), 'mesh-testnet-'))
@@ -111,7 +111,7 @@ export class Testnet {
   }
 
   /** The links between the peers; only with the option `links`. */
-  get links(): Links {
+  get links(): TestnetLinks {
     if (this.#links === undefined) throw new Error('this testnet was made without the option `links: true`')
     return this.#links
   }

@@ -54,13 +54,13 @@ export function isSettled(views: readonly PeerView[]): boolean {
 }
 
 /** What one peer knows of members and actors. */
-export type Seen = Pick<PeerSnapshot, 'members' | 'actors'>
+export type SeenMesh = Pick<PeerSnapshot, 'members' | 'actors'>
 
 /**
  * The actors that lack something, as one peer sees it: they should run but have no live host, or have fewer live copies
  * than they ask for and could have, or so few that no other copy may be lost. Daemons whose peer is away do not count.
  */
-export function notWhole({ members, actors }: Seen): readonly ActorStatus[] {
+export function notWhole({ members, actors }: SeenMesh): readonly ActorStatus[] {
   const there = members.filter(({ liveness }) => liveness === 'alive')
   const alive = new Set(there.map(({ peerId }) => peerId))
   const able = there.filter(({ keep }) => keep).length
@@ -79,7 +79,7 @@ export function notWhole({ members, actors }: Seen): readonly ActorStatus[] {
   )
 }
 /** No actor and no registry copy is missing, so the mesh can recover from the loss of another peer. */
-export const isWhole = ({ status, ...seen }: Pick<PeerSnapshot, keyof Seen | 'status'>): boolean =>
+export const isWhole = ({ status, ...seen }: Pick<PeerSnapshot, keyof SeenMesh | 'status'>): boolean =>
   status.registrySafe && notWhole(seen).length === 0
 
 /** The running peers see each other, agree on a head, and have no copy to make. */
@@ -87,7 +87,7 @@ export const isWholeNow = (views: readonly PeerView[]): boolean =>
   isSettled(views) && answering(views).every(({ seen }) => isWhole(seen))
 
 /** Live peers that keep the actor. */
-export const copiesOf = ({ keepers }: ActorStatus, members: Seen['members']): number =>
+export const copiesOf = ({ keepers }: ActorStatus, members: SeenMesh['members']): number =>
   keepers.filter(({ peerId }) => members.some((each) => each.peerId === peerId && each.liveness === 'alive'))
     .length
 

@@ -1,12 +1,12 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import type { ActorKey } from '../mesh-types.ts'
-import { CIPHER_OVERHEAD_BYTES, Cipher, type Place } from './cipher.ts'
+import { CIPHER_OVERHEAD_BYTES, Cipher, type CipherPlace } from './cipher.ts'
 import type { RecordKind } from './records.ts'
 
 const key = (fill: number): Uint8Array => new Uint8Array(32).fill(fill)
 const cipher = new Cipher(key(1))
-const record = (change: object = {}): Place => ({
+const record = (change: object = {}): CipherPlace => ({
   what: 'record',
   actor: 'A/a' as ActorKey,
   incarnation: 1,
@@ -34,7 +34,7 @@ test('E1 a text can be decrypted at its own place, and at no other', () => {
       expect(() => cipher.decrypt(record(read), encrypted)).toThrow(/belongs somewhere else/)
     }),
   )
-  const init: Place = { what: 'init', actor: 'A/a' as ActorKey }
+  const init: CipherPlace = { what: 'init', actor: 'A/a' as ActorKey }
   expect(() => cipher.decrypt(record(), cipher.encrypt(init, text('x')))).toThrow(/belongs somewhere else/)
 })
 

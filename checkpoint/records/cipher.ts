@@ -33,7 +33,7 @@ const TAG_BYTES = 16
 export const CIPHER_OVERHEAD_BYTES = 1 + NONCE_BYTES + TAG_BYTES
 
 /** The place of an encrypted text (E1). */
-export type Place =
+export type CipherPlace =
   | ({ readonly what: 'record' } & RecordHead)
   | ({ readonly what: 'part'; readonly part: number; readonly parts: number } & RecordHead)
   /** The arguments of the actor's first start. */
@@ -58,7 +58,7 @@ export class Cipher {
     this.keyId = this.#derive('key id', new Uint8Array()).toString('hex').slice(0, 32)
   }
 
-  encrypt(place: Place, text: Uint8Array): Uint8Array {
+  encrypt(place: CipherPlace, text: Uint8Array): Uint8Array {
     const nonce = this.#random(NONCE_BYTES)
     const gcm = createCipheriv('aes-256-gcm', this.#keyOf(nonce), nonce.subarray(HALF_BYTES)) // E2
     gcm.setAAD(bytesOf(place)) // E1
@@ -67,7 +67,7 @@ export class Cipher {
   }
 
   /** Throws {@link UndecipherableText} (E3). */
-  decrypt(place: Place, bytes: Uint8Array): Uint8Array {
+  decrypt(place: CipherPlace, bytes: Uint8Array): Uint8Array {
     if (bytes[0] !== versionOf(place) || bytes.length < CIPHER_OVERHEAD_BYTES)
       throw new UndecipherableText(`${textOf(place)} is not encrypted as it should be`)
     const nonce = bytes.subarray(1, 1 + NONCE_BYTES)
@@ -100,10 +100,10 @@ export class Cipher {
 /** Whether the bytes are one part of a record whose parts are encrypted one by one. */
 export const isEncryptedPart = (bytes: Uint8Array): boolean => bytes[0] === PART_VERSION
 
-const versionOf = ({ what }: Place): number => (what === 'part' ? PART_VERSION : VERSION)
+const versionOf = ({ what }: CipherPlace): number => (what === 'part' ? PART_VERSION : VERSION)
 
 /** Different places have different bytes. */
-const bytesOf = (place: Place): Uint8Array =>
+const bytesOf = (place: CipherPlace): Uint8Array =>
   Buffer.from(
     JSON.stringify(
       place.what === 'init'
@@ -115,7 +115,7 @@ const bytesOf = (place: Place): Uint8Array =>
     ),
   )
 
-const textOf = (place: Place): string =>
+const textOf = (place: CipherPlace): string =>
   place.what === 'init'
     ? `the first arguments of ${place.actor}`
     : `record ${place.sequence} of ${place.actor}, of its epoch ${place.epoch},`

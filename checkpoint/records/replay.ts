@@ -13,7 +13,7 @@ import { type BlockEntry, decodeDelta, decodeSnapshot, type RecordKind, readHead
 import type { MakeRef } from './reference.ts'
 import { atOnce, type Sliced } from './slices.ts'
 
-export interface Restored {
+export interface Replayed {
   readonly state: object
   readonly calls: CallTable
   readonly agenda: Agenda
@@ -68,7 +68,7 @@ export const replay = (
   makeRef?: MakeRef,
   cipher?: Cipher,
   upTo?: number,
-): Restored | undefined => atOnce(replaying(life, blocks, makeRef, cipher, upTo))
+): Replayed | undefined => atOnce(replaying(life, blocks, makeRef, cipher, upTo))
 
 /** The same in slices of work. */
 export function* replaying(
@@ -77,7 +77,7 @@ export function* replaying(
   makeRef?: MakeRef,
   cipher?: Cipher,
   upTo = Number.POSITIVE_INFINITY,
-): Sliced<Restored | undefined> {
+): Sliced<Replayed | undefined> {
   const records = wholeRecords(life, blocks).filter(({ entry }) => entry.sequence <= upTo)
   const start = records.findLastIndex((record) => record.entry.kind !== 'delta')
   if (start < 0) return undefined

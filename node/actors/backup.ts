@@ -7,7 +7,7 @@ import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { encode } from '../../checkpoint/records/codec.ts'
 import { readHeader } from '../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
-import { type Restored, replay } from '../../checkpoint/records/replay.ts'
+import { type Replayed, replay } from '../../checkpoint/records/replay.ts'
 import { reasonOf } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { ActorKey, LogKey } from '../../mesh/ids.ts'
@@ -93,7 +93,7 @@ export class Backups {
     else await client().call(target, RESTORE, [first], options, 'system')
   }
 
-  async #stateIn(file: string, actor: ActorKey): Promise<Restored & { readonly entry: ActorEntry }> {
+  async #stateIn(file: string, actor: ActorKey): Promise<Replayed & { readonly entry: ActorEntry }> {
     const { mesh, store, makeRef, cipher } = this.#init
     let entry: ActorEntry | undefined
     const blocks = new Map<LogKey, Uint8Array[]>()

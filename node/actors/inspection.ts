@@ -3,7 +3,7 @@
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../mesh/ids.ts'
 import type { Saved } from './activation/activation-log.ts'
-import type { Look } from './activation/activity.ts'
+import type { ActivityDetails } from './activation/activity.ts'
 import type { Home } from './host/home.ts'
 import type { HistoryReader, RecordedState } from './journal/history-reader.ts'
 
@@ -27,7 +27,7 @@ export class Inspection {
   }
 
   /** What an actor of this host is doing; undefined if it is not in memory. */
-  look(actor: ActorKey): Look | undefined {
+  look(actor: ActorKey): ActivityDetails | undefined {
     return this.#init.home().host.look(actor)
   }
 

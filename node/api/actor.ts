@@ -213,7 +213,7 @@ type Answered<Result> = [Result] extends [never]
 export type ActorRef<A extends AnyActor> = {
   readonly [K in keyof A as MethodName<A, K>]: Method<A[K]>
 } & RefMembers<ActorRef<A>, ReceiptRef<A>> &
-  Sending<SendRef<A>>
+  WithSend<SendRef<A>>
 
 type WithReceipt<F> = F extends (...args: infer Args) => Promise<infer Value>
   ? (...args: Args) => Promise<Receipted<Value>>
@@ -223,7 +223,7 @@ type WithReceipt<F> = F extends (...args: infer Args) => Promise<infer Value>
 export type ReceiptRef<A extends AnyActor> = {
   readonly [K in keyof A as MethodName<A, K>]: WithReceipt<Method<A[K]>>
 } & RefMembers<ActorRef<A>, ReceiptRef<A>, ReceiptRef<A>> &
-  Sending<SendRef<A>>
+  WithSend<SendRef<A>>
 
 /** Generators cannot be one-way calls. */
 type OneWay<F> = F extends (...args: infer Args) => infer Result
@@ -240,7 +240,7 @@ export type SendRef<A extends AnyActor> = {
 /** One-way calls to an actor whose class the caller does not have. */
 export type AnySendRef = { readonly [method: string]: (...args: unknown[]) => Promise<void> }
 
-export interface Sending<Methods> {
+export interface WithSend<Methods> {
   /**
    * One-way calls. Inside a method of an actor they are durable: `ref.send.method(…)` resolves at once, and the call
    * becomes part of the running call's change. It leaves once that change is durable, and takes effect exactly once, in
@@ -256,7 +256,7 @@ export interface Sending<Methods> {
 export type AnyRef = {
   readonly [method: string]: (...args: unknown[]) => Promise<unknown>
 } & RefMembers<AnyRef, AnyRef> &
-  Sending<AnySendRef>
+  WithSend<AnySendRef>
 
 /** `Same`: the present type of the reference. */
 export interface RefMembers<Plain, WithReceipts, Same = Plain> {

@@ -8,14 +8,14 @@ import { hasLabels } from '../../mesh/placement/candidates.ts'
 import type { WaitingRecovery } from '../../mesh/recovery.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import type { Saved } from '../actors/activation/activation-log.ts'
-import { IDLE, type Look } from '../actors/activation/activity.ts'
+import { type ActivityDetails, IDLE } from '../actors/activation/activity.ts'
 import type { Runtime } from '../actors/runtime.ts'
 import { BadInputError } from '../api/errors.ts'
 import type { MethodFigures } from '../api/figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { ActorStatus } from '../api/status.ts'
 import type { MeshDriver } from '../driver/driver.ts'
-import { explain, type Seen } from './explain.ts'
+import { explain, type SeenActor } from './explain.ts'
 import { readFigures } from './figures-schema.ts'
 import { roughly } from './lasting-troubles.ts'
 import { live } from './mesh-troubles.ts'
@@ -39,7 +39,7 @@ export interface ActorViewInit {
 const key = text<ActorKey>(10_000)
 const caller = text<ActorKey | PeerId>(10_000)
 const number = amount()
-const readLook = object<Look>({
+const readLook = object<ActivityDetails>({
   waiting: number,
   waitingMs: number,
   saving: number,
@@ -105,7 +105,7 @@ export class ActorView {
     const entry = driver.registry?.actors.get(actor)
     if (entry === undefined)
       throw new BadInputError(`there is no actor ${actor}, or it was deleted. A call creates a new one`)
-    const chain: Seen[] = [await this.#see(entry)]
+    const chain: SeenActor[] = [await this.#see(entry)]
     for (let next = this.#nextOf(chain); next !== undefined; next = this.#nextOf(chain))
       chain.push(await this.#see(next))
     const peers = live(driver)
@@ -133,14 +133,14 @@ export class ActorView {
   }
 
   /** What the host of an actor has counted for its type. */
-  async #methodsOf({ entry, calls }: Seen): Promise<readonly MethodFigures[]> {
+  async #methodsOf({ entry, calls }: SeenActor): Promise<readonly MethodFigures[]> {
     if (entry.home === null || calls === undefined) return []
     const answer = await this.#init.questions.ask(peerOfBoot(entry.home), FIGURES).catch(() => undefined)
     return readFigures(answer)?.methods.filter(({ type }) => type === typeOfActor(entry.key)) ?? []
   }
 
   /** The actor for which the last one waits, unless that one is known already. */
-  #nextOf(chain: readonly Seen[]): ActorEntry | undefined {
+  #nextOf(chain: readonly SeenActor[]): ActorEntry | undefined {
     const last = chain.at(-1)!
     const isKnown = chain.findIndex(({ entry }) => entry.key === last.entry.key) < chain.length - 1
     const next = last.calls?.running[0]?.waitsFor[0]
@@ -148,7 +148,7 @@ export class ActorView {
     return this.#init.driver.registry?.actors.get(next as ActorKey)
   }
 
-  async #see(entry: ActorEntry): Promise<Seen> {
+  async #see(entry: ActorEntry): Promise<SeenActor> {
     const { driver, statusOf } = this.#init
     const status = statusOf(entry.key)!
     const isLost = entry.home !== null && !live(driver).some(({ boot }) => boot === entry.home)
@@ -175,7 +175,7 @@ export class ActorView {
     return tryRead(readRecovery, answer)?.waitingFor ?? ''
   }
 
-  async #look({ key, home }: ActorEntry): Promise<Look> {
+  async #look({ key, home }: ActorEntry): Promise<ActivityDetails> {
     const answer = tryRead(readLook, await this.#init.questions.ask(peerOfBoot(home!), LOOK, key))
     if (answer !== undefined) return answer
     throw new Error('sent an answer that this version does not understand')

@@ -14,19 +14,19 @@ import { within } from '../timing.ts'
 const DISK_MS = 1000
 
 /** Journals and logs of the registry that this peer keeps. */
-export interface KeptLogs {
+export interface LogsOnDisk {
   readonly journals: readonly LogKey[]
   readonly registry: readonly LogKey[]
 }
 
-export function keptLogs({ self, registry, pointer }: MeshDriver): KeptLogs {
+export function keptLogs({ self, registry, pointer }: MeshDriver): LogsOnDisk {
   const isHere = ({ keepers }: { readonly keepers: readonly Keeper[] }): boolean =>
     keepers.some(({ peer }) => peer === self)
   const journals = [...(registry?.journals.values() ?? [])].filter(isHere).map(({ key }) => key)
   return { journals, registry: pointer ? [pointer.key] : [] }
 }
 
-export async function diskUse(directory: string, store: LogStore, kept: KeptLogs): Promise<DiskFigures> {
+export async function diskUse(directory: string, store: LogStore, kept: LogsOnDisk): Promise<DiskFigures> {
   const sizeOf = async (logs: readonly LogKey[]): Promise<number> =>
     (await Promise.all(logs.map((log) => store.size(log)))).reduce((sum, size) => sum + size, 0)
   const [all, free, journals, registry] = await Promise.all([

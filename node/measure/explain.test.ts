@@ -3,7 +3,7 @@ import { actorKey, bootId, peerId } from '../../mesh/ids.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import type { CallsNow } from '../api/inspection.ts'
 import type { ActorStatus } from '../api/status.ts'
-import { explain, type Known, type Seen } from './explain.ts'
+import { explain, type Known, type SeenActor } from './explain.ts'
 
 const ref = (name: string) => ({ peerId: name, name })
 const IDLE: CallsNow = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0, running: [] }
@@ -22,7 +22,7 @@ const entry = (name: string, more: Partial<ActorEntry> = {}): ActorEntry => ({
   ...more,
 })
 
-const seen = (name: string, more: Partial<Seen> = {}, status: Partial<ActorStatus> = {}): Seen => ({
+const seen = (name: string, more: Partial<SeenActor> = {}, status: Partial<ActorStatus> = {}): SeenActor => ({
   entry: entry(name),
   status: {
     type: 'Cart',
@@ -44,7 +44,7 @@ const seen = (name: string, more: Partial<Seen> = {}, status: Partial<ActorStatu
   ...more,
 })
 
-const known = (chain: readonly Seen[], more: Partial<Known> = {}): Known => ({
+const known = (chain: readonly SeenActor[], more: Partial<Known> = {}): Known => ({
   chain,
   able: ['one', 'two'],
   canKeep: 3,
@@ -56,7 +56,7 @@ const known = (chain: readonly Seen[], more: Partial<Known> = {}): Known => ({
   ...more,
 })
 
-const runs = (method: string, ...waitsFor: string[]): Partial<Seen> => ({
+const runs = (method: string, ...waitsFor: string[]): Partial<SeenActor> => ({
   calls: { ...IDLE, running: [{ method, forMs: 12_000, by: 'two', waitsFor }] },
 })
 

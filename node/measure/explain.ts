@@ -11,7 +11,7 @@ import { roughly } from './lasting-troubles.ts'
 import { errorsOf } from './summary.ts'
 
 /** One actor, as its host and this peer's registry show it. */
-export interface Seen {
+export interface SeenActor {
   readonly entry: ActorEntry
   readonly status: ActorStatus
   /** Undefined if it has no host, or the host does not answer. */
@@ -28,7 +28,7 @@ export interface Seen {
 
 export interface Known {
   /** The actor, then one for which it waits, and so on. The last one is a second time in the list if they wait for each other. */
-  readonly chain: readonly Seen[]
+  readonly chain: readonly SeenActor[]
   /** Names of the live peers that could run it, and the number of those that keep copies. */
   readonly able: readonly string[]
   readonly canKeep: number
@@ -87,7 +87,7 @@ const no = (sentence: string, advice?: string): Answering => ({
 })
 
 /** Whether it answers now, and if not, why. */
-function answering(seen: Seen, { isLive }: Known): Answering {
+function answering(seen: SeenActor, { isLive }: Known): Answering {
   const { entry, status, calls, problem, silence } = seen
   const { key, failures } = entry
   const { cause = '' } = status
@@ -138,7 +138,7 @@ function answering(seen: Seen, { isLive }: Known): Answering {
   return busy(key, calls)
 }
 
-function lost({ entry: { key }, status, recovery }: Seen): Answering {
+function lost({ entry: { key }, status, recovery }: SeenActor): Answering {
   const name = status.peer?.name
   const why = status.cause ?? `its host ${name} is lost and being recovered`
   return no(
@@ -184,7 +184,7 @@ function tries({ failures, options }: ActorEntry): string {
 }
 
 /** Errors are counted by type, so they may be those of other actors there. */
-function failures({ status }: Seen, { methods }: Known): readonly string[] {
+function failures({ status }: SeenActor, { methods }: Known): readonly string[] {
   const failing = methods
     .filter((method) => errorsOf(method) > 0)
     .sort((a, b) => errorsOf(b) - errorsOf(a))
@@ -198,7 +198,7 @@ function failures({ status }: Seen, { methods }: Known): readonly string[] {
 }
 
 /** Where it lives, and why there. */
-function place({ entry, status }: Seen, { able }: Known): readonly string[] {
+function place({ entry, status }: SeenActor, { able }: Known): readonly string[] {
   const { labels, placement = {} } = entry.options
   if (status.peer === null) return []
   const at = `${entry.key} lives on ${status.peer.name}`
@@ -215,7 +215,7 @@ function place({ entry, status }: Seen, { able }: Known): readonly string[] {
 }
 
 /** Who keeps it, and whether copies are missing. */
-function copies({ entry, status }: Seen, { isLive, canKeep }: Known): readonly string[] {
+function copies({ entry, status }: SeenActor, { isLive, canKeep }: Known): readonly string[] {
   const { keepers, keepersWanted, status: now } = status
   const hasState = entry.home !== null || entry.sources.length > 0
   if (now === 'stopped' || now === 'dead' || !hasState) return []
@@ -236,7 +236,7 @@ function copies({ entry, status }: Seen, { isLive, canKeep }: Known): readonly s
 }
 
 /** A lost peer has to return first. */
-const moreKeepers = ({ status }: Seen, { canKeep, isLive }: Known): readonly string[] =>
+const moreKeepers = ({ status }: SeenActor, { canKeep, isLive }: Known): readonly string[] =>
   canKeep < status.keepersWanted &&
   status.keepers.every(({ peerId }) => isLive(peerId)) &&
   !['stopped', 'dead'].includes(status.status)
@@ -244,7 +244,7 @@ const moreKeepers = ({ status }: Seen, { canKeep, isLive }: Known): readonly str
     : []
 
 /** What happened to it. */
-function history({ entry, status }: Seen, { reports, nameOf, now }: Known): readonly string[] {
+function history({ entry, status }: SeenActor, { reports, nameOf, now }: Known): readonly string[] {
   const blamed = (entry.trials ?? []).filter(({ lost }) => lost === 1)
   const tried = blamed.map(
     ({ method }) =>

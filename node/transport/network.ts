@@ -49,7 +49,7 @@ import { probe } from './links/probe.ts'
 import { Redialer } from './links/redial.ts'
 import { deriveKeys } from './secret.ts'
 import { Seeds } from './seeds.ts'
-import { Warnings } from './warnings.ts'
+import { WarningThrottle } from './warnings.ts'
 
 export const DEFAULT_LISTEN: readonly string[] = ['/ip4/127.0.0.1/tcp/0']
 
@@ -99,7 +99,7 @@ export class LibP2pNetwork implements Network {
   readonly #losses: Losses
   readonly #redialer: Redialer
   readonly #meeting: Meeting
-  readonly #warnings: Warnings
+  readonly #warnings: WarningThrottle
   readonly #discovery: Discovery
   #seeds: Seeds | undefined
   /** The addresses that peers have announced. Kept for peers that are linked or wanted. */
@@ -157,7 +157,7 @@ export class LibP2pNetwork implements Network {
     this.#listening = listening
     this.#gossip = gossip
     this.self = peerId(node.peerId.toString())
-    this.#warnings = new Warnings((code, text) => this.#notify((to) => to.warning(code, text)))
+    this.#warnings = new WarningThrottle((code, text) => this.#notify((to) => to.warning(code, text)))
     this.#discovery = new Discovery((peer, addresses) => void this.#meeting.dial(peer, addresses))
     this.#links = new LinkTable({
       boot: () => options.boot(),

@@ -2,7 +2,7 @@
 
 import { WARNING_REPEAT_MS } from './limits.ts'
 
-export class Warnings {
+export class WarningThrottle {
   readonly #said = new Map<string, number>()
   readonly #say: (code: string, text: string) => void
 

@@ -6,7 +6,7 @@ import type { RegistryState } from '../../mesh/registry/types.ts'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import type { ActorHistory } from '../../node/api/history.ts'
-import type { History } from '../history.ts'
+import type { LedgerHistory } from '../history.ts'
 import type { Listed } from '../ledger.ts'
 
 /** Some faults last longer, and many reads are answered from the copy of an earlier one. */
@@ -21,11 +21,11 @@ export interface Looker {
 }
 
 export class LookingBack {
-  readonly #history: History
+  readonly #history: LedgerHistory
   /** Records by life and number. */
   readonly #listed = new Map<string, string>()
 
-  constructor(history: History) {
+  constructor(history: LedgerHistory) {
     this.#history = history
   }
 

@@ -5,7 +5,7 @@ import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId } from '../../mesh/ids.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
-import { History } from '../history.ts'
+import { LedgerHistory } from '../history.ts'
 import type { Listed, Relayed, Seen } from '../ledger.ts'
 import type { SimMesh, SimPeer } from '../mesh.ts'
 import { SimThreads } from '../sim-thread.ts'
@@ -22,7 +22,7 @@ const SYNCED = { durability: 'synced' } as const
 const LONGEST_ALARM_MS = 4000
 
 export class Workload {
-  readonly history = new History()
+  readonly history = new LedgerHistory()
   readonly #looking = new LookingBack(this.history)
   readonly runtimes = new Map<PeerId, Runtime>()
   /** The simulated threads of each peer's latest process. */

@@ -1,11 +1,11 @@
 // Runs the steps of a transcript file and returns the file as it would be recorded now.
 
 import { parseScript, ScriptError } from './script.ts'
-import { Stage } from './stage.ts'
+import { TranscriptStage } from './stage.ts'
 
 export async function replay(file: string, text: string): Promise<string> {
   const { lines } = parseScript(file, text)
-  const stage = new Stage()
+  const stage = new TranscriptStage()
   const recorded: string[] = []
   for (const { number, text: line, step } of lines) {
     recorded.push(line)

@@ -34,7 +34,7 @@ const PATIENCE_MS = 60_000
 
 type Trigger = Extract<Step, { kind: 'when' }>
 
-export class Stage {
+export class TranscriptStage {
   readonly recorder: Recorder
   readonly #settings: Record<string, number> = {}
   readonly #runtimes = new Map<PeerId, Runtime>()

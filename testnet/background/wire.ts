@@ -27,24 +27,24 @@ export interface BackgroundStatus {
 
 export interface BackgroundMethods {
   'GET /v1/testnet': { readonly request: undefined; readonly response: BackgroundStatus }
-  'POST /v1/kill': { readonly request: { readonly peer: number }; readonly response: Done }
-  'POST /v1/freeze': { readonly request: { readonly peer: number }; readonly response: Done }
-  'POST /v1/thaw': { readonly request: { readonly peer: number }; readonly response: Done }
+  'POST /v1/kill': { readonly request: { readonly peer: number }; readonly response: EmptyAnswer }
+  'POST /v1/freeze': { readonly request: { readonly peer: number }; readonly response: EmptyAnswer }
+  'POST /v1/thaw': { readonly request: { readonly peer: number }; readonly response: EmptyAnswer }
   /** Answers when the peer takes part again. */
   'POST /v1/start': {
     readonly request: { readonly peer: number; readonly wipe: boolean }
-    readonly response: Done
+    readonly response: EmptyAnswer
   }
   /** Nothing gets from `from` to `to` any more, and nothing back, unless `oneWay`. */
   'POST /v1/cut': {
     readonly request: { readonly from: number; readonly to: number; readonly oneWay: boolean }
-    readonly response: Done
+    readonly response: EmptyAnswer
   }
-  'POST /v1/heal': { readonly request: undefined; readonly response: Done }
+  'POST /v1/heal': { readonly request: undefined; readonly response: EmptyAnswer }
   /** Answers when every process has ended and every file is removed. */
-  'POST /v1/down': { readonly request: undefined; readonly response: Done }
+  'POST /v1/down': { readonly request: undefined; readonly response: EmptyAnswer }
 }
-export type Done = Readonly<Record<string, never>>
+export type EmptyAnswer = Readonly<Record<string, never>>
 export type BackgroundRoute = keyof BackgroundMethods
 
 /** The one message over IPC to a new supervisor. */

@@ -8,7 +8,7 @@ import { drawsOf } from './plan.ts'
 import type { Scenario } from './scenarios.ts'
 import { machineNow } from './workload.ts'
 
-export interface Stage {
+export interface ChaosStage {
   readonly net: Testnet
   readonly attacker: Attacker
   readonly seed: number
@@ -21,7 +21,10 @@ const WHOLE_MS = 60_000
 const AFTERWARDS_MS = 2000
 
 /** Rejects if the scenario cannot begin, or the mesh does not recover. */
-export async function stage(scenario: Scenario, { net, attacker, seed, isAnswered }: Stage): Promise<void> {
+export async function stage(
+  scenario: Scenario,
+  { net, attacker, seed, isAnswered }: ChaosStage,
+): Promise<void> {
   const { kind, lastsMs, choose, prepare } = scenario
   const random = seededRandom(seed)
   random() // the first numbers of neighbouring seeds are similar

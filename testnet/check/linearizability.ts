@@ -9,7 +9,7 @@
 //     begun before anybody saw a later place.
 
 /** `life` distinguishes lists of the same name: a later one begins empty. */
-export interface Place {
+export interface ListPlace {
   readonly life: number
   /** Length of the list after an append, or as a read found it. */
   readonly size: number
@@ -22,14 +22,14 @@ export type ListOperation =
       readonly start: number
       /** This and `place` are missing if there was no answer. */
       readonly end?: number
-      readonly place?: Place
+      readonly place?: ListPlace
     }
   | {
       readonly kind: 'read'
       readonly what: string
       readonly start: number
       readonly end: number
-      readonly place: Place
+      readonly place: ListPlace
       /** The whole list, if the answer has it. */
       readonly values?: readonly string[]
     }
@@ -39,7 +39,7 @@ interface Placed {
   readonly who: string
   readonly start: number
   readonly end: number
-  readonly place: Place
+  readonly place: ListPlace
 }
 
 export interface Checked {
@@ -78,8 +78,8 @@ function listsOf(operations: readonly ListOperation[], wrong: string[]): Map<num
   return lists
 }
 
-function placesOf(lists: ReadonlyMap<number, readonly string[]>, wrong: string[]): Map<string, Place> {
-  const seenAt = new Map<string, Place>()
+function placesOf(lists: ReadonlyMap<number, readonly string[]>, wrong: string[]): Map<string, ListPlace> {
+  const seenAt = new Map<string, ListPlace>()
   for (const [life, list] of lists)
     list.forEach((value, at) => {
       const before = seenAt.get(value)
@@ -93,7 +93,7 @@ function placesOf(lists: ReadonlyMap<number, readonly string[]>, wrong: string[]
 /** Rule 4. */
 function checkBegun(
   operations: readonly ListOperation[],
-  seenAt: ReadonlyMap<string, Place>,
+  seenAt: ReadonlyMap<string, ListPlace>,
   placed: readonly Placed[],
   lists: ReadonlyMap<number, readonly string[]>,
   wrong: string[],
@@ -123,7 +123,7 @@ function checkBegun(
     })
 }
 
-function placedOf(operation: ListOperation, seenAt: ReadonlyMap<string, Place>): Placed[] {
+function placedOf(operation: ListOperation, seenAt: ReadonlyMap<string, ListPlace>): Placed[] {
   const { kind, start } = operation
   const who = kind === 'append' ? operation.value : operation.what
   const place = operation.place ?? (kind === 'append' ? seenAt.get(operation.value) : undefined)
@@ -147,5 +147,5 @@ function checkOrder(placed: readonly Placed[], wrong: string[]): void {
   }
 }
 
-const compare = (a: Place, b: Place): number => a.life - b.life || a.size - b.size
+const compare = (a: ListPlace, b: ListPlace): number => a.life - b.life || a.size - b.size
 const text = ({ who, start, end }: Placed): string => `${who} (${start.toFixed(0)} to ${end.toFixed(0)})`

@@ -19,7 +19,7 @@ export interface LinkChange {
   readonly change: Partial<Condition>
 }
 
-export abstract class Links {
+export abstract class TestnetLinks {
   readonly #conditions: Condition[][]
   /** Gives a running peer new routes. */
   onRoutes: (peer: number, routes: readonly Route[]) => void = () => {}

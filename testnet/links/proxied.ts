@@ -7,20 +7,20 @@
 
 import { type AddressInfo, createServer, type Server } from 'node:net'
 import type { PeerOptions } from '../ipc.ts'
-import { type LinkChange, Links } from './links.ts'
+import { type LinkChange, TestnetLinks } from './links.ts'
 import { LinkProxy } from './proxy.ts'
 import type { Route } from './redirect.ts'
-import { Target } from './target.ts'
+import { LinkTarget } from './target.ts'
 
-export class ProxiedLinks extends Links {
+export class ProxiedLinks extends TestnetLinks {
   readonly ports: readonly number[]
-  readonly #targets: readonly Target[]
+  readonly #targets: readonly LinkTarget[]
   readonly #proxies: readonly (readonly (LinkProxy | undefined)[])[]
 
   private constructor(ports: readonly number[]) {
     super(ports.length)
     this.ports = ports
-    this.#targets = ports.map((port, to) => new Target(port, (open) => void this.#reachable(to, open)))
+    this.#targets = ports.map((port, to) => new LinkTarget(port, (open) => void this.#reachable(to, open)))
     this.#proxies = ports.map((_, from) =>
       ports.map((__, to) =>
         from === to

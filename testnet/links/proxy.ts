@@ -3,10 +3,10 @@
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
 import type { Condition } from './condition.ts'
 import { Pipe } from './pipe.ts'
-import type { Target } from './target.ts'
+import type { LinkTarget } from './target.ts'
 
 export interface ProxyInit {
-  readonly target: Target
+  readonly target: LinkTarget
   /** The conditions of what the connecting peer sends, and of what it receives. */
   readonly there: () => Condition
   readonly back: () => Condition

@@ -6,7 +6,7 @@ import { connect } from 'node:net'
 /** Other peers can reach a starting peer this long after it has opened its port. */
 const POLL_MS = 20
 
-export class Target {
+export class LinkTarget {
   readonly port: number
   readonly #changed: (open: boolean) => void
   #open = false

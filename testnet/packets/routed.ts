@@ -3,7 +3,7 @@
 
 import { readFileSync } from 'node:fs'
 import type { PeerOptions } from '../ipc.ts'
-import { type LinkChange, Links, type PacketCounts } from '../links/links.ts'
+import { type LinkChange, type PacketCounts, TestnetLinks } from '../links/links.ts'
 import { Namespace, type Privilege } from './namespace.ts'
 import { type End, FOUNDATION, isSlow, publish, queues, rules, SHOW_COUNTER, type Way } from './rules.ts'
 
@@ -17,7 +17,7 @@ const hostOf = (peer: number): string => `10.78.${peer}.1`
 /** The router's end of its cable. */
 const deviceOf = (peer: number): string => `peer${peer}`
 
-export class RoutedLinks extends Links {
+export class RoutedLinks extends TestnetLinks {
   readonly #router: Namespace
   readonly #peers: readonly Namespace[]
   /** The present `tc` commands for each peer with slow directions. */

@@ -9,7 +9,7 @@ import { ActorLog, type Position } from '../../../checkpoint/records/actor-log.t
 import { Agenda } from '../../../checkpoint/records/agenda.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
-import type { Restored } from '../../../checkpoint/records/replay.ts'
+import type { Replayed } from '../../../checkpoint/records/replay.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { Backoff, sleep } from '../../timing.ts'
 import { SourceUnreachable } from '../journal/journal-reader.ts'
@@ -44,7 +44,7 @@ export interface Saved {
 
 export class ActivationLog {
   readonly #init: ActivationLogInit
-  #restoring: Promise<(Restored & Partial<RestoredFrom>) | undefined> | undefined
+  #restoring: Promise<(Replayed & Partial<RestoredFrom>) | undefined> | undefined
   #recovered: Pick<RestoredFrom, 'sequence' | 'source'> | undefined
   #log: ActorLog | undefined
 
@@ -114,7 +114,7 @@ export class ActivationLog {
     return recovered
   }
 
-  #make({ state, version, calls, agenda, sequence, unrecorded, bytes }: Omit<Restored, 'kind'>): ActorLog {
+  #make({ state, version, calls, agenda, sequence, unrecorded, bytes }: Omit<Replayed, 'kind'>): ActorLog {
     const { entry, passive, services } = this.#init
     const { isGone, makeRef } = services
     calls.forget(isGone)
@@ -137,7 +137,7 @@ export class ActivationLog {
     })
   }
 
-  async #restore(): Promise<(Restored & Partial<RestoredFrom>) | undefined> {
+  async #restore(): Promise<(Replayed & Partial<RestoredFrom>) | undefined> {
     const backoff = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
     const { entry, passive, services, waiting, check } = this.#init
     let last = ''

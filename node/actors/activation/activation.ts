@@ -21,7 +21,7 @@ import type { Newest } from '../messages/journal-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ActivationLog } from './activation-log.ts'
 import { Activator, type ActivatorOwner } from './activator.ts'
-import type { Activity, Run } from './activity.ts'
+import type { Activity, RunDetails } from './activity.ts'
 import type { LiveActor } from './live-actor.ts'
 import type { HomeServices } from './services.ts'
 import { WaitingCalls } from './waiting-calls.ts'
@@ -106,7 +106,7 @@ export class Activation implements ActivatorOwner {
   }
 
   /** Of an actor that is not ready: the hook that waits for other actors. */
-  runs(): readonly Run[] {
+  runs(): readonly RunDetails[] {
     if (this.#live !== undefined) return this.#live.runs()
     const waitsFor = this.#waiting.hook?.actors ?? []
     if (waitsFor.length === 0) return []

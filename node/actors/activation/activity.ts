@@ -26,7 +26,7 @@ export interface Running {
 }
 
 /** The same for people who ask about this actor. */
-export interface Run extends Running {
+export interface RunDetails extends Running {
   /** The actor or the peer that called it. */
   readonly by: ActorKey | PeerId
   /** The actors from which it waits for an answer. */
@@ -34,9 +34,9 @@ export interface Run extends Running {
 }
 
 /** One actor at its host, for people who ask about it. */
-export interface Look extends Activity {
+export interface ActivityDetails extends Activity {
   /** The longest first. */
-  readonly running: readonly Run[]
+  readonly running: readonly RunDetails[]
   /** Why it is not ready; empty if nothing is wrong. */
   readonly problem: string
   /** Records that too few keepers have. */

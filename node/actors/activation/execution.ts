@@ -11,10 +11,10 @@ import { isWanted } from '../agenda/alarms.ts'
 import {
   type Done,
   ExecutorLost,
+  type Invocation,
   type Outcome,
   type Version,
   versionOf,
-  type Work,
 } from '../execute/executor.ts'
 import { explain, tooLarge } from '../execute/method-errors.ts'
 import type { Answer } from '../messages/frames.ts'
@@ -24,7 +24,7 @@ import { isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
 import type { Job, Jobs } from './jobs.ts'
 import { measured } from './measured.ts'
-import { type Gate, once, type View } from './output-gate.ts'
+import { type Gate, once, type ReadState } from './output-gate.ts'
 import { runSystemCall } from './system-calls.ts'
 
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
@@ -137,7 +137,7 @@ export class Execution {
     return after(outcome, (done) => this.#hasRead(job, view, done))
   }
 
-  #hasRead(job: Job, { base, gate, leave }: View, outcome: Outcome): void {
+  #hasRead(job: Job, { base, gate, leave }: ReadState, outcome: Outcome): void {
     if (this.#init.jobs.isOver) return
     if ('error' in outcome) return this.#threw(job, outcome.error, base.sequence, gate)
     const { result, left } = outcome
@@ -182,7 +182,7 @@ export class Execution {
 
   /** Throws or rejects if the executor is lost. Then this live actor is being replaced. */
   #execute(
-    kind: Work['kind'],
+    kind: Invocation['kind'],
     job: Job,
     base: Version,
     gate: () => Promise<void>,

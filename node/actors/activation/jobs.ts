@@ -9,7 +9,7 @@ import { Cancellation } from '../call/cancellation.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
-import { type Activity, type Run, type Running, waitingOf } from './activity.ts'
+import { type Activity, type RunDetails, type Running, waitingOf } from './activity.ts'
 import { isSend } from './callers.ts'
 import { Mailbox } from './mailbox.ts'
 import type { EndTrial } from './trials.ts'
@@ -129,7 +129,7 @@ export class Jobs {
   }
 
   /** Those that run, the longest first. */
-  runs(): readonly Run[] {
+  runs(): readonly RunDetails[] {
     const now = this.#clock.now()
     return this.running()
       .map(({ frame: { method, chain, id }, runsSince = now, waits }) => ({

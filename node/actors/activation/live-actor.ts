@@ -34,7 +34,7 @@ import type { Executor } from '../execute/executor.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
 import { checkMethod } from '../type/type-info.ts'
-import type { Activity, Run } from './activity.ts'
+import type { Activity, RunDetails } from './activity.ts'
 import { AnsweredCalls } from './answered-calls.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookLife } from './hooks.ts'
@@ -119,7 +119,7 @@ export class LiveActor {
     return this.#jobs.activity()
   }
 
-  runs(): readonly Run[] {
+  runs(): readonly RunDetails[] {
     return this.#jobs.runs()
   }
 

@@ -19,7 +19,7 @@ export const once =
     void passed.then(open, () => {})
 
 /** The state that a read gets. */
-export interface View {
+export interface ReadState {
   readonly base: Version
   /** For its answer. */
   readonly gate: Gate
@@ -79,7 +79,7 @@ export class OutputGate {
     return info.relaxed(method)
   }
 
-  view(frame: CallFrame): View {
+  view(frame: CallFrame): ReadState {
     const { log, info } = this.#init
     // Until the first state is durable, there is no older one that a local read could show.
     if (info.localReads && log.durable >= this.#begun) {

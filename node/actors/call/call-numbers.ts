@@ -5,7 +5,7 @@ import type { CallFloors, CallId } from '../../../checkpoint/records/call-table.
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 
 /** Identifies a call, wherever it is sent. `floors` returns the present floors, and is called at each sending. */
-export interface Identity {
+export interface CallIdentity {
   readonly id: CallId
   readonly floors: () => CallFloors
 }
@@ -22,7 +22,7 @@ export class CallNumbers {
   }
 
   /** For a new call to that actor. */
-  take(actor: ActorKey): Identity {
+  take(actor: ActorKey): CallIdentity {
     const n = this.#next++
     this.#open.set(n, actor)
     const numbers = this.#perActor.get(actor) ?? new Set()

@@ -17,7 +17,7 @@ import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
-import { type Done, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
+import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
 import { OutgoingStream } from './outgoing-stream.ts'
 import { type CallScope, currentScope } from './scope.ts'
 import type { Target } from './target.ts'
@@ -278,7 +278,7 @@ export class Client {
     })
   }
 
-  #send(call: OutgoingCall, among: Set<OutgoingCall | OutgoingStream>, done: Done): void {
+  #send(call: OutgoingCall, among: Set<OutgoingCall | OutgoingStream>, done: OnCallEnd): void {
     among.add(call)
     outside(() => {
       call.start((result, error) => {

@@ -11,7 +11,7 @@
 
 import type { PeerId } from '../../../mesh/ids.ts'
 import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
-import type { Awaited, Edge, Link, ProbeFrame, RefuseFrame } from '../messages/cycle-frames.ts'
+import type { Awaited, AwaitedRun, Edge, ProbeFrame, RefuseFrame } from '../messages/cycle-frames.ts'
 import { MAX_LINKS } from '../messages/cycle-frames.ts'
 import type { Waits } from './waits.ts'
 
@@ -67,7 +67,7 @@ export class Cycles {
   }
 
   /** Z3 */
-  #end(seen: readonly Link[]): void {
+  #end(seen: readonly AwaitedRun[]): void {
     const victim = victimOf(seen)
     if (victim === undefined) return
     const { token, actor, id, run, at } = victim.link
@@ -88,9 +88,9 @@ function edgesOf(waits: Waits): readonly Edge[] | undefined {
  * same for every probe.
  */
 export function victimOf(
-  links: readonly Link[],
-): { readonly link: Link; readonly cycle: readonly ActorKey[] } | undefined {
-  const rank = ({ isStart, token }: Link): string => `${isStart ? 0 : 1} ${token}`
+  links: readonly AwaitedRun[],
+): { readonly link: AwaitedRun; readonly cycle: readonly ActorKey[] } | undefined {
+  const rank = ({ isStart, token }: AwaitedRun): string => `${isStart ? 0 : 1} ${token}`
   const candidates = links.filter(({ isQueued }) => isQueued).sort((a, b) => (rank(a) < rank(b) ? -1 : 1))
   for (const link of candidates) {
     const way = wayBack(links, link)
@@ -100,7 +100,7 @@ export function victimOf(
 }
 
 /** The actors on the way from the call back to its caller; undefined if it is in no cycle. */
-function wayBack(links: readonly Link[], { run, by }: Link): readonly ActorKey[] | undefined {
+function wayBack(links: readonly AwaitedRun[], { run, by }: AwaitedRun): readonly ActorKey[] | undefined {
   const ways = new Map<string, readonly ActorKey[]>([[run, []]])
   for (const [at, way] of ways) {
     if (at === by) return way

@@ -28,7 +28,7 @@ import { typeOfError } from '../messages/error-type.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { cancelled, recreated, retriesUsedUp } from './call-errors.ts'
-import type { Identity } from './call-numbers.ts'
+import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
 import { confirmOver, locate, NOT_HEARD, notConnected } from './locate.ts'
@@ -55,7 +55,7 @@ export interface OutgoingCallInit extends Outgoing {
    * Given for nested calls and entries of an agenda. If undefined, the call gets one of this peer's own numbers when it
    * is sent.
    */
-  readonly identity?: Identity
+  readonly identity?: CallIdentity
   /** -1: no limit except the time. */
   readonly retries: number
   /** An abort ends the call at once, and it is never sent again. */
@@ -72,7 +72,7 @@ export interface OutgoingCallInit extends Outgoing {
 export type Result = Extract<Answer, { readonly kind: 'result' }>
 
 /** Called once, with the result or with the error. */
-export type Done = (result: Result | undefined, error?: unknown) => void
+export type OnCallEnd = (result: Result | undefined, error?: unknown) => void
 
 interface Sent {
   readonly boot: BootId
@@ -90,12 +90,12 @@ export class OutgoingCall implements Waiting, Listener {
   readonly #services: CallServices
   readonly #init: OutgoingCallInit
   readonly #deadline: number
-  #done: Done | undefined
+  #done: OnCallEnd | undefined
   /** Wakes the loop. Undefined until something unusual happens. */
   #signal: Signal | undefined
   /** Undefined until it is needed, so that an ordinary call does not pay for it. */
   #knownOutage: Outage | undefined
-  #identity: Identity | undefined
+  #identity: CallIdentity | undefined
   /** The first host that got frames with this ID, and whether there were others. */
   #firstHost: BootId | undefined
   #hadOthers = false
@@ -148,7 +148,7 @@ export class OutgoingCall implements Waiting, Listener {
     return Math.min(this.#deadline, this.#sent.at + this.#resendMs)
   }
 
-  start(done: Done): void {
+  start(done: OnCallEnd): void {
     this.#done = done
     const { signal } = this.#init
     if (signal?.aborted) return this.handleEvent()

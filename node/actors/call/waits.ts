@@ -14,7 +14,7 @@ export interface Waiting {
   readonly awaited: Awaited | undefined
 }
 
-export type Look = (waits: Waits) => void
+export type LookForCycle = (waits: Waits) => void
 
 /** A call that takes longer may be in a cycle. Until then, it costs only a timer. */
 const LOOK_FIRST_MS = 100
@@ -25,7 +25,7 @@ export class Waits {
   readonly actor: ActorKey
   readonly #run: string
   readonly #clock: Clock
-  readonly #look: Look
+  readonly #look: LookForCycle
   readonly #calls = new Set<Waiting>()
   #made = 0
   #leaving = 0
@@ -33,7 +33,7 @@ export class Waits {
   #pause: Backoff | undefined
 
   /** `run`: a name that no other run has or had. */
-  constructor(actor: ActorKey, run: string, clock: Clock, look: Look) {
+  constructor(actor: ActorKey, run: string, clock: Clock, look: LookForCycle) {
     this.actor = actor
     this.#run = run
     this.#clock = clock

@@ -30,7 +30,7 @@ export const versionOf = ({ sequence, state, durable }: Version): Version => ({ 
 export type WorkScope = CallScopeInit
 
 /** One run of a method, or of a hook, whose result nobody gets. */
-export interface Work {
+export interface Invocation {
   readonly kind: 'write' | 'read' | 'stream' | 'hook'
   readonly method: string
   /** Encoded. */
@@ -73,8 +73,8 @@ export interface Executor {
   /** Replaces the object by a new one with this state (own-state O2). Rejects like the opening and `begin`. */
   renew(version: Version): Promise<void>
   /** Returns at once if the method returns no promise. Throws or rejects only with ExecutorLost. */
-  run(work: Work): Outcome | Promise<Outcome>
-  stream(work: Work): GeneratorRun
+  run(work: Invocation): Outcome | Promise<Outcome>
+  stream(work: Invocation): GeneratorRun
   /** A record was made. `bytes` are its encoded patches, and `applied` the decoded ones. */
   changed(version: Version, bytes: Uint8Array, applied: Patches): void
   /** A record was made, or the object is about to end. Only the mesh's own classes are notified (reserved.ts). */

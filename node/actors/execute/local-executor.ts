@@ -21,10 +21,10 @@ import {
   type ExecutorInit,
   ExecutorLost,
   type GeneratorRun,
+  type Invocation,
   type Outcome,
   type Step,
   type Version,
-  type Work,
 } from './executor.ts'
 import { type Instance, makeInstance } from './instance.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
@@ -94,7 +94,7 @@ export class LocalExecutor implements Executor {
     this.#instance = actor
   }
 
-  run(work: Work): Outcome | Promise<Outcome> {
+  run(work: Invocation): Outcome | Promise<Outcome> {
     this.check()
     const draft = this.#draft(work.base.state)
     const scope = this.#scope(work, draft)
@@ -108,7 +108,7 @@ export class LocalExecutor implements Executor {
   }
 
   async #returnedLater(
-    work: Work,
+    work: Invocation,
     scope: CallScope,
     draft: CallState,
     returned: PromiseLike<unknown>,
@@ -120,7 +120,7 @@ export class LocalExecutor implements Executor {
     }
   }
 
-  #returned({ kind, method, base }: Work, scope: CallScope, draft: CallState, returned: unknown): Done {
+  #returned({ kind, method, base }: Invocation, scope: CallScope, draft: CallState, returned: unknown): Done {
     const { maxBytes } = this.#limits
     const result = kind === 'hook' ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
@@ -133,7 +133,7 @@ export class LocalExecutor implements Executor {
     return { result, patches, left: scope.left }
   }
 
-  #threw({ method }: Work, scope: CallScope, draft: CallState, error: unknown): Outcome {
+  #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): Outcome {
     const isLost = this.#over !== undefined && error === this.#over
     const frame = isLost ? undefined : this.#thrown(method, error)
     draft.discard() // comes last, because the error may contain a part of the state
@@ -142,7 +142,7 @@ export class LocalExecutor implements Executor {
     return { error: frame }
   }
 
-  stream(work: Work): GeneratorRun {
+  stream(work: Invocation): GeneratorRun {
     const draft = new Draft(work.base.state)
     const { maxBytes } = this.#limits
     return new LocalGeneratorRun({
@@ -199,7 +199,7 @@ export class LocalExecutor implements Executor {
     besideCalls(() => loadOwn(this.#info.name, actor, state, this.#limits.makeRef), this.#strayed)
   }
 
-  #scope({ scope }: Work, draft: CallState): CallScope {
+  #scope({ scope }: Invocation, draft: CallState): CallScope {
     return new CallScope(scope, this.#instance, draft, this.#strayed)
   }
 
@@ -213,7 +213,7 @@ export class LocalExecutor implements Executor {
   }
 
   /** If the object is lost, nobody waits for its methods any more. But somebody waits for a hook, so its promise rejects. */
-  #called(work: Work): unknown {
+  #called(work: Invocation): unknown {
     if (work.kind !== 'hook') return this.#call(work)
     const lost = new Promise<never>((_resolve, reject) => {
       this.#failHook = reject
@@ -221,7 +221,7 @@ export class LocalExecutor implements Executor {
     return Promise.race([this.#call(work), lost])
   }
 
-  #call({ kind, method, args }: Work): unknown {
+  #call({ kind, method, args }: Invocation): unknown {
     const call = (this.#instance as unknown as Methods)[method]
     const values = decodeUser(args, this.#limits.makeRef) as unknown[]
     if (kind === 'hook') return this.#callLater(() => call?.apply(this.#instance, values))
@@ -232,7 +232,7 @@ export class LocalExecutor implements Executor {
     return call.apply(this.#instance, values)
   }
 
-  #refuseChange({ method, base }: Work, draft: Draft): void {
+  #refuseChange({ method, base }: Invocation, draft: Draft): void {
     this.#guard?.check()
     if (!draft.isChanged(base.state)) return
     throw new StateError(

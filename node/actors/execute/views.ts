@@ -60,7 +60,7 @@ export class Views {
     this.#put.clear()
   }
 
-  of(value: unknown, above?: View, step: unknown = 'state'): unknown {
+  of(value: unknown, above?: ViewHandler, step: unknown = 'state'): unknown {
     if (typeof value !== 'object' || value === null) return value
     const known = this.#views.get(value)
     if (known !== undefined) return known
@@ -70,7 +70,7 @@ export class Views {
     return view
   }
 
-  #make(value: object, above: View | undefined, step: unknown): object | undefined {
+  #make(value: object, above: ViewHandler | undefined, step: unknown): object | undefined {
     if (Array.isArray(value)) return new Proxy(NO_LIST, new ListView(value, this, above, step))
     if (value instanceof Map) return new Proxy(NOTHING, new CollectionView(value, this, above, step))
     if (value instanceof Set) return new Proxy(NOTHING, new CollectionView(value, this, above, step))
@@ -81,13 +81,13 @@ export class Views {
 type Key = string | symbol
 
 /** The proxy handler of one view, with the object's path for errors. */
-class View<Value extends object = object> implements ProxyHandler<object> {
+class ViewHandler<Value extends object = object> implements ProxyHandler<object> {
   protected readonly value: Value
   protected readonly views: Views
-  readonly #above: View | undefined
+  readonly #above: ViewHandler | undefined
   readonly #step: unknown
 
-  constructor(value: Value, views: Views, above: View | undefined, step: unknown) {
+  constructor(value: Value, views: Views, above: ViewHandler | undefined, step: unknown) {
     this.value = value
     this.views = views
     this.#above = above
@@ -145,7 +145,7 @@ class View<Value extends object = object> implements ProxyHandler<object> {
   }
 }
 
-class RecordView extends View {
+class RecordView extends ViewHandler {
   override get(target: object, key: Key): unknown {
     if (key === Symbol.toPrimitive) return () => '[object Object]' // without it a text with an object in it throws
     return key in Object.prototype && !Object.hasOwn(this.value, key) ? undefined : super.get(target, key)
@@ -159,7 +159,7 @@ class RecordView extends View {
   }
 }
 
-class ListView extends View<readonly unknown[]> {
+class ListView extends ViewHandler<readonly unknown[]> {
   override pathTo(step: unknown): string {
     return `${this.path}[${step}]`
   }
@@ -187,7 +187,7 @@ class ListView extends View<readonly unknown[]> {
 type Collection = ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
 
 /** Of a Map or a Set: what goes in is unviewed, what comes out is seen. */
-class CollectionView extends View<Collection> {
+class CollectionView extends ViewHandler<Collection> {
   override pathTo(step: unknown): string {
     return `${this.path}.get(${JSON.stringify(step)})`
   }

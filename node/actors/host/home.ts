@@ -20,7 +20,7 @@ import { Versions } from '../activation/versions.ts'
 import { WakeUps } from '../agenda/alarm-clock.ts'
 import type { AgendaServices } from '../agenda/services.ts'
 import type { Target } from '../call/target.ts'
-import { type Look, Waits } from '../call/waits.ts'
+import { type LookForCycle, Waits } from '../call/waits.ts'
 import { Context } from '../execute/context.ts'
 import type { OpenExecutor } from '../execute/executor.ts'
 import type { HistoryReader } from '../journal/history-reader.ts'
@@ -47,7 +47,7 @@ export interface HomeInit {
   readonly cipher: Cipher | undefined
   readonly openExecutor: OpenExecutor
   /** Called for a run that has waited for a while, because it may be waiting for itself. */
-  readonly look: Look
+  readonly look: LookForCycle
   readonly kv: KeyValueStore
   readonly ref: (type: string | ActorClass, name: string, init: readonly unknown[]) => AnyRef
 }

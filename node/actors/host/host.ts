@@ -10,7 +10,7 @@ import { MeshUnavailableError, UnknownTypeError } from '../../api/errors.ts'
 import { Debounce, sleep, within } from '../../timing.ts'
 import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
-import { type Activity, IDLE, type Look } from '../activation/activity.ts'
+import { type Activity, type ActivityDetails, IDLE } from '../activation/activity.ts'
 import { isSend, standingOf } from '../activation/callers.ts'
 import type { HomeServices } from '../activation/services.ts'
 import type { WakeUps } from '../agenda/alarm-clock.ts'
@@ -125,7 +125,7 @@ export class Host {
   }
 
   /** What an actor here is doing, and who waits for it; undefined if it is not in memory. */
-  look(actor: ActorKey): Look | undefined {
+  look(actor: ActorKey): ActivityDetails | undefined {
     const activation = this.#activations.get(actor)
     if (activation === undefined) return undefined
     const { activity = IDLE, problem, log } = activation

@@ -5,13 +5,13 @@
 import type { Slicing } from '../../../checkpoint/records/actor-log.ts'
 import type { Cipher } from '../../../checkpoint/records/cipher.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import { type Restored, replaying } from '../../../checkpoint/records/replay.ts'
+import { type Replayed, replaying } from '../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
 import type { ActorEntry, Source } from '../../../mesh/registry/types.ts'
 import type { JournalReader } from './journal-reader.ts'
 import type { Passive } from './passive.ts'
 
-export interface RestoredFrom extends Restored {
+export interface RestoredFrom extends Replayed {
   readonly source: Source
 }
 
@@ -43,7 +43,7 @@ export async function readBack(
   { key, incarnation, epoch }: ActorEntry,
   { journal, index, sequence }: Passive,
   cipher: Cipher | undefined,
-): Promise<Restored> {
+): Promise<Replayed> {
   const life = { actor: key, incarnation, epoch }
   const blocks = await reader.readSnapshot(journal, index, life)
   const restored = await inSlices(replaying(life, blocks, makeRef, cipher), slicing.pause)

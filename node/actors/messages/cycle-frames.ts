@@ -20,7 +20,7 @@ export interface Edge extends Awaited {
 }
 
 /** The run for which a call waits at its host: its own run, or one that has to end first. */
-export interface Link extends Edge {
+export interface AwaitedRun extends Edge {
   readonly run: string
   /** The call has not begun… */
   readonly isQueued: boolean
@@ -32,7 +32,7 @@ export interface ProbeFrame {
   readonly t: 'probe'
   readonly token: string
   readonly todo: readonly Edge[]
-  readonly seen: readonly Link[]
+  readonly seen: readonly AwaitedRun[]
   /** Where the second walk begins. The second walk also carries what the first one found (cycles Z2). */
   readonly start: readonly Edge[]
   readonly found: string

@@ -22,7 +22,7 @@ import type { ActorKey, BootId, CallerId } from '../../../mesh/ids.ts'
 import type { Durability, Receipt } from '../../api/call-options.ts'
 import type { Executed } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../tracing.ts'
-import { type Edge, type Link, MAX_LINKS, type ProbeFrame, type RefuseFrame } from './cycle-frames.ts'
+import { type AwaitedRun, type Edge, MAX_LINKS, type ProbeFrame, type RefuseFrame } from './cycle-frames.ts'
 import { type ErrorFrame, MAX_CAUSES, toFrame } from './remote-error.ts'
 
 /** The actor's life that the caller means, according to its registry. */
@@ -180,7 +180,7 @@ const answer = variants<Answer, 'kind'>('kind', {
 })
 const edge = { actor, at: text<BootId>(), id, token: name, from: actor, by: name }
 const edges = list(object<Edge>(edge), MAX_LINKS)
-const links = list(object<Link>({ ...edge, run: name, isQueued: flag, isStart: flag }), MAX_LINKS)
+const links = list(object<AwaitedRun>({ ...edge, run: name, isQueued: flag, isStart: flag }), MAX_LINKS)
 const frame = variants<Frame, 't'>('t', {
   call: {
     token: name,

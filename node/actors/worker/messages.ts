@@ -10,7 +10,7 @@ import type { AlarmTime } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Invoke } from '../call/ref.ts'
 import type { ContextData } from '../execute/context.ts'
-import type { Outcome, Step, Work } from '../execute/executor.ts'
+import type { Invocation, Outcome, Step } from '../execute/executor.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 
 /** The first data of a worker. */
@@ -56,7 +56,7 @@ export type ToWorker =
       readonly sequence: number
       readonly durable: number
       readonly hasAgenda: boolean
-    } & Pick<Work, 'kind' | 'method' | 'args'>)
+    } & Pick<Invocation, 'kind' | 'method' | 'args'>)
   | { readonly t: 'cancel'; readonly run: number }
   | { readonly t: 'next'; readonly run: number }
   | { readonly t: 'end'; readonly run: number }
@@ -89,7 +89,7 @@ export interface Calling {
 export type PlainOptions = Pick<CallOptions, 'timeoutMs' | 'retries' | 'durability' | 'receipt'>
 
 /** Methods of a reference that are no calls of the actor's class. */
-export type Member = keyof Pick<Invoke, 'history' | 'restore' | 'fork'>
+export type RefMember = keyof Pick<Invoke, 'history' | 'restore' | 'fork'>
 
 /** Questions to the agenda of a run. */
 export type Question =
@@ -119,7 +119,7 @@ export type FromWorker =
   | { readonly t: 'step'; readonly run: number; readonly step: Step }
   | { readonly t: 'ended'; readonly run: number }
   | ({ readonly t: 'call' | 'send' | 'items' } & Calling)
-  | ({ readonly t: 'member' } & Calling & { readonly method: Member })
+  | ({ readonly t: 'member' } & Calling & { readonly method: RefMember })
   /** `this.checkpoint()` */
   | { readonly t: 'pass'; readonly call: number; readonly run: number }
   /** Requests the next item, or ends the generator. */

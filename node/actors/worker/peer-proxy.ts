@@ -23,7 +23,14 @@ import type { ActorTypes } from '../type/known-types.ts'
 import { refuseReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { AnswerTo } from './messages.ts'
-import { type Calling, type FromWorker, type Member, own, type Question, type ToWorker } from './messages.ts'
+import {
+  type Calling,
+  type FromWorker,
+  own,
+  type Question,
+  type RefMember,
+  type ToWorker,
+} from './messages.ts'
 import type { WorkerSideStart } from './thread.ts'
 
 /** The connection of a worker to the thread that started it. */
@@ -151,7 +158,7 @@ export class PeerProxy {
 
   async #member(
     target: Referent,
-    member: Member,
+    member: RefMember,
     args: readonly unknown[],
     options: CallOptions = {},
   ): Promise<unknown> {

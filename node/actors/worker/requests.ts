@@ -15,10 +15,10 @@ import {
   type AnswerTo,
   type Calling,
   type FromWorker,
-  type Member,
   moved,
   own,
   type Question,
+  type RefMember,
   type ToWorker,
 } from './messages.ts'
 
@@ -32,7 +32,7 @@ export interface PeerCalls {
     args: Uint8Array,
     options: CallOptions,
   ): AsyncGenerator<Uint8Array, void, undefined>
-  members(target: Referent): Pick<Invoke, Member>
+  members(target: Referent): Pick<Invoke, RefMember>
   status(target: Referent): ActorStatus | undefined
 }
 
@@ -112,12 +112,12 @@ export class WorkerRequests {
     )
   }
 
-  #member(calling: Calling & { readonly method: Member }): void {
+  #member(calling: Calling & { readonly method: RefMember }): void {
     const { target, method, args } = calling
     const options = this.#options(calling)
     const work = async (): Promise<Pick<Result, 'result'>> => {
       const values = decodeUser(args, asReference) as readonly unknown[]
-      const members = this.#init.calls.members(target) as Readonly<Record<Member, AnyMember>>
+      const members = this.#init.calls.members(target) as Readonly<Record<RefMember, AnyMember>>
       // The options come last.
       const result = await members[method](...values, ...(method === 'history' ? [] : [options]))
       return { result: encodeUser(result, 'result') }

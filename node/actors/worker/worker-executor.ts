@@ -12,10 +12,10 @@ import {
   type ExecutorInit,
   ExecutorLost,
   type GeneratorRun,
+  type Invocation,
   type Outcome,
   type Step,
   type Version,
-  type Work,
 } from '../execute/executor.ts'
 import { UnfitState } from '../execute/migration.ts'
 import { type ErrorFrame, fromFrame, plainError, textOf } from '../messages/remote-error.ts'
@@ -128,7 +128,7 @@ class WorkerExecutor implements Executor {
     await taken
   }
 
-  run(work: Work): Promise<Outcome> {
+  run(work: Invocation): Promise<Outcome> {
     if (this.#over !== undefined) return Promise.reject(this.#over)
     const run = this.#next++
     return new Promise((resolve, reject) => {
@@ -137,7 +137,7 @@ class WorkerExecutor implements Executor {
     })
   }
 
-  stream(work: Work): GeneratorRun {
+  stream(work: Invocation): GeneratorRun {
     const run = this.#next++
     const stream = new WorkerGeneratorRun(this.#scope(work), {
       next: () => this.#post({ t: 'next', run }),
@@ -168,7 +168,7 @@ class WorkerExecutor implements Executor {
     if (this.#over === undefined) this.#close(new ExecutorLost('its object is over'))
   }
 
-  #begin(run: number, { kind, method, args: values, base, scope }: Work): void {
+  #begin(run: number, { kind, method, args: values, base, scope }: Invocation): void {
     const args = own(values)
     const { sequence, durable } = base
     const { id, chain, agenda, cancellation } = scope
@@ -178,7 +178,7 @@ class WorkerExecutor implements Executor {
   }
 
   /** The scope of the calls that the run makes. The worker has the method's own scope and its state. */
-  #scope({ scope }: Work): CallScope {
+  #scope({ scope }: Invocation): CallScope {
     return new CallScope(scope, this)
   }
 

@@ -10,7 +10,7 @@ import type { ActorClasses, ActorContext } from '../../api/actor.ts'
 import { outside } from '../../api/running-call.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { Context } from '../execute/context.ts'
-import type { GeneratorRun, Outcome, Step, Version, Work } from '../execute/executor.ts'
+import type { GeneratorRun, Invocation, Outcome, Step, Version } from '../execute/executor.ts'
 import { LocalExecutor } from '../execute/local-executor.ts'
 import { UnfitState } from '../execute/migration.ts'
 import { toFrame } from '../messages/remote-error.ts'
@@ -133,7 +133,7 @@ export class WorkerSide {
     this.#cancellations.set(run, cancellation)
     const ofThisRun: readonly ActorKey[] = [...chain]
     this.#peer.begin(run, ofThisRun)
-    const work: Work = {
+    const work: Invocation = {
       kind,
       method,
       args,

@@ -14,7 +14,7 @@ import {
   REDIAL_PATIENT_CAP_MS,
   WARNING_REPEAT_MS,
 } from '../limits.ts'
-import { Warnings } from '../warnings.ts'
+import { WarningThrottle } from '../warnings.ts'
 import { Losses } from './losses.ts'
 import type { Attempt } from './meeting.ts'
 import { probe } from './probe.ts'
@@ -179,7 +179,7 @@ describe('discovery', () => {
 
 it('warnings are not repeated within a minute, per code and peer', () => {
   const said: string[] = []
-  const warnings = new Warnings((code, text) => said.push(`${code} ${text}`))
+  const warnings = new WarningThrottle((code, text) => said.push(`${code} ${text}`))
   warnings.warn('A', 'x', '1', 0)
   warnings.warn('A', 'x', '2', 1)
   warnings.warn('A', 'y', '3', 2)
