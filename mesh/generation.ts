@@ -3,7 +3,7 @@
 // numbers of two generations are never mistaken for each other, and one comparison tells which is newer.
 
 /** More terms and journals than one generation can have, even at one a second for thirty years. */
-export const GENERATION_SIZE = 1_000_000_000
+const GENERATION_SIZE = 1_000_000_000
 
 /** The generation that a term, or the opening order of a journal, belongs to. */
 export const generationOf = (number: number): number => Math.floor(number / GENERATION_SIZE)

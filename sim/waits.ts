@@ -15,7 +15,7 @@ interface Client {
   longestMs: number
 }
 
-export class WaitTimes {
+class WaitTimes {
   readonly #clock: VirtualClock
   readonly #clients: readonly Client[]
 

@@ -90,7 +90,7 @@ export function importsOf(text: string): readonly string[] {
 }
 
 /** The target of a relative import. */
-export function resolveImport(from: string, specifier: string): string {
+function resolveImport(from: string, specifier: string): string {
   const parts = from.split('/').slice(0, -1)
   for (const step of specifier.split('/')) {
     if (step === '..') parts.pop()

@@ -5,12 +5,12 @@ import { filesBelow } from './disk/usage.ts'
 import { createTestnet, type Testnet, type TestPeerOptions } from './testnet.ts'
 
 /** The bound on what a disk holds: this many times the present states… */
-export const DISK_FACTOR = 5
+const DISK_FACTOR = 5
 /**
  * …plus this much, however small the states are: rocksdb's write-ahead logs and tables before compaction, journals that
  * are too small to be rolled, and the store's own facts.
  */
-export const DISK_CONSTANT_BYTES = 192 * 1024 * 1024
+const DISK_CONSTANT_BYTES = 192 * 1024 * 1024
 
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const PEERS = 3

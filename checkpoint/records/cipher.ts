@@ -39,7 +39,7 @@ export type CipherPlace =
   /** The arguments of the actor's first start. */
   | { readonly what: 'init'; readonly actor: ActorKey }
 
-export class UndecipherableText extends Error {
+class UndecipherableText extends Error {
   override name = 'UndecipherableText'
 }
 

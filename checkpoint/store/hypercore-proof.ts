@@ -37,7 +37,7 @@ export interface Proof {
 }
 
 export const manifestOf = (publicKey: Buffer) => ({ version: 1, signers: [{ publicKey }] })
-export const seamBytes = (index: number): number => (index === 0 ? 0 : SIGNATURE_BYTES)
+const seamBytes = (index: number): number => (index === 0 ? 0 : SIGNATURE_BYTES)
 export const seamOf = (index: number, stored: Buffer): Buffer => stored.subarray(0, seamBytes(index))
 export const blockOf = (index: number, stored: Buffer): Buffer => stored.subarray(seamBytes(index))
 

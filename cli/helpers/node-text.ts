@@ -8,7 +8,7 @@ import { count, facts, shortAddress } from './output.ts'
 type Env = Readonly<Record<string, string | undefined>>
 
 /** The command that started this program: `npx mesh` or `mesh`. */
-export const invocation = (env: Env): string => (env['npm_command'] === 'exec' ? 'npx mesh' : 'mesh')
+const invocation = (env: Env): string => (env['npm_command'] === 'exec' ? 'npx mesh' : 'mesh')
 
 /** The command that adds a peer, to be typed elsewhere. */
 export function inviteCommandLine(invite: string, env: Env, actors?: string, dataDir?: string): string {

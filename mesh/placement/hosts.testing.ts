@@ -106,7 +106,7 @@ export const anyPeer = (name: string): fc.Arbitrary<Peer> =>
       resources: { slots },
     }))
 
-export const anyActor = (name: string): fc.Arbitrary<HostActor> =>
+const anyActor = (name: string): fc.Arbitrary<HostActor> =>
   fc
     .record({
       type: fc.constantFrom(...types),

@@ -64,7 +64,7 @@ export const parseAnnounced = (text: string, port: number): Multiaddr => {
 }
 
 /** The same for addresses from other peers: undefined instead of an error. */
-export const readAddress = (text: string): Multiaddr | undefined => {
+const readAddress = (text: string): Multiaddr | undefined => {
   try {
     return parseAddress(text)
   } catch {

@@ -116,7 +116,7 @@ export interface Profile {
   readonly halfBroken: boolean
 }
 
-export const WIRE_EVERY = 16
+const WIRE_EVERY = 16
 
 /** The driver's tick intervals. Longer ones cost less. They delay time-outs, which must be harmless anyway. */
 const TICKS = [100, 100, 50, defaultMeshSettings.tickMs]

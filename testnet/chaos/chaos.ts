@@ -22,7 +22,7 @@ import { machineNow, type Problem, type Promised, type Recorded, type Workload }
 
 const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 export const CHAOS_ACTORS = new URL(`./workloads/actors.${extension}`, import.meta.url).href
-export const CHAOS_WORKLOADS = new URL(`./workloads/index.${extension}`, import.meta.url).href
+const CHAOS_WORKLOADS = new URL(`./workloads/index.${extension}`, import.meta.url).href
 
 export interface ChaosOptions {
   readonly peers: number

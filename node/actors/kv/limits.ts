@@ -9,7 +9,7 @@ import { BadInputError, TooLargeError, UnserialisableStateError } from '../../ap
  * Never changes: with another number, stored keys would be looked for in the wrong shards. Enough to spread over the
  * peers of a mesh.
  */
-export const KV_SHARDS = 16
+const KV_SHARDS = 16
 /** Bytes of UTF-8. Small, because every request and every list of keys contains them. */
 export const KV_KEY_BYTES = 512
 /** Encoded size. Each change is one record, and a shard's snapshot has all values. */

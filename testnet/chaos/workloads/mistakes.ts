@@ -3,7 +3,7 @@
 
 import type { Workload } from '../workload.ts'
 
-export const MISTAKES = ['timer', 'rejection', 'unreadable', 'exit', 'wait', 'block', 'crash'] as const
+const MISTAKES = ['timer', 'rejection', 'unreadable', 'exit', 'wait', 'block', 'crash'] as const
 
 export const mistakes: Workload = {
   name: 'mistakes',
