@@ -7,6 +7,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { wrap } from '../cli/helpers/output.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 export const API_PATH = 'docs/api.md'
@@ -93,10 +94,13 @@ export function apiText({ exported, parts }: Api): string {
     [`### ${name}`, ...(docstring === '' ? [] : [docstring]), `\`\`\`ts\n${code}\n\`\`\``].join('\n\n')
   return `${[
     '# API',
-    'Everything that `actor-mesh` exports, from its docstrings. Written by `npm run docs:api`: change those, not this. The guide is [actors.md](actors.md), tables of options, events and errors are in [embedding.md](embedding.md).',
-    ...groups.map(
-      ({ title, all }) =>
-        `- ${title}: ${all.map(({ name }) => `[${name}](#${name.toLowerCase()})`).join(' · ')}`,
+    'Everything that `actor-mesh` exports, from its docstrings.\nWritten by `npm run docs:api`: change those, not this.\nThe guide is [actors.md](actors.md), tables of options, events and errors are in [embedding.md](embedding.md).',
+    ...groups.map(({ title, all }) =>
+      wrap(
+        all.map(({ name }) => `[${name}](#${name.toLowerCase()})`).join(' · '),
+        '  ',
+        `- ${title}: `,
+      ).trimEnd(),
     ),
     ...groups.flatMap(({ title, all }) => [`## ${title}`, ...all.map(entry)]),
     '## Parts of these',

@@ -97,7 +97,7 @@ Object.defineProperty(Actor, COPY, { value: fileURLToPath(new URL('../..', impor
 /** Why the actor leaves memory: nobody called it, it moves, it was stopped, or its peer leaves the mesh or closes. */
 export type DeactivateReason = 'passivated' | 'moving' | 'stopping' | 'leaving' | 'closing'
 
-/** What an actor can know and use: `this.context`. */
+/** The facts and services that an actor has in `this.context`. */
 export interface ActorContext {
   /** `<type>/<name>`. */
   readonly key: string

@@ -24,7 +24,7 @@ export interface MethodRan extends ActorName, Measured {
   readonly method: string
   /** Milliseconds that the call waited in the mailbox before. */
   readonly waitedMs: number
-  /** What started it. A stream is a generator, whose caller sets the pace. */
+  /** The cause of the run. A stream is a generator, whose caller sets the pace. */
   readonly by: 'call' | 'alarm' | 'stream'
   /** As in {@link CallEnded.error}. `INTERRUPTED`: its thread was lost, and the call is retried. */
   readonly error?: string

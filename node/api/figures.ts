@@ -7,7 +7,7 @@ export const TIME_BOUNDS_MS: readonly number[] = [
   0.1, 0.25, 0.5, 1, 2.5, 5, 10, 25, 50, 100, 250, 500, 1000, 2500, 5000, 10_000, 30_000,
 ]
 
-/** What one peer measured, or why there is nothing. Durations are in milliseconds. */
+/** The measurements of one peer, or why there are none. Durations are in milliseconds. */
 export type PeerFigures = MeasuredPeer | MissingPeer
 
 /** A peer that did not answer. */
@@ -41,7 +41,7 @@ export interface MeasuredPeer {
 export interface DiskFigures {
   /** By the data directory's content. */
   readonly used: Readonly<Record<'journals' | 'registry' | 'other', number>>
-  /** What the file system has left for this peer. */
+  /** The free space of the file system for this peer. */
   readonly free: number
 }
 

@@ -9,7 +9,7 @@ export interface HistoryOptions {
 }
 
 /**
- * What made a record: a call, an alarm, `onActivate` or `onDeactivate`, the actor's agenda, a restore or a fork. A
+ * The cause of a record: a call, an alarm, `onActivate` or `onDeactivate`, the actor's agenda, a restore or a fork. A
  * snapshot or release contains the whole state, and is written for the log or for the next host. For encrypted actors,
  * the log does not say what was called.
  */

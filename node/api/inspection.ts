@@ -19,13 +19,13 @@ export interface ActorState {
   readonly notes: readonly string[]
 }
 
-/** What one peer could find out about an actor. */
+/** One peer's findings about an actor. */
 export interface ActorExplained extends ActorName {
   /** A call would be answered at once, as far as anybody knows. */
   readonly answers: boolean
   /** For people, the most important first: whether it answers, where it lives, who keeps it, and what happened to it. */
   readonly sentences: readonly string[]
-  /** What to do; empty if there is nothing to do. */
+  /** The suggested remedy; empty if there is nothing to do. */
   readonly advice: readonly string[]
   readonly status: ActorStatus
   /** Missing if it has no host, or its host does not answer. */

@@ -136,7 +136,7 @@ export interface MissingLink {
   readonly lost: boolean
   /** The cause, if this peer knows it, such as `10.0.0.5:4001: connection refused`. */
   readonly cause?: string
-  /** What to do, in sentences; left out if `cause` says it. */
+  /** The suggested remedy, in sentences; left out if `cause` says it. */
   readonly help?: string
 }
 
@@ -195,7 +195,7 @@ export interface Restored {
   readonly actors: number
 }
 
-/** What a rescue of the registry would do, or has done (docs/adr/0009). */
+/** The expected or actual result of a rescue of the registry (docs/adr/0009). */
 export interface RescueOutcome {
   readonly done: boolean
   /** The longest copy of the registry that was found: its generation, term and records, and the peer that has it. */
@@ -210,14 +210,14 @@ export interface RescueOutcome {
   readonly reports: readonly Report[]
 }
 
-/** What a recovery with accepted loss would do, or has done. */
+/** The expected or actual result of a recovery with accepted loss. */
 export interface RecoverOutcome {
   readonly done: boolean
   readonly boot: string
   readonly peer: PeerRef
   /** The actors that may lose changes, as `<type>/<name>`. */
   readonly actors: readonly string[]
-  /** What the recovery waits for, if this peer is the head; else empty. */
+  /** The reason why the recovery waits, if this peer is the head; else empty. */
   readonly waitingFor: string
   readonly reports: readonly Report[]
 }
@@ -322,10 +322,10 @@ export interface MeshNode {
   members(): readonly MemberStatus[]
   /** Every actor of the mesh, according to this peer's copy of the registry. */
   actors(): readonly ActorStatus[]
-  /** What became of the actors of lost peers, oldest first. Only the newest reports are kept. */
+  /** Reports on the actors of lost peers, oldest first. Only the newest reports are kept. */
   reports(): readonly Report[]
   /**
-   * What every peer of the mesh measures: its methods, its busy actors, its load and its disk. Takes up to two seconds if
+   * The measurements of every peer: its methods, its busy actors, its load and its disk. Takes up to two seconds if
    * a peer does not answer. A peer begins to count with the first question, unless it has a control socket, and stops a
    * minute after the last one.
    */

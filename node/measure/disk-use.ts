@@ -56,7 +56,7 @@ export function inTime(clock: Clock, read: () => Promise<DiskFigures>): () => Pr
   }
 }
 
-/** What the file system has left for this process. */
+/** The free space of the file system for this process. */
 export async function freeBytes(directory: string): Promise<number> {
   const { bavail, bsize } = await statfs(directory)
   return bavail * bsize
