@@ -210,11 +210,11 @@ test('rescue and recover do nothing, and say so, until the loss is accepted', as
   const asked = await cli(['rescue'], { node })
   expect(asked.code).toBe(2)
   expect(asked.out).toContain('1 of the 1 peer that kept the registry are not here: shop-2')
-  expect(asked.out).toContain('Nothing was done. To go on: mesh rescue --accept-loss')
+  expect(asked.out).toContain('Nothing was done. To proceed: mesh rescue --accept-loss')
   const boot = await cli(['recover', 'shop-2'], { node })
   expect(boot.code).toBe(2)
   expect(boot.out).toContain('1 actor concerned: Counter/visits')
-  expect(boot.out).toContain('To go on: mesh recover')
+  expect(boot.out).toContain('To proceed: mesh recover')
   expect((await cli(['rescue', '--accept-loss'], { node })).code).toBe(0)
   expect((await cli(['recover', 'shop-2', '--accept-loss'], { node })).code).toBe(0)
   expect(node.asked).toEqual(['rescue false', 'recover shop-2 false', 'rescue true', 'recover shop-2 true'])
@@ -312,4 +312,13 @@ test('help lists every command and the exit codes, and exits 0', async () => {
   expect(out).toMatch(/Exit codes:\n +0 {2}done/)
   expect((await cli([])).code).toBe(2)
   expect((await cli(['--version'])).out).toMatch(/^\d+\.\d+\.\d+\n$/)
+})
+
+test('an error is wrapped for a terminal, and is one line in a pipe', async () => {
+  const argv = ['status', '--data-dir', `/no/such/${'long-'.repeat(10)}directory`]
+  const piped = await cli(argv, { isTty: true })
+  const shown = await cli(argv, { isErrTty: true })
+  expect(piped.err).toMatch(/^.{101,}\n$/)
+  expect(shown.err).toMatch(/^(.{1,100}\n)+$/)
+  expect(shown.err.replaceAll('\n  ', ' ')).toBe(piped.err)
 })

@@ -11,6 +11,7 @@ import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
 import { viewError } from './helpers/errors.ts'
 import { EXIT, EXIT_CODE_TABLE, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import { type Io, processIo, type Services } from './helpers/io.ts'
+import { wrap } from './helpers/output.ts'
 
 /** The data directory if neither --data-dir nor MESH_DATA_DIR is set. */
 const DEFAULT_DATA_DIR = './mesh-data'
@@ -120,6 +121,7 @@ function report(
   // The message of a method's own error is printed unchanged.
   const line = flags.verbose || view.thrown ? view.line : withNames(view.line, shortId)
   if (flags.json) io.err(`${JSON.stringify({ error: { code: view.code, message: view.line } })}\n`)
+  else if (io.isErrTty) io.err(wrap(line, '  ', 'mesh: '))
   else io.err(`mesh: ${printable(line)}\n`)
   if (flags.verbose && view.stack !== undefined)
     io.err(`${view.stack.split('\n').map(printable).join('\n')}\n`)

@@ -40,7 +40,7 @@ function describe({ boot, peer, actors, waitingFor, done, reports }: RecoverOutc
     `${count(actors.length, 'actor')} concerned${actors.length > 0 ? `: ${named}${more}` : ''}`,
     'Each would continue from its last record on a keeper that is here. Later calls are lost, acknowledged or not.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
-    `Nothing was done. To go on: mesh recover ${boot} --accept-loss`,
+    `Nothing was done. To proceed: mesh recover ${boot} --accept-loss`,
   ]
     .map((line) => wrap(withNames(line, nameOf)))
     .join('')

@@ -38,7 +38,7 @@ function describe(outcome: RescueOutcome, nameOf: NameOf): string {
     'It loses later changes of the registry: actors created, moved or stopped, and peers admitted.',
     'If an actor has lost a majority of its keepers too, its latest acknowledged calls may be lost. Every actor is reported.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
-    'Nothing was done. To go on: mesh rescue --accept-loss',
+    'Nothing was done. To proceed: mesh rescue --accept-loss',
   ]
     .map((line) => wrap(line))
     .join('')

@@ -8,9 +8,11 @@ import { findActor } from './helpers/peers.ts'
 export const restoreCommand: CommandSpec = {
   usage: 'restore <what> [which]',
   summary: 'Make a mesh from a backup, or go back to an earlier state of one actor.',
-  details: `mesh restore <backup>           fills an empty --data-dir. From a backup of a mesh: the first peer of a new mesh that goes on from there. From one of a peer (mesh backup --peer): that peer
-mesh restore <backup> <actor>   gives one actor of the running mesh the state that it has in the backup
-mesh restore <actor> <record>   gives an actor the state that it had at an earlier record; mesh history lists them
+  details: `"mesh restore <backup>" fills an empty --data-dir. A backup of a mesh becomes the first peer of a new mesh. A backup of a peer (mesh backup --peer) becomes that peer again.
+
+"mesh restore <backup> <actor>" gives one actor of the running mesh the state that it has in the backup.
+
+"mesh restore <actor> <record>" gives an actor the state that it had at an earlier record. "mesh history" lists the records.
 
 <actor> is <type>/<name>. Its state is written as a new record: nothing is erased, and calls that were answered stay answered.`,
   async run(run) {

@@ -63,7 +63,7 @@ export const FAULT_COMMANDS: readonly CommandSpec[] = [
   forPeer('kill', 'Kill a peer (kill -9).', 'killed'),
   start,
   forPeer('freeze', 'Freeze a peer (SIGSTOP): its process stays, but does nothing.', 'frozen'),
-  forPeer('thaw', 'Let a frozen peer go on (SIGCONT).', 'thawed'),
+  forPeer('thaw', 'Resume a frozen peer (SIGCONT).', 'thawed'),
   cut,
   heal,
 ]

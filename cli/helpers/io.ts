@@ -9,6 +9,8 @@ export interface Io {
   err(text: string): void
   /** True if stdout is a terminal, so that a person is reading. */
   readonly isTty: boolean
+  /** The same for stderr. */
+  readonly isErrTty: boolean
   readonly env: Readonly<Record<string, string | undefined>>
   readonly cwd: string
   /** Calls the listener at SIGINT and SIGTERM instead of the default action. Returns the function that ends that. */
@@ -28,6 +30,7 @@ export function processIo(): Io {
     out: (text) => void process.stdout.write(text),
     err: (text) => void process.stderr.write(text),
     isTty: process.stdout.isTTY === true,
+    isErrTty: process.stderr.isTTY === true,
     env: process.env,
     cwd: process.cwd(),
     onSignal(listener) {

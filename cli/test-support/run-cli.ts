@@ -23,6 +23,7 @@ export interface CliRun {
 export interface CliSetup {
   readonly node?: FakeNode
   readonly isTty?: boolean
+  readonly isErrTty?: boolean
   readonly env?: Io['env']
   readonly cwd?: string
   readonly createNode?: (options: NodeOptions) => Promise<FakeNode>
@@ -46,6 +47,7 @@ export function startCli(argv: readonly string[], setup: CliSetup = {}): CliRun 
       printed.err += text
     },
     isTty: setup.isTty ?? false,
+    isErrTty: setup.isErrTty ?? false,
     env: setup.env ?? {},
     cwd: setup.cwd ?? process.cwd(),
     onSignal: (added) => {

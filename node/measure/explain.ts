@@ -58,7 +58,7 @@ export function explain(known: Known): ActorExplained {
   const behind = first.answers ? [] : others.map((each) => answering(each, known))
   const isCircle = others.some(({ entry }) => entry.key === self!.entry.key)
   const circle = isCircle
-    ? ['They wait for each other. The mesh refuses one of these calls, so that the others can go on.']
+    ? ['They wait for each other. The mesh refuses one of these calls, so that the others can continue.']
     : []
   const root = behind.findLast(({ advice }) => advice !== undefined) ?? first
   return {
@@ -145,7 +145,7 @@ function lost({ entry: { key }, status, recovery }: SeenActor): Answering {
     recovery === ''
       ? `${key} answers no calls: ${ended(why)}`
       : `${key} answers no calls, because its host ${name} is lost, and its recovery waits: ${ended(recovery)}`,
-    `Start ${name} again if this lasts. The actor goes on with its state. If the disk is gone for good, "mesh status" says what can be saved.`,
+    `Start ${name} again if this lasts. The actor resumes with its state. If the disk is gone for good, "mesh status" says what can be saved.`,
   )
 }
 
@@ -160,7 +160,7 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
     const wait = waitsFor.length === 0 ? '' : ` It waits for an answer from ${some(waitsFor)}.`
     return no(
       `${key} is busy: ${method} has been running for ${roughly(forMs)}, called by ${by === key ? 'itself' : by}.${wait}${crowd}`,
-      `If ${method} hangs, "mesh kill ${key}" ends it. The actor goes on from its last change.`,
+      `If ${method} hangs, "mesh kill ${key}" ends it. The actor resumes from its last change.`,
     )
   }
   if (waiting > 0 && waitingMs >= LONG_MS)

@@ -36,7 +36,7 @@ export function Actor({ mesh, type, name }) {
   const { state, history, explained } = read
   const kill = () =>
     setAsked({
-      text: `End what ${type}/${name} does now? It goes on from its last change, and its waiting calls run then.`,
+      text: `End what ${type}/${name} does now? It resumes from its last change, and its waiting calls run then.`,
       act: () => ask('kill', { type, name, restart: true }),
     })
   const names = new Map(mesh.members.map((member) => [member.peerId, member.name]))
