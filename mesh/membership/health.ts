@@ -3,7 +3,11 @@
 // first:
 //  - after a late step, everything that waits may take longer, by the time during which nobody listened;
 //  - after a long stall, all open questions are void, and asked again;
-//  - every sign of trouble makes the time-outs of probes longer, every answer makes them shorter again.
+//  - every sign of trouble makes the time-outs of probes longer, every answer makes them shorter again;
+//  - false suspicions all over the mesh mean overload, and keep the time-outs at their longest for a while. Each
+//    suspicion causes gossip and probes, which make more answers late. Without a pause, that never ends.
+
+import type { PeerId } from '../ids.ts'
 
 /** Lateness that counts, in ms. Above eight 25 ms ticks, below the probe time-out that it would otherwise eat. */
 export const LATE_MS = 200
@@ -17,14 +21,25 @@ export const GRACE_MS = 100
 /** Time-outs grow to at most (1 + this) times: detection gets slow under overload, but never stops. */
 export const MAX_SCORE = 3
 
+/** How long a false suspicion counts, and how long an overload lasts after the last one: enough to work off a backlog. */
+export const OVERLOAD_MS = 10_000
+/**
+ * The mesh is overloaded if this many peers, and a third of all, were accuser or accused in false suspicions. Only pairs
+ * without a common peer count, so up to three peers with bad networks slow nobody down.
+ */
+const OVERLOAD_PEERS = 8
+
 export type Lateness = { readonly kind: 'none' } | { readonly kind: 'late' | 'stalled'; readonly ms: number }
 
 export class LocalHealth {
   #score = 0
+  /** When each peer was part of a false suspicion. */
+  readonly #involved = new Map<PeerId, number>()
+  #overloadedUntil: number | undefined
 
   /** Factor for probe time-outs: 1 when all is well. */
   get multiplier(): number {
-    return 1 + this.#score
+    return 1 + (this.#overloadedUntil === undefined ? this.#score : MAX_SCORE)
   }
 
   worse(): void {
@@ -35,8 +50,17 @@ export class LocalHealth {
     this.#score = Math.max(0, this.#score - 1)
   }
 
+  /** A suspect has turned out to be alive, in a mesh of `size` live peers. */
+  refuted(accuser: PeerId, accused: PeerId, size: number, now: number): void {
+    const involved = this.#involved
+    for (const [peer, at] of involved) if (now - at >= OVERLOAD_MS) involved.delete(peer)
+    if (!involved.has(accuser) && !involved.has(accused)) involved.set(accuser, now).set(accused, now)
+    if (involved.size >= Math.max(OVERLOAD_PEERS, size / 3)) this.#overloadedUntil = now + OVERLOAD_MS
+  }
+
   /** Called first at every step with the time at which a step was due. */
   notice(now: number, dueAt: number): Lateness {
+    if (now >= (this.#overloadedUntil ?? now)) this.#overloadedUntil = undefined
     const ms = now - dueAt
     if (!(ms > LATE_MS)) return { kind: 'none' }
     this.worse()

@@ -3,6 +3,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bootId, peerId } from '../ids.ts'
+import { OVERLOAD_MS } from './health.ts'
 import { Membership } from './membership.ts'
 import { description, firstFact, seededRandom } from './network.testing.ts'
 import { defaultMembershipSettings, FACTS_PER_VIEW, MAX_MEMBERS } from './settings.ts'
@@ -334,6 +335,41 @@ describe('a link that carries nothing', () => {
     expect(relinked(bench.run(400, ['b', 'c']))).toEqual([])
     expect(relinked(bench.run(12_000, ['c']))).toContainEqual({ type: 'relink', peer: b, boot: bBoot })
     expect(bench.liveness('b')).toBe('dead')
+  })
+})
+
+describe('false suspicions', () => {
+  const others = [...'bcdefghij']
+  /** Each pair is an accuser and its accused. */
+  const after = (...pairs: string[]): Bench => {
+    const bench = connectedTo(...others)
+    for (const [incarnation, [by, peer]] of pairs.entries()) {
+      bench.hear(fact(peer!, { incarnation, liveness: 'suspect', by: peerId(by!) }))
+      bench.hear(fact(peer!, { incarnation: incarnation + 1 }))
+    }
+    return bench
+  }
+
+  test('all over the mesh keep time-outs long for a while, however many pings are answered', () => {
+    const bench = after('bc', 'de', 'fg', 'hi')
+    bench.run(OVERLOAD_MS - 100, others)
+    expect(bench.machine.doubt).toBe(4)
+    bench.run(200, others)
+    expect(bench.machine.doubt).toBe(1)
+  })
+
+  test('that all involve one peer slow nobody down', () => {
+    const bench = after(...others.slice(1).flatMap((peer) => [`b${peer}`, `${peer}b`]))
+    expect(bench.machine.doubt).toBe(1)
+  })
+
+  test('are not published by a slow peer if they are refuted soon', () => {
+    const bench = after('bc', 'de', 'fg', 'hi')
+    const effects: MembershipEffect[] = []
+    while (bench.liveness('b') === 'alive') effects.push(...bench.run(25, others.slice(1)))
+    effects.push(...bench.run(500, others.slice(1)))
+    effects.push(...bench.hear(fact('b', { incarnation: 1 })), ...bench.run(1000, others))
+    expect(published(effects).filter(({ peer }) => peer === b)).toEqual([])
   })
 })
 

@@ -203,6 +203,8 @@ export class View {
       this.#port.appeared(peer)
       if (before?.liveness === 'dead' && before.boot === fact.boot) this.#lookForTheDead()
     }
+    if (before?.liveness === 'suspect' && before.boot === fact.boot && fact.incarnation > before.incarnation)
+      this.#env.health.refuted(before.by, peer, this.table.liveCount, this.#env.now)
     if (origin.spread) this.#rumours.add(peer, this.table.liveCount)
     this.#emitChange(before, fact)
     if (fact.liveness === 'suspect' && origin.from !== this.#self) this.#port.accused(fact)
@@ -233,7 +235,10 @@ export class View {
   }
 
   #announce(opinion: Fact): void {
-    const delay = announceDelayMs(this.table.liveCount, this.#env.random)
+    // A slow peer lets others speak first. Its opinion is often wrong, and gossip adds to the load.
+    const { health, random, settings } = this.#env
+    const spread = announceDelayMs(this.table.liveCount, random)
+    const delay = spread && spread + (health.multiplier - 1) * settings.probeTimeoutMs
     if (delay > 0) this.#announcements.add(opinion, this.#env.now + delay)
     else this.#env.emit({ type: 'publish', facts: [opinion] })
   }

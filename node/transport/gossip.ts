@@ -53,6 +53,9 @@ export class Gossip {
       allowedTopics: [this.#init.keys.topic],
       // The mesh is small: one hop to everybody, and no error while nobody is there yet.
       floodPublish: true,
+      // Without this, the signatures of all seven copies of a message are checked. gossipsub remembers the ID only for a
+      // valid message, so a forged one cannot suppress the real one.
+      fastMsgIdFn: ({ signature }) => Buffer.from(signature ?? []).toString('base64'),
       allowPublishToZeroTopicPeers: true,
       ignoreDuplicatePublishError: true,
       fallbackToFloodsub: false,
