@@ -19,7 +19,8 @@
 //     For V3 and V4, a home is one boot of a peer. A boot that was fenced, or has ended, cannot write any more, even if
 //     the peer runs again and everybody reaches it: its actors move first, and only the head can decide that.
 //  V5 After a change of the network, the registry begins at most TERMS_PER_CHANGE terms, and then one in TERM_EVERY_MS.
-//     Changes less than SETTLED_MS earlier may still cause theirs.
+//     Changes less than SETTLED_MS earlier may still cause theirs. A term that compacts a full log does not count: some
+//     seeds fill their short logs once a second.
 
 import type { MeshEvent } from '../mesh/effect.ts'
 import { type ActorKey, type BootId, type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
@@ -67,7 +68,7 @@ export class Availability {
   happened(id: PeerId, event: MeshEvent): void {
     const { contact } = this.#mesh.network
     const settled = this.#mesh.clock.now - SETTLED_MS
-    if (event.kind === 'head') this.#headed(event.term)
+    if (event.kind === 'head') this.#headed(id, event.term)
     if (event.kind === 'peer' && event.after === 'dead') {
       const since = contact.direct(id, event.peer)
       const isOver = this.#mesh.peers.get(event.peer)?.driver.boot !== event.boot
@@ -79,13 +80,15 @@ export class Availability {
     if (Math.max(...others) <= settled) this.#fail(`V2 ${id} was fenced, and reached everybody`)
   }
 
-  #headed(term: number): void {
-    const { clock, network } = this.#mesh
+  #headed(id: PeerId, term: number): void {
+    const { clock, network, peers, settings } = this.#mesh
     const { changedAt } = network.contact
     if (changedAt !== this.#terms.changedAt)
       this.#terms = { ...this.#terms, changedAt, before: this.#terms.now }
     if (term <= this.#terms.now) return
     this.#terms.now = term
+    const compacts = (peers.get(id)?.driver.pointer?.parent?.length ?? 0) > settings.registryMaxBlocks
+    if (compacts) this.#terms.before++
     const changes = network.contact.changesWithin(SETTLED_MS)
     const most = changes * TERMS_PER_CHANGE + Math.floor((clock.now - changedAt) / TERM_EVERY_MS)
     if (term - this.#terms.before > most)

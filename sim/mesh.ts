@@ -100,6 +100,10 @@ export class SimMesh {
     return seededRandom(hash53(by, this.#options.seed) % 2 ** 32)
   }
 
+  get settings(): MeshSettings {
+    return { ...defaultMeshSettings, ...this.#options.settings }
+  }
+
   /** All disks, including those of stopped peers. */
   get disks(): ReadonlyMap<PeerId, MemoryDisk> {
     return this.#disks
@@ -157,7 +161,7 @@ export class SimMesh {
       store,
       clock,
       random: { id: () => randomHex(bootDraws), number: draws('chance') },
-      settings: { ...defaultMeshSettings, ...this.#options.settings },
+      settings: this.settings,
       found,
       moved: this.moved.has(id),
       onEvent: (event) => {
