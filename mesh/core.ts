@@ -245,7 +245,7 @@ export class MeshCore {
     }
     switch (message.kind) {
       case 'pong':
-        env.relays.proven(from)
+        if (env.relays.proven(from)) env.emit({ type: 'detour', peer: from })
         return this.#member({ type: 'message', from, message })
       case 'view':
       case 'ping':
@@ -369,6 +369,7 @@ export class MeshCore {
     const stalled = this.#tickedAt !== undefined && env.now - this.#tickedAt > env.settings.headTimeoutMs / 2
     this.#tickedAt = env.now
     if (stalled) this.#parts.follower.progressed()
+    for (const boot of env.relays.avoided()) this.#parts.membership.asks(boot)
     this.#member({ type: 'tick' })
     this.#parts.follower.tick()
     this.#parts.issuer.tick()

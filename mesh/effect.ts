@@ -67,7 +67,7 @@ export type MeshEvent =
 export type Effect =
   | StoreEffect
   | { readonly type: 'send'; readonly to: PeerId; readonly message: MeshMessage }
-  /** Messages to that peer now go through others, because the link is gone. What it has not answered may be lost. */
+  /** Messages to that peer take another way from now on: a relay, or the link again. What it has not answered may be lost. */
   | { readonly type: 'detour'; readonly peer: PeerId }
   | { readonly type: 'publish'; readonly facts: readonly Fact[] }
   /** The link to that boot carries nothing, so it must be closed and replaced. */

@@ -9,6 +9,8 @@
 // L2 (guarantees R6) a relay names the boot at the other end of its own authenticated link. The receiver accepts the
 //    message only if it considers this the peer's present boot, so a restart ends what the earlier boot had relayed.
 // L3 one hop: `relayed` cannot be relayed itself, so a relay without a link to the receiver drops it, and says so.
+// L4 a detour ends when the link works. A peer pings a link that the other side avoids. After a pong or a new
+//    connection, what is still on its way through relays starts no detour, or each answer would prolong it for ever.
 
 import type { BootId, PeerId } from './ids.ts'
 import { isRelayable, type MeshMessage } from './messages.ts'
@@ -63,6 +65,8 @@ export class Relays {
   readonly #unlinked = new Map<PeerId, Unlinked>()
   /** For each peer, the last relay that passed something on from it. Oldest first. */
   readonly #heard = new Map<PeerId, { readonly relay: PeerId; readonly at: number }>()
+  /** When each link was made, or last brought a pong. */
+  readonly #provenAt = new Map<PeerId, number>()
 
   constructor(port: RelayPort, opinions: PeerOpinions) {
     this.#port = port
@@ -71,10 +75,11 @@ export class Relays {
 
   connected(peer: PeerId): void {
     this.#unlinked.delete(peer)
-    this.#heard.delete(peer)
+    this.proven(peer)
   }
 
   disconnected(peer: PeerId): void {
+    this.#provenAt.delete(peer)
     const relayedFrom = this.#port.now + this.#port.settings.relayAfterMs
     this.#unlinked.delete(peer)
     const tried = new Set<PeerId>()
@@ -106,6 +111,7 @@ export class Relays {
     const { now, settings, self, connected } = this.#port
     const isPresent = this.#opinions.get(peer)?.boot === boot && (connected.get(peer) ?? boot) === boot
     if (peer === self || !isPresent) return false
+    if (now - (this.#provenAt.get(peer) ?? Number.NEGATIVE_INFINITY) < settings.relayAfterMs / 2) return true // L4
     this.#heard.delete(peer)
     this.#heard.set(peer, { relay, at: now })
     const unlinked = this.#unlinked.get(peer)
@@ -177,9 +183,19 @@ export class Relays {
     )
   }
 
-  /** The link to that peer has just brought an answer. */
-  proven(peer: PeerId): void {
+  /** Boots that are reached through a relay although there is a link to them (L4). */
+  avoided(): readonly BootId[] {
+    return [...this.#heard.keys()].flatMap(
+      (peer) => (this.answering(peer) && this.#port.connected.get(peer)) ?? [],
+    )
+  }
+
+  /** The link to that peer has just brought an answer. True if that ends a detour, on which frames may have been lost. */
+  proven(peer: PeerId): boolean {
+    this.#provenAt.set(peer, this.#port.now)
+    const wasAvoided = this.answering(peer) !== undefined
     this.#heard.delete(peer)
+    return wasAvoided
   }
 
   /** Each once in a round. */

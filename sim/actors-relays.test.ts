@@ -7,6 +7,7 @@ import { meshOf } from './actor-stage.ts'
 import { cutPairs } from './cuts.ts'
 import { Ledger, SyncedLedger } from './ledger.ts'
 import { slowLoop } from './slow-loop.ts'
+import { calls } from './waits.ts'
 
 const took = async (at: ActorMesh, work: () => Promise<unknown>): Promise<number> => {
   const began = at.mesh.clock.now
@@ -30,10 +31,10 @@ test('a peer that has no link to the host is answered through another one', asyn
   // Sent while the stream still looks open. A second later the link is found to be lost, and the call goes through
   // others.
   expect(await took(at, () => at.call(caller, 'a', 'add', 'a1'))).toBeLessThan(2500)
-  const calls = async (): Promise<void> => {
+  const many = async (): Promise<void> => {
     for (let n = 2; n < 20; n++) await at.call(caller, 'a', 'add', `a${n}`)
   }
-  expect(await took(at, calls)).toBeLessThan(1000)
+  expect(await took(at, many)).toBeLessThan(1000)
   expect(await at.tokens(caller, 'a')).toEqual(Array.from({ length: 20 }, (_, n) => `a${n}`))
 })
 
@@ -181,4 +182,37 @@ test('items, large results, creations and backups also work through other peers'
   expect(await took(at, () => at.tokens(caller, 'a'))).toBeLessThan(200)
   expect(await took(at, () => at.call(caller, 'new', 'add', 'n1'))).toBeLessThan(1000)
   await at.mesh.await(at.runtimes.get(caller)!.backups.moments.take())
+})
+
+test('relays L4: a detour ends once the link works, however many calls are on their way', async () => {
+  const at = await meshOf(12)
+  const { host, caller } = await placed(at)
+  const { network, clock } = at.mesh
+  const relayedAt: number[] = []
+  network.traceService = (_from, _to, frame) => void (frame.to !== undefined && relayedAt.push(clock.now))
+  // The call is lost, so its second copy also goes through another peer.
+  network.chaos = (_from, _to, what) => (what === 'frame' ? { lost: true } : undefined)
+  const late = at.send(caller, 'a', 'size')
+  await clock.run(2500)
+  network.chaos = (_from, _to, what) => (what === 'frame' ? { heldMs: 10 } : undefined)
+  for (let client = 0; client < 20; client++) {
+    calls(at, [caller], ['a'])
+    await clock.run(5)
+  }
+  await at.mesh.await(late)
+  await clock.run(2000)
+  expect(at.home('a')).toBe(host)
+  expect(relayedAt.at(-1)! - relayedAt[0]!).toBeLessThan(200)
+})
+
+test('a lost call is repeated after three seconds, whatever wakes it meanwhile', async () => {
+  const at = await meshOf(5)
+  const { caller, other } = await placed(at)
+  const { network, clock } = at.mesh
+  network.chaos = (_from, _to, what) => (what === 'frame' ? { lost: true } : undefined)
+  clock.set(2000, () => {
+    network.chaos = undefined
+    network.reset(caller, other)
+  })
+  expect(await took(at, () => at.call(caller, 'a', 'size'))).toBeLessThan(3200)
 })

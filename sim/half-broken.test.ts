@@ -346,3 +346,27 @@ describe('the head', () => {
     expect(driver.pointer!.term).toBe(before + 1)
   })
 })
+
+test('a host that is cut off loses its actors soon, even if its link to one keeper still answers pings', async () => {
+  const at = await populated()
+  const host = someone(at, 'other')
+  const keeper = at.keepers(host).find((peer) => peer !== host)!
+  cutPairs(at.mesh.network, behindBridge(host, keeper, at.ids))
+  at.mesh.network.fate = (_from, to, { kind }) =>
+    kind === 'pingAck' || (to === host && kind !== 'ping' && kind !== 'pong') ? 'lost' : 0
+  const waits = calls(at, at.others(host), [host])
+  await at.mesh.clock.run(2 * ANSWERED_MS)
+  expect(waits.longestMs).toBeLessThan(ANSWERED_MS)
+})
+
+test('a host that is cut off hands its actors over in peace if its last link works, however slowly', async () => {
+  const at = await populated()
+  await at.mesh.clock.run(ANSWERED_MS)
+  const host = someone(at, 'other')
+  const keeper = at.keepers(host).find((peer) => peer !== host && peer !== at.head)!
+  cutPairs(at.mesh.network, behindBridge(host, keeper, at.ids))
+  at.mesh.network.fate = (_from, to, { kind }) => (to === host && kind === 'records' ? 600 : 0)
+  await at.mesh.clock.run(2 * ANSWERED_MS)
+  expect(at.home(host)).not.toBe(host)
+  expect(at.mesh.peers.get(host)!.events.filter(({ kind }) => kind === 'fenced')).toEqual([])
+})

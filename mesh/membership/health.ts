@@ -28,6 +28,8 @@ export const OVERLOAD_MS = 10_000
  * without a common peer count, so up to three peers with bad networks slow nobody down.
  */
 const OVERLOAD_PEERS = 8
+/** The end of a short partition also brings many refutations, but all within this time. */
+export const BURST_MS = 1500
 
 export type Lateness = { readonly kind: 'none' } | { readonly kind: 'late' | 'stalled'; readonly ms: number }
 
@@ -55,6 +57,8 @@ export class LocalHealth {
     const involved = this.#involved
     for (const [peer, at] of involved) if (now - at >= OVERLOAD_MS) involved.delete(peer)
     if (!involved.has(accuser) && !involved.has(accused)) involved.set(accuser, now).set(accused, now)
+    const [first = now] = involved.values()
+    if (now - first < BURST_MS) return
     if (involved.size >= Math.max(OVERLOAD_PEERS, size / 3)) this.#overloadedUntil = now + OVERLOAD_MS
   }
 

@@ -5,7 +5,7 @@
 import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
 import { LinkQuality } from './link-quality.ts'
-import { MAX_UNREACHED, NEVER_REACHED_MS, UNREACHED_MS } from './settings.ts'
+import { DEAD_LINK_MS, MAX_UNREACHED, NEVER_REACHED_MS, UNREACHED_MS } from './settings.ts'
 import type { Table } from './table.ts'
 import type { Fact } from './types.ts'
 
@@ -21,8 +21,10 @@ export class Links {
   readonly #owner: LinksOwner
   /** Of links that left a ping unanswered a while ago. */
   readonly #doubtful = new Map<PeerId, LinkQuality>()
-  /** Peers that there was a link to, in their present boot. */
-  readonly #linked = new Map<PeerId, BootId>()
+  /** The last link to each peer, and when it was made. */
+  readonly #linked = new Map<PeerId, { readonly boot: BootId; readonly at: number }>()
+  /** When links ended that had worked until then. */
+  readonly #resetAt = new Map<PeerId, number>()
   /** From when on live peers count as unreached that have no link to this one, or a bad one. */
   #unreached: ReadonlyMap<PeerId, number> = new Map()
 
@@ -34,13 +36,14 @@ export class Links {
 
   connected(peer: PeerId, boot: BootId): void {
     this.#table.connect(peer, boot)
-    this.#linked.set(peer, boot)
+    this.#linked.set(peer, { boot, at: this.#env.now })
     this.#doubtful.get(peer)?.renewed()
     this.askIfDoubtful(peer)
     this.check()
   }
 
   disconnected(peer: PeerId, boot: BootId): void {
+    if (this.answers({ peer, boot })) this.#resetAt.set(peer, this.#env.now)
     this.#table.disconnect(peer, boot)
     this.#doubtful.get(peer)?.renewed()
   }
@@ -55,8 +58,13 @@ export class Links {
   }
 
   /** There is a link to that boot, and its last ping was answered. */
-  answers({ peer, boot }: Fact): boolean {
+  answers({ peer, boot }: Pick<Fact, 'peer' | 'boot'>): boolean {
     return this.#table.connection(peer) === boot && this.#doubtful.get(peer)?.answers !== false
+  }
+
+  /** A working link has ended a moment ago, and may be back in the next. */
+  wasReset(peer: PeerId): boolean {
+    return this.#env.now - (this.#resetAt.get(peer) ?? Number.NEGATIVE_INFINITY) < UNREACHED_MS
   }
 
   /** Too many of its answers are late. */
@@ -99,6 +107,17 @@ export class Links {
       this.#env.emit({ type: 'relink', peer, boot })
   }
 
+  /** Closes the links to peers that have been dead for a while. After a cut, TCP would take seconds to use them again. */
+  renewDead(): void {
+    const { now } = this.#env
+    for (const [peer, { boot, at }] of this.#linked) {
+      if (this.#table.fact(peer)?.liveness !== 'dead' || !this.has(peer)) continue
+      // Over a new link, the peer first gets time to refute its death.
+      if (now - Math.max(at, this.#table.get(peer)!.since) >= DEAD_LINK_MS)
+        this.#env.emit({ type: 'relink', peer, boot })
+    }
+  }
+
   askIfDoubtful(peer: PeerId): void {
     if (this.#doubtful.has(peer)) this.#owner.ask(peer)
   }
@@ -108,7 +127,8 @@ export class Links {
     const { now, health } = this.#env
     const unreached = new Map<PeerId, number>()
     for (const { peer, boot, connected } of this.#table.live()) {
-      const patienceMs = this.#linked.get(peer) === boot ? UNREACHED_MS * health.multiplier : NEVER_REACHED_MS
+      const patienceMs =
+        this.#linked.get(peer)?.boot === boot ? UNREACHED_MS * health.multiplier : NEVER_REACHED_MS
       // A bad link is closed to make it anew: what it was known for then is not waited for again.
       if (this.isBad(peer)) unreached.set(peer, now)
       else if (!connected) unreached.set(peer, this.#unreached.get(peer) ?? now + patienceMs)
@@ -120,7 +140,7 @@ export class Links {
 
   /** Forgets peers that are no members any more. */
   sweep(): void {
-    for (const about of [this.#linked, this.#doubtful])
+    for (const about of [this.#linked, this.#doubtful, this.#resetAt])
       for (const peer of about.keys()) if (this.#table.fact(peer) === undefined) about.delete(peer)
   }
 }

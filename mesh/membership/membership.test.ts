@@ -3,7 +3,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { bootId, peerId } from '../ids.ts'
-import { OVERLOAD_MS } from './health.ts'
+import { BURST_MS, OVERLOAD_MS } from './health.ts'
 import { Membership } from './membership.ts'
 import { description, firstFact, seededRandom } from './network.testing.ts'
 import { defaultMembershipSettings, FACTS_PER_VIEW, MAX_MEMBERS } from './settings.ts'
@@ -258,6 +258,15 @@ describe('view M6: what others say of a peer', () => {
     expect(bench.liveness('b')).toBe('alive')
   })
 
+  test('is still an accusation while a working link is being reset', () => {
+    const bench = connectedTo('b', 'c')
+    bench.step({ type: 'disconnected', peer: b, boot: bBoot, refused: false })
+    bench.hear(dead)
+    expect(bench.liveness('b')).toBe('suspect')
+    bench.step({ type: 'disconnected', peer: b, boot: bBoot, refused: true })
+    expect(bench.liveness('b')).toBe('dead')
+  })
+
   test('is believed of who does not answer, or has no link to this peer', () => {
     const silent = connectedTo('b', 'c')
     silent.hear(dead)
@@ -329,6 +338,17 @@ describe('a link that carries nothing', () => {
     expect(bench.machine.self.unreached).toEqual(['b'])
   })
 
+  test('is closed two seconds after a death, but a new link gets that time again', () => {
+    const bench = connectedTo('b', 'c')
+    while (bench.liveness('b') !== 'dead') bench.run(25, ['c'])
+    for (let links = 0; links < 2; links++) {
+      expect(relinked(bench.run(1900, ['c']))).toEqual([])
+      expect(relinked(bench.run(400, ['c']))).not.toEqual([])
+      bench.step({ type: 'disconnected', peer: b, boot: bBoot, refused: false })
+      bench.step({ type: 'connected', peer: b, boot: bBoot })
+    }
+  })
+
   test('of a peer that is dead, too; a lost ping is no reason', () => {
     const bench = connectedTo('b', 'c')
     bench.run(1000, ['c'])
@@ -341,14 +361,19 @@ describe('a link that carries nothing', () => {
 describe('false suspicions', () => {
   const others = [...'bcdefghij']
   /** Each pair is an accuser and its accused. */
-  const after = (...pairs: string[]): Bench => {
+  const after = (...pairs: string[]): Bench => spacedBy(BURST_MS / 2, pairs)
+  const spacedBy = (ms: number, pairs: string[]): Bench => {
     const bench = connectedTo(...others)
     for (const [incarnation, [by, peer]] of pairs.entries()) {
+      bench.run(ms, others)
       bench.hear(fact(peer!, { incarnation, liveness: 'suspect', by: peerId(by!) }))
       bench.hear(fact(peer!, { incarnation: incarnation + 1 }))
     }
     return bench
   }
+
+  test('that end together, as after a short partition, are no overload', () =>
+    expect(spacedBy(50, ['bc', 'de', 'fg', 'hi']).machine.doubt).toBe(1))
 
   test('all over the mesh keep time-outs long for a while, however many pings are answered', () => {
     const bench = after('bc', 'de', 'fg', 'hi')

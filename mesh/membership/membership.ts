@@ -14,15 +14,7 @@ import { OwnFact } from './own-fact.ts'
 import { Prober, Rotation } from './probe.ts'
 import { pick, type RandomNumber, sample } from './random.ts'
 import { Reach } from './reach.ts'
-import {
-  ANTI_ENTROPY_MS,
-  DEAD_LINK_MS,
-  GREET_MS,
-  NUDGE_MS,
-  PROMPT_PROBERS,
-  REPUBLISH_MS,
-  SWEEP_MS,
-} from './settings.ts'
+import { ANTI_ENTROPY_MS, GREET_MS, NUDGE_MS, PROMPT_PROBERS, REPUBLISH_MS, SWEEP_MS } from './settings.ts'
 import type { Table } from './table.ts'
 import type {
   Fact,
@@ -75,7 +67,7 @@ export class Membership {
       learnedOfSelf: (fact: Fact) => this.#own.refute(fact),
       appeared: (peer: PeerId) => this.#rotation.add(peer),
       accused: (fact: Fact) => this.#checkSuspect(fact),
-      answers: (fact: Fact) => this.#links.answers(fact),
+      answers: (fact: Fact) => this.#links.answers(fact) || this.#links.wasReset(fact.peer),
       ask: (fact: Fact) => this.#prober.start(fact),
     }
     this.#view = new View(self, env, port, table)
@@ -301,6 +293,7 @@ export class Membership {
       this.#nextProbeAt = now + settings.probeIntervalMs * (0.9 + 0.2 * random())
       this.#probeNext()
       this.#links.check()
+      this.#links.renewDead()
     }
     if (this.#nextViewAt <= now) {
       this.#nextViewAt = now + ANTI_ENTROPY_MS * (0.5 + random())
@@ -346,9 +339,6 @@ export class Membership {
     if (this.#own.hasLeft) return
     const dead = this.members().filter((member) => member.liveness === 'dead' && member.connected)
     const member = pick(dead, this.#env.random)
-    if (member === undefined) return
-    const { peer, boot, since } = member
-    if (this.#env.now - since >= DEAD_LINK_MS) this.#env.emit({ type: 'relink', peer, boot })
-    else this.#nudge(peer)
+    if (member !== undefined) this.#nudge(member.peer)
   }
 }

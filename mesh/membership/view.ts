@@ -32,7 +32,7 @@ export interface ViewPort {
   appeared(peer: PeerId): void
   /** Another peer suspects a member. */
   accused(fact: Fact): void
-  /** There is a link to the peer, and all its pings were answered. */
+  /** All pings of the peer were answered, over a link that is open or has only just been reset. */
   answers(fact: Fact): boolean
   /** Pings the peer, and tells it about the accusation. */
   ask(fact: Fact): void

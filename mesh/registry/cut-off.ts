@@ -38,12 +38,28 @@ export class CutOffHosts {
     )
   }
 
+  /**
+   * It has lost most links, the head's among them, and probes through its last ones fail, too. These links may never
+   * count as bad, and yet be too slow for a hand-over. A host whose last links work gets time to finish its calls.
+   */
+  #isLossy(host: PeerId): boolean {
+    const { env, membership } = this.#parts
+    const reach = membership.reach()
+    const member = membership.get(host)
+    if (!member || !reach.isCutOff(host) || !reach.areApart(env.self, host)) return false
+    return member.liveness === 'suspect' || env.now - member.since < env.settings.membership.suspicionMaxMs
+  }
+
   #isOutOfReach(host: PeerId, { keepers, status }: JournalEntry): boolean {
     const { env, membership } = this.#parts
     const reach = membership.reach()
     if (status.kind !== 'open' || !reach.isAnybodyApart) return false
     const needed = majority(keepers.length)
     const live = keepers.filter(({ peer }) => membership.get(peer)?.liveness === 'alive')
+    const sealing = live.filter(
+      ({ peer }) => peer !== host && env.reaches(peer) && !reach.areApart(env.self, peer),
+    )
+    if (this.#isLossy(host) && sealing.length >= needed) return true
     const linked = keepers.filter(({ peer }) => !membership.isGone(peer) && !reach.areApart(host, peer))
     return linked.length < needed && live.length >= needed && live.some(({ peer }) => env.reaches(peer))
   }

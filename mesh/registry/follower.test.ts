@@ -98,3 +98,15 @@ test('F4 what others tell the head of its own rounds is no news', () => {
   heard(8)
   expect(follower.hearsHead).toBe(true)
 })
+
+test('a peer that was cut off asks the first peer that it meets for the new term, too', () => {
+  const bench = new Bench('z', ['a', 'b'])
+  const follower = new Follower(bench.env)
+  const before = pointerOf('z', ['z'])
+  follower.moveTo(before)
+  bench.env.now += bench.env.settings.headTimeoutMs
+  follower.reconnected(peer('b'))
+  follower.moveTo({ ...pointerOf('a', ['a']), term: before.term + 1, key: logKey('next') })
+  bench.settle()
+  expect(bench.sent.at(-1)).toMatchObject({ to: 'b', message: { kind: 'follow', log: 'next' } })
+})

@@ -44,6 +44,8 @@ export class Follower {
   /** When the head last confirmed this. `progressAt` also moves when the head deserves more time. */
   #heardAt = Number.NEGATIVE_INFINITY
   #round = -1
+  /** The peer that ended a cut, and when. Older links may only look open. */
+  #met: { readonly peer: PeerId; readonly at: number } | undefined
 
   constructor(env: Env) {
     this.#env = env
@@ -124,6 +126,8 @@ export class Follower {
     this.#reader = new BlockReader(this.#env.codec)
     this.#askedAt = Number.NEGATIVE_INFINITY
     this.progressed()
+    if (this.#met && this.#env.now - this.#met.at < this.#env.settings.headTimeoutMs)
+      this.#askFrom(this.#met.peer)
   }
 
   records(from: PeerId, message: RegistryMessage & { kind: 'records' }): Applied[] {
@@ -204,6 +208,7 @@ export class Follower {
 
   /** After a cut, a peer learns the latest decisions from the first peer that it meets. */
   reconnected(peer: PeerId): void {
+    if (this.#pointer && !this.hearsHead) this.#met = { peer, at: this.#env.now }
     if (this.#isUnheard) this.#askFrom(peer)
   }
 

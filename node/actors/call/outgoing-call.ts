@@ -255,10 +255,11 @@ export class OutgoingCall implements Waiting, Listener {
       if (this.#services.mesh.registry?.boots.get(sent.boot)?.status !== 'live') this.#lost++
       this.#countRetry('its host was lost')
     }
-    const due = isNew || now - sent.at >= this.#resendMs
+    const due = isNew || now >= sent.at + this.#resendMs
     if (due && !this.#send(entry, home, isNew))
       return this.#unavailable(notConnected(this.#services.mesh, home), PAUSE_MOST_MS)
-    if (this.#answer === undefined) await this.#wait(Math.min(this.#deadline - now, this.#resendMs))
+    const resendAt = (due ? now : sent.at) + this.#resendMs
+    if (this.#answer === undefined) await this.#wait(Math.min(this.#deadline, resendAt) - now)
   }
 
   /** Waits until something happens to the call, but no longer than `ms`. */

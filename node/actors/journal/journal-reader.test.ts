@@ -54,15 +54,20 @@ test('R10 readBeyondL: blocks beyond the final length of a journal are not read,
 test('keepers without a working link are asked last, because a question to them could wait in vain', async () => {
   const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '0'.repeat(32) })
   const journal = logKey('j')
-  const keepers = ['frozen', 'cut-off', 'a', 'b', 'gone'].map((peer) => ({ peer: peerId(peer) }))
+  const keepers = ['writer', 'frozen', 'cut-off', 'a', 'b', 'gone'].map((peer) => ({ peer: peerId(peer) }))
   const members = [
     { peer: 'frozen', liveness: 'dead', connected: true },
     { peer: 'cut-off', liveness: 'alive', connected: true, unreached: [] },
     { peer: 'a', liveness: 'alive', connected: false, unreached: ['cut-off'] },
     { peer: 'b', liveness: 'alive', connected: true },
+    { peer: 'writer', liveness: 'alive', connected: true },
   ].map((member) => ({ ...member, description: { name: member.peer } }))
   const reader = readerOf(store, {
-    registry: { peers: new Map(), journals: new Map([[journal, { keepers }]]) } as never,
+    registry: {
+      peers: new Map(),
+      boots: new Map(),
+      journals: new Map([[journal, { keepers, boot: bootId(peerId('writer'), '1') }]]),
+    } as never,
     members: () => members as never,
   })
   const asked: string[] = []
@@ -71,7 +76,7 @@ test('keepers without a working link are asked last, because a question to them 
     throw new Error('no')
   }
   await expect(reader.fromHolder(journal, refuse)).rejects.toThrow('no')
-  expect(asked).toEqual(['b', 'cut-off', 'frozen', 'gone'])
+  expect(asked).toEqual(['b', 'writer', 'cut-off', 'frozen', 'gone'])
 })
 
 const lifeOf = (name: string) => ({ actor: actorKey('T', name), incarnation: 1, epoch: 1 })

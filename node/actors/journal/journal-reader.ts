@@ -9,7 +9,7 @@ import { blocksUpTo } from '../../../checkpoint/records/history.ts'
 import type { ActorLife, JournalIndexes } from '../../../checkpoint/records/journal-index.ts'
 import { type ActorIdentity, type BlockEntry, readHeader } from '../../../checkpoint/records/records.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
-import type { LogKey, PeerId } from '../../../mesh/ids.ts'
+import { type LogKey, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { Reach } from '../../../mesh/membership/reach.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import type { Source } from '../../../mesh/registry/types.ts'
@@ -182,14 +182,15 @@ export class JournalReader {
    */
   #holders(journal: LogKey): readonly PeerId[] {
     const { self, registry } = this.#mesh
-    const keepers = registry?.journals.get(journal)?.keepers ?? []
+    const { keepers = [], boot } = registry?.journals.get(journal) ?? {}
+    const lostWriter = boot && registry?.boots.get(boot)?.status !== 'live' ? peerOfBoot(boot) : undefined
     const peers = [...new Set(keepers.map(({ peer }) => peer))].filter((peer) => peer !== self)
     const live = this.#mesh.members().filter(({ liveness }) => liveness === 'alive')
     const reach = new Reach(live)
     const connected = new Set(live.flatMap((member) => (member.connected ? member.peer : [])))
     const distance = (peer: PeerId): number => {
-      if (connected.has(peer) && !reach.areApart(self, peer)) return 0
-      return live.some((member) => member.peer === peer) ? 1 : 2
+      if (connected.has(peer) && !reach.areApart(self, peer)) return peer === lostWriter ? 1 : 0
+      return live.some((member) => member.peer === peer) ? 2 : 3
     }
     return peers.sort((a, b) => distance(a) - distance(b))
   }

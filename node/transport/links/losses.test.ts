@@ -139,6 +139,18 @@ describe('redial', () => {
     expect(dials.length).toBe(before + 1)
   })
 
+  it('hardly pauses after a dial that waited in vain', async () => {
+    const dial = vi.fn(async () => {
+      await new Promise((resolve) => setTimeout(resolve, 1250))
+      return failed(false)
+    })
+    const redialer = new Redialer({ self: low, isConnected: () => false, dial })
+    redialer.want(new Map([[high, ['a']]]))
+    await vi.advanceTimersByTimeAsync(12_800)
+    redialer.stop()
+    expect(dial).toHaveBeenCalledTimes(10)
+  })
+
   it('gives a slow peer more time, up to a limit, and a refusing one no more than at first', async () => {
     const outcomes = [failed(true), failed(true), failed(true), failed(true), failed(false), linked]
     const patiences: number[] = []

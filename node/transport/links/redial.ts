@@ -127,6 +127,7 @@ export class Redialer {
   async #attempt(peer: PeerId, target: Target): Promise<void> {
     if (target.dialling || this.#targets.get(peer) !== target || this.#init.isConnected(peer)) return // D1
     target.dialling = true
+    const began = performance.now()
     const attempt = await this.#init.dial(peer, target.addresses, target.patience)
     target.dialling = false
     target.last = attempt
@@ -134,7 +135,9 @@ export class Redialer {
     if (this.#targets.get(peer) !== target || this.#init.isConnected(peer)) return
     const pause = pauseBefore(target.attempt, performance.now() - target.since)
     target.attempt += 1
-    this.#schedule(peer, target, pause * (0.5 + Math.random()))
+    // A dial into a cut has been a pause itself. A peer that was too busy to answer needs a real one.
+    const waited = target.patience > 1 ? 0 : performance.now() - began
+    this.#schedule(peer, target, Math.max(REDIAL_FIRST_MS, pause - waited) * (0.5 + Math.random()))
   }
 }
 
