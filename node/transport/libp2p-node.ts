@@ -4,7 +4,6 @@
 import { identify } from '@libp2p/identify'
 import type { Libp2p, PeerInfo } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
-import { yamux } from '@libp2p/yamux'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { isError } from '../../checkpoint/realms.ts'
@@ -15,6 +14,7 @@ import type { Identity } from './identity.ts'
 import { NEGOTIATION_TIMEOUT_MS } from './limits.ts'
 import type { Dial } from './links/dialling.ts'
 import { inOnePiece } from './links/fewer-writes.ts'
+import { calmYamux } from './links/muxer.ts'
 import { cheaperNoise } from './links/noise.ts'
 import { strangers } from './links/strangers.ts'
 import { lookUp } from './names.ts'
@@ -65,7 +65,7 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
     addresses: { listen: init.listen.map((address) => address.toString()) },
     transports: [tcp({ dialOpts: { lookup: lookUp } as object })],
     connectionEncrypters: [(components) => inOnePiece(cheaperNoise(components))],
-    streamMuxers: [yamux()],
+    streamMuxers: [calmYamux],
     ...(discovery === undefined ? {} : { peerDiscovery: [discovery] }),
     connectionMonitor: { enabled: false },
     connectionGater: strangers,
