@@ -75,7 +75,8 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
       outboundStreamProtocolNegotiationTimeout: NEGOTIATION_TIMEOUT_MS,
     },
     services: {
-      identify: identify(),
+      // gossipsub requires the service. Nobody needs its answers, because the handshake of a link says the same.
+      identify: identify({ runOnConnectionOpen: false }),
       gossip: init.gossip.service,
       transports: ({ transportManager }: { transportManager: Transports }) => {
         transports = transportManager

@@ -171,10 +171,10 @@ export class LibP2pNetwork implements Network {
       links: this.#links,
       self: this.self,
       key: handshakeKey,
+      boot: () => options.boot(),
       introduce: () => {
         const meshId = options.meshId()
         return {
-          boot: options.boot(),
           name: options.name,
           addresses: this.addresses(),
           ...(meshId === undefined ? {} : { meshId }),

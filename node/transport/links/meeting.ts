@@ -6,7 +6,7 @@
 import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { isError } from '../../../checkpoint/realms.ts'
-import { compareIds, type PeerId, peerId } from '../../../mesh/ids.ts'
+import { type BootId, compareIds, type PeerId, peerId } from '../../../mesh/ids.ts'
 import { dialable, inWords } from '../addresses.ts'
 import { messageOf, NO_ANSWER, type RefusalCode, refusalText, TransportError } from '../errors.ts'
 import type { Introduction, Verdict } from '../handshake.ts'
@@ -35,7 +35,8 @@ export interface MeetingInit {
   readonly links: LinkTable
   readonly self: PeerId
   readonly key: Uint8Array
-  introduce(): Introduction
+  boot(): BootId
+  introduce(): Omit<Introduction, 'boot'>
   readonly events: LinkEvents
   refused(peer: PeerId, code: RefusalCode, text: string): void
   debug(text: string): void
@@ -176,7 +177,7 @@ export class Meeting {
     const framed = new FramedStream(stream)
     if (this.#stopped) framed.close({ kind: 'local', detail: 'this peer is stopping' })
     this.#shaking.set(framed, peer)
-    const localBoot = this.#init.introduce().boot
+    const localBoot = this.#init.boot()
     let release: (() => void) | undefined
     const side = {
       self,
@@ -194,7 +195,7 @@ export class Meeting {
     }
     const verdict = await shake(framed, role, side, timeoutMs)
     this.#shaking.delete(framed)
-    const current = !this.#stopped && this.#init.introduce().boot === localBoot
+    const current = !this.#stopped && this.#init.boot() === localBoot
     if (verdict.kind === 'open' && current) {
       links.activate(
         new Link({

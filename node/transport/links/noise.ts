@@ -5,6 +5,7 @@
 //    slower as well.
 // E2 The reader of packets stops when it has read everything. noise's own reader throws a RangeError there, after each
 //    packet.
+// E3 libsodium also computes the shared keys of a handshake. Node spends far longer on parsing the keys than on that.
 
 import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { type ICryptoInterface, type NoiseComponents, noise } from '@libp2p/noise'
@@ -12,9 +13,17 @@ import { defaultCrypto } from '@libp2p/noise/crypto'
 import sodium from 'sodium-native'
 
 const TAG_BYTES = 16
+const KEY_BYTES = 32
 
 const crypto: ICryptoInterface = {
   ...defaultCrypto,
+
+  /** Throws for a public key of low order, whose result anybody would know. */
+  generateX25519SharedKey(privateKey, publicKey) {
+    const shared = new Uint8Array(KEY_BYTES)
+    sodium.crypto_scalarmult(shared, privateKey.subarray(), publicKey.subarray())
+    return shared
+  },
 
   chaCha20Poly1305Encrypt(plaintext, nonce, ad, key) {
     const sealed = Buffer.allocUnsafe(plaintext.byteLength + TAG_BYTES)

@@ -21,6 +21,8 @@ declare module 'sodium-native' {
       npub: Uint8Array,
       k: Uint8Array,
     ): void
+    /** X25519 of the private key `n` and the public key `p`, into `q`. Throws if the result is all zeros. */
+    crypto_scalarmult(q: Uint8Array, n: Uint8Array, p: Uint8Array): void
   }
 
   // biome-ignore lint/style/noDefaultExport: what the package exports.
