@@ -158,8 +158,10 @@ export class Peer {
     timeoutMs: number = DEFAULT_REQUEST_MS,
   ): Promise<PeerRequests[K]['response']> {
     const state = this.#state
-    if (state.kind === 'stopped')
-      return Promise.reject(new Error(`peer ${this.index} is not running (${state.why})`))
+    if (state.kind === 'stopped') {
+      const lastWords = state.why.startsWith('exit code') ? `\n${this.logTail()}` : ''
+      return Promise.reject(new Error(`peer ${this.index} is not running (${state.why})${lastWords}`))
+    }
     this.#requests += 1
     const id = this.#requests
     return new Promise((resolve, reject) => {

@@ -1,5 +1,6 @@
 // One trial of a scenario: it begins on a healthy mesh, and ends when the mesh is healthy again.
 
+import { SERVED_AGAIN_MS } from '../bounds.ts'
 import { seededRandom } from '../random.ts'
 import type { Testnet } from '../testnet.ts'
 import { aliveIn, answering, isWholeNow, type PeerView } from '../view.ts'
@@ -17,8 +18,11 @@ export interface ChaosStage {
 }
 
 const WHOLE_MS = 60_000
-/** A suspicion that begins when a peer returns from a cut has ended after this time. */
-const AFTERWARDS_MS = 2000
+/**
+ * The peers are left alone for this long after the repair, because asking for their views twenty times a second would
+ * slow down what is measured. A suspicion that begins when a peer returns has ended by then.
+ */
+const AFTERWARDS_MS = SERVED_AGAIN_MS
 
 /** Rejects if the scenario cannot begin, or the mesh does not recover. */
 export async function stage(
