@@ -5,7 +5,7 @@
 import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
 import { LinkQuality } from './link-quality.ts'
-import { DEAD_LINK_MS, MAX_UNREACHED, NEVER_REACHED_MS, UNREACHED_MS } from './settings.ts'
+import { DEAD_LINK_MS, MAX_UNREACHED, NEVER_REACHED_MS, SHAKY_MS, UNREACHED_MS } from './settings.ts'
 import type { Table } from './table.ts'
 import type { Fact } from './types.ts'
 
@@ -25,6 +25,8 @@ export class Links {
   readonly #linked = new Map<PeerId, { readonly boot: BootId; readonly at: number }>()
   /** When links ended that had worked until then. */
   readonly #resetAt = new Map<PeerId, number>()
+  /** When each link was last found to be bad. */
+  readonly #badAt = new Map<PeerId, number>()
   /** From when on live peers count as unreached that have no link to this one, or a bad one. */
   #unreached: ReadonlyMap<PeerId, number> = new Map()
 
@@ -72,11 +74,17 @@ export class Links {
     return this.#doubtful.get(peer)?.isBad === true
   }
 
+  /** It was bad a moment ago. A lossy link often works well for a few pings. */
+  isShaky(peer: PeerId): boolean {
+    return this.#env.now - (this.#badAt.get(peer) ?? Number.NEGATIVE_INFINITY) < SHAKY_MS
+  }
+
   /** The link did not bring an answer in time. */
   silent(peer: PeerId): void {
     const quality = this.#doubtful.get(peer) ?? new LinkQuality()
     quality.unanswered()
     this.#doubtful.set(peer, quality)
+    if (quality.isBad) this.#badAt.set(peer, this.#env.now)
   }
 
   answered(peer: PeerId, inTime: boolean): void {
@@ -140,7 +148,7 @@ export class Links {
 
   /** Forgets peers that are no members any more. */
   sweep(): void {
-    for (const about of [this.#linked, this.#doubtful, this.#resetAt])
+    for (const about of [this.#linked, this.#doubtful, this.#resetAt, this.#badAt])
       for (const peer of about.keys()) if (this.#table.fact(peer) === undefined) about.delete(peer)
   }
 }

@@ -330,6 +330,15 @@ describe('a link that carries nothing', () => {
     expect(relinked(effects)).toContainEqual({ type: 'relink', peer: b, boot: bBoot })
   })
 
+  test('stays shaky for a while after it works again', () => {
+    const bench = connectedTo('b', 'c')
+    detoured(bench)
+    bench.run(2000, ['b', 'c'])
+    expect([bench.machine.isShaky(b), bench.machine.isShaky(c)]).toEqual([true, false])
+    bench.run(2000, ['b', 'c'])
+    expect(bench.machine.isShaky(b)).toBe(false)
+  })
+
   test('counts as missing also while there is no other one yet', () => {
     const bench = connectedTo('b', 'c')
     detoured(bench)

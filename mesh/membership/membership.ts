@@ -129,6 +129,11 @@ export class Membership {
     return true
   }
 
+  /** This peer's link to it was bad a moment ago. */
+  isShaky(peer: PeerId): boolean {
+    return this.#links.isShaky(peer)
+  }
+
   /** This peer's own fact, as others should know it. */
   get self(): Fact {
     return this.#view.self

@@ -52,6 +52,9 @@ export const UNREACHED_MS = 1000
 /** …or after this time if there never was a link, because the first one takes longer on a busy machine. */
 export const NEVER_REACHED_MS = 5000
 
+/** For this long after its link was bad, a peer is the head's last choice as a home. */
+export const SHAKY_MS = 3000
+
 /**
  * The number of unreached peers in every ping, at 60 bytes each. A peer that is left out of one list has its own list,
  * with the other one in it.

@@ -15,6 +15,8 @@ export interface HostCandidate {
   readonly boot: BootId
   readonly peer: PeerId
   readonly live: boolean
+  /** The link to it was bad a moment ago. */
+  readonly shaky?: boolean
   readonly leaving: boolean
   readonly canHost: boolean
   readonly labels: Readonly<Record<string, string>>

@@ -41,6 +41,8 @@ test.each([
   ['leaving', [host('a', { leaving: true })], undefined],
   ['declines to host', [host('a', { canHost: false })], undefined],
   ['cannot run the type', [host('a', { types: ['Other'] })], undefined],
+  ['the one with a steady link', [host('a', { shaky: true }), host('b', { actors: 9 })], 'b'],
+  ['a shaky one rather than none', [host('a', { shaky: true })], 'a'],
   ['the less busy', [host('a', { actors: 3 }), host('b', { actors: 2 })], 'b'],
 ])('%s', (_, candidates, expected) => {
   expect(choose(candidates)).toBe(expected)

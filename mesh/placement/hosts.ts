@@ -1,8 +1,9 @@
 // Chooses the boot that runs an actor. Pure and deterministic, like keepers.ts. fit P3 says what a home must have.
 //
 // P4 Among the possible homes, these decide, in this order: most of the preferred labels, fewest actors of the same
-//    kind if the type is spread, the oldest class that can read the state, a peer with the actor's journal, the least
-//    busy peer, and the hash. rebalance.ts relies on the first two. The oldest class comes first because a migrated
+//    kind if the type is spread, the oldest class that can read the state, a steady link, a peer with the actor's
+//    journal, the least busy peer, and the hash.
+//    rebalance.ts relies on the first two. The oldest class comes first because a migrated
 //    state cannot go back. So while only few peers are upgraded, few states are migrated, and the upgrade can be
 //    undone.
 
@@ -141,7 +142,8 @@ export class Places {
       able = smallest(able, ({ candidate }) => unmet(actor, candidate)).slice()
     if (placement?.spread)
       able = smallest(able, ({ candidate }) => this.alike(actor, spreadValue(actor, candidate))).slice()
-    return nearest(actor.key, withOldestClass(actor.type, able), new Set(prefer))
+    const steady = smallest(withOldestClass(actor.type, able), ({ candidate }) => (candidate.shaky ? 1 : 0))
+    return nearest(actor.key, steady, new Set(prefer))
   }
 
   #hasRoom({ candidate, occupancy }: Place, actor: HostActor): boolean {

@@ -50,12 +50,19 @@ export class CutOffHosts {
     return member.liveness === 'suspect' || env.now - member.since < env.settings.membership.suspicionMaxMs
   }
 
+  /** A host with a bad network suspects its keepers. That must not stop its recovery while they answer the head. */
+  #lives(keeper: PeerId): boolean {
+    const { membership } = this.#parts
+    const member = membership.get(keeper)
+    return member?.liveness === 'alive' || (member?.liveness === 'suspect' && membership.asks(member.boot))
+  }
+
   #isOutOfReach(host: PeerId, { keepers, status }: JournalEntry): boolean {
     const { env, membership } = this.#parts
     const reach = membership.reach()
     if (status.kind !== 'open' || !reach.isAnybodyApart) return false
     const needed = majority(keepers.length)
-    const live = keepers.filter(({ peer }) => membership.get(peer)?.liveness === 'alive')
+    const live = keepers.filter(({ peer }) => this.#lives(peer))
     const sealing = live.filter(
       ({ peer }) => peer !== host && env.reaches(peer) && !reach.areApart(env.self, peer),
     )

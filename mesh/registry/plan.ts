@@ -258,6 +258,7 @@ export class Plan {
         !reach.isCutOff(entry.peer) &&
         this.#isPresentBoot(entry.peer, entry.boot) &&
         state.boots.get(entry.boot)?.status === 'live',
+      shaky: this.#membership.isShaky(entry.peer),
       head: entry.peer === this.#follower.head,
       occupancy: state.actors.at(entry.boot),
     }))
