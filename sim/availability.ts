@@ -25,6 +25,8 @@
 import type { MeshEvent } from '../mesh/effect.ts'
 import { type ActorKey, type BootId, type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
 import { comparePointers } from '../mesh/pointer.ts'
+import { sameClass } from '../mesh/registry/class.ts'
+import type { ActorEntry } from '../mesh/registry/types.ts'
 import { ANSWERED_MS, SETTLED_MS, UNTOUCHED_MS } from '../testnet/bounds.ts'
 import { NEVER } from './contact.ts'
 import type { SimMesh, SimPeer } from './mesh.ts'
@@ -126,7 +128,7 @@ export class Availability {
     )
     const reaches = (id: PeerId): number =>
       Math.max(0, ...journals.map((keepers) => contact.majority(id, keepers)))
-    const writes = home !== null && this.#mayWrite(driver, entry.home) && reaches(home) < NEVER
+    const writes = home !== null && this.#mayWrite(driver, entry) && reaches(home) < NEVER
     const { registry: known, admitted } = call.from.driver
     const knows = admitted && known?.actors.get(call.actor)?.epoch === entry.epoch
     const untouched = writes && knows ? Math.max(contact.direct(from, home), reaches(home)) : NEVER
@@ -166,10 +168,15 @@ export class Availability {
     return [...connected].some((a) => [...connected].some((b) => contact.overOne(a, b) === NEVER))
   }
 
-  /** The boot has not ended, and need not ask the head for a journal first. */
-  #mayWrite(driver: SimPeer['driver'], boot: BootId | null): boolean {
+  /** The boot has not ended, and need not ask the head for a journal of the actor's class first. */
+  #mayWrite(driver: SimPeer['driver'], { home: boot, options }: ActorEntry): boolean {
     const isOn = boot !== null && this.#mesh.peers.get(peerOfBoot(boot))?.driver.boot === boot
-    return isOn && [...driver.registry!.journals.values()].some((journal) => journal.boot === boot)
+    return (
+      isOn &&
+      [...driver.registry!.journals.values()].some(
+        (journal) => journal.boot === boot && sameClass(journal.class, options.class),
+      )
+    )
   }
 
   /** The keepers of every journal that may have the actor's state. */

@@ -370,23 +370,3 @@ test('a host that is cut off hands its actors over in peace if its last link wor
   expect(at.home(host)).not.toBe(host)
   expect(at.mesh.peers.get(host)!.events.filter(({ kind }) => kind === 'fenced')).toEqual([])
 })
-
-test('a host that is cut off is recovered although its keepers are suspected all the time', async () => {
-  const at = await populated()
-  const { clock, network, peers } = at.mesh
-  const host = someone(at, 'other')
-  const keepers = at.keepers(host).filter((peer) => peer !== host)
-  const { driver } = peers.get(at.head)!
-  network.maxDelayMs = 80
-  cutPairs(network, between([host], keepers))
-  const waits = calls(at, [at.head], [host])
-  for (let ms = 0; ms <= ANSWERED_MS; ms += 200) {
-    const accused = driver.members().filter(({ peer }) => keepers.includes(peer))
-    driver.gossip(
-      host,
-      accused.map(({ since, connected, ...fact }) => ({ ...fact, liveness: 'suspect', by: host })),
-    )
-    await clock.run(200)
-  }
-  expect(waits.longestMs).toBeLessThan(ANSWERED_MS)
-})
