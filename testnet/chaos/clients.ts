@@ -2,7 +2,7 @@
 // The report of the beginning leaves this process before the call is made. So if the process is killed in between, no
 // unknown operation can have an effect.
 
-import { MeshError } from '../../node/api/errors.ts'
+import { CallExpiredError, MeshError } from '../../node/api/errors.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { seededRandom } from '../random.ts'
 import { nextOf, WorkloadError } from './judge.ts'
@@ -18,6 +18,9 @@ import {
 
 /** Resolves when the event has left the process, which may then be killed. */
 export type ReportOperation = (event: OperationEvent) => Promise<void>
+
+/** The number of operations that a client draws in search of one for a certain actor. */
+const MOST_DRAWS = 50
 
 export class Clients {
   readonly #node: Pick<MeshNode, 'call'>
@@ -57,13 +60,14 @@ export class Clients {
   async #run(index: number): Promise<void> {
     const { prefix, seed, paceMs } = this.#plan
     const random = seededRandom(seed + index)
-    const client: Client = { results: new Map(), waiting: new Map() }
+    const client: Client = { results: new Map(), waiting: new Map(), expired: [] }
     for (let n = 0; !this.#stopped; n++) {
       await new Promise((resolve) => setTimeout(resolve, paceMs * 2 * random()))
       if (this.#stopped) break
-      const workload = this.#workloads[Math.floor(random() * this.#workloads.length)]!
       try {
-        this.#begin(client, workload, `${prefix}.${index}-${n}`, random)
+        for (const actor of client.expired.splice(0))
+          this.#begin(client, `${prefix}.${index}-${n++}`, random, actor)
+        this.#begin(client, `${prefix}.${index}-${n}`, random)
       } catch (error) {
         if (!(error instanceof WorkloadError)) throw error
         void this.#report({ kind: 'broken', text: error.message })
@@ -74,23 +78,27 @@ export class Clients {
   }
 
   /** An actor that does not answer delays only the client's own calls to it. */
-  #begin(client: Client, workload: Workload, id: string, random: () => number): void {
+  #begin(client: Client, id: string, random: () => number, wanted?: string): void {
     const seen = (type: string, name: string): unknown => client.results.get(`${type}/${name}`)
-    const operation = nextOf(workload, { id, random, seen })
-    const actor = `${operation.type}/${operation.name}`
+    const draw = (): Operation =>
+      nextOf(this.#workloads[Math.floor(random() * this.#workloads.length)]!, { id, random, seen })
+    let operation = draw()
+    for (let n = 0; wanted && actorOf(operation) !== wanted && n < MOST_DRAWS; n++) operation = draw()
+    const actor = actorOf(operation)
     if (client.waiting.has(actor)) return
     const done = this.#operate(client, id, operation).finally(() => client.waiting.delete(actor))
     client.waiting.set(actor, done)
   }
 
-  async #operate({ results }: Client, id: string, operation: Operation): Promise<void> {
+  async #operate({ results, expired }: Client, id: string, operation: Operation): Promise<void> {
     const { type, name, method, args } = operation
     await this.#report({ kind: 'begun', id, start: machineNow(), operation })
     try {
       const result = await this.#node.call(type, name, method, args, { timeoutMs: this.#plan.timeoutMs })
-      results.set(`${type}/${name}`, result)
+      results.set(actorOf(operation), result)
       void this.#report({ kind: 'ended', id, end: machineNow(), outcome: 'ok', result })
     } catch (error) {
+      if (error instanceof CallExpiredError) expired.push(actorOf(operation))
       void this.#report({ kind: 'ended', id, end: machineNow(), ...failure(error) })
     }
   }
@@ -100,7 +108,14 @@ export class Clients {
 interface Client {
   readonly results: Map<string, unknown>
   readonly waiting: Map<string, Promise<void>>
+  /**
+   * Actors whose calls failed because this peer was fenced. They are called next. A wait ends only with an answer, so it
+   * would otherwise include the time until the client happens to choose that actor again.
+   */
+  readonly expired: string[]
 }
+
+const actorOf = ({ type, name }: Operation): string => `${type}/${name}`
 
 function failure(error: unknown): { readonly outcome: Outcome; readonly code: string } {
   if (!(error instanceof MeshError)) throw error
