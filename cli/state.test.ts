@@ -11,7 +11,14 @@ test('state: nested, shortened, and harmless for a terminal', async () => {
     text: 'x'.repeat(1000),
     seen: new Map([[`a${CLEAR}`, 1]]),
   }
-  node.currentState = { state, record: 7, at: 0, version: 0, notes: ['ship has been running for 12 s.'] }
+  node.currentState = {
+    state,
+    record: 7,
+    at: 0,
+    version: 0,
+    agenda: [],
+    notes: ['ship has been running for 12 s.'],
+  }
   const { code, out } = await cli(['state', 'Cart/ada'], { node })
   expect(code).toBe(0)
   expect(out).toContain('Cart/ada, record 7, 1970-01-01T00:00:00.000Z\n{\n  owner: "ada')
@@ -31,6 +38,7 @@ test('state: an earlier record, and a part of it', async () => {
     record: 3,
     at: undefined,
     version: 0,
+    agenda: [],
     notes: [],
   }
   const part = (path: string) => cli(['state', 'Cart/ada', '--record', '3', '--path', path], { node })

@@ -32,7 +32,11 @@ export const stateCommand: CommandSpec = {
     run.print({ ...found, state }, () => {
       const at = found.at === undefined ? '' : `, ${new Date(found.at).toISOString()}`
       const title = wrap(withNames(`${type}/${name}, record ${found.record}${at}`, nameOf))
-      return [title, valueText(state), ...found.notes.map((note) => wrap(withNames(note, nameOf)))].join('')
+      return [
+        title,
+        valueText(state),
+        ...[...found.agenda, ...found.notes].map((note) => wrap(withNames(note, nameOf))),
+      ].join('')
     })
     return undefined
   },

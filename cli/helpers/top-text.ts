@@ -46,6 +46,10 @@ export function topText(now: Sample, before: Sample, options: TopOptions): strin
     section('no actor has calls now', actors.slice(0, most), actors.length, actorColumns),
     table(now.peers, peerColumns(nameOf)),
   ]
+  const errors = notable(methods, most).flatMap(({ type, method, lastError: last }) =>
+    last ? wrap(`last error of ${method}, on ${type}/${last.name}: ${last.text}`, '  ', '') : [],
+  )
+  if (errors.length > 0) parts.push(errors.join(''))
   const warnings = new Set(measuredPeers(now.peers).flatMap((peer) => peer.warnings))
   if (warnings.size > 0)
     parts.push([...warnings].map((text) => wrap(`warning: ${withNames(text, nameOf)}`, '  ', '')).join(''))

@@ -235,7 +235,7 @@ export class Runtime {
     return this.#client.pending
   }
   /** Number of waiting sends and alarms of the actors here. */
-  get agenda(): { readonly sends: number; readonly alarms: number } {
+  get agenda(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
     return this.#home.host.agenda
   }
 

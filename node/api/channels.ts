@@ -28,6 +28,8 @@ export interface MethodRan extends ActorName, Measured {
   readonly by: 'call' | 'alarm' | 'stream'
   /** As in {@link CallEnded.error}. `INTERRUPTED`: its thread was lost, and the call is retried. */
   readonly error?: string
+  /** The message of the error, which may contain data of the app. Missing for encrypted actors. */
+  readonly errorText?: string
 }
 
 /** A majority of the keepers has acknowledged a block, which can have the changes of many calls. */

@@ -56,6 +56,11 @@ export interface MethodFigures {
    * calls that did not get that far, such as `CALL_TIMEOUT`, count at the caller.
    */
   readonly errors: Readonly<Record<string, number>>
+  /**
+   * The last error that it threw: the name of the actor, the wall-clock time in milliseconds, and the first 300
+   * characters of the message. For an encrypted actor, `text` is only the code or class.
+   */
+  readonly lastError?: { readonly name: string; readonly at: number; readonly text: string }
   /** Runs at this moment. */
   readonly running: number
   /** How long the runs took, without the wait before. Generators are left out, because their callers set the pace. */

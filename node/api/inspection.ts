@@ -15,6 +15,8 @@ export interface ActorState {
   readonly at: number | undefined
   /** The version of the class that wrote it. */
   readonly version: number
+  /** Sentences: its alarms, the next one first, and its sends that are not delivered yet. Long lists are shortened. */
+  readonly agenda: readonly string[]
   /** Sentences: why there may be newer changes, or changes that do not count yet. Empty for a given record. */
   readonly notes: readonly string[]
 }

@@ -17,6 +17,9 @@ class Note extends Actor<{ text: string; edits: number }> {
     this.state.text = text
     return ++this.state.edits
   }
+  remind(): void {
+    this.schedule.after(3_600_000, this.fail)
+  }
   fail(): void {
     throw new RangeError('no <b>ink</b>')
   }
@@ -105,6 +108,7 @@ describe.skipIf(executable === undefined)('in a browser', () => {
       .catch(() => {})
     await see('Note.fail')
     await see('RangeError')
+    await see('Last on Note/a: no <b>ink</b>')
     await open('Peers')
     await see('berlin')
     await open('Losses')
@@ -112,6 +116,10 @@ describe.skipIf(executable === undefined)('in a browser', () => {
     await open('Actors')
     await page.getByRole('link', { name: 'Note/b' }).click()
     await see('"<b>bold</b>"')
+    await node.actor(Note, 'b').write('<img src=x onerror=alert(1)>\u001b[31m')
+    await node.actor(Note, 'b').remind()
+    await see('"<img src=x onerror=alert(1)>\\u001b[31m"')
+    await see('runs fail at')
     expect(wrong).toEqual([])
   })
 
@@ -121,7 +129,10 @@ describe.skipIf(executable === undefined)('in a browser', () => {
     await page.getByLabel('Method').fill('write')
     await page.getByLabel('Arguments').fill('"second"')
     await page.getByRole('button', { name: 'Call' }).click()
-    await see('"second"')
+    await see('Call write("second") on Note/a?')
+    await page.getByRole('button', { name: 'Yes' }).click()
+    await see('text: "second"')
+    await page.getByRole('button', { name: 'What changed' }).nth(1).waitFor()
     await page.getByRole('button', { name: 'What changed' }).first().click()
     await see('"first" → "second"')
     await page.getByRole('button', { name: 'Restore' }).nth(1).click()

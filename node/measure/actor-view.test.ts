@@ -6,6 +6,8 @@ import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { Actor, createNode, type MeshNode, type NodeOptions } from '../index.ts'
 
+const YEAR = new Date().getUTCFullYear() + 2
+
 class Cart extends Actor<{ lines: string[] }> {
   override state = { lines: [] as string[] }
   add(line: string): number {
@@ -17,6 +19,11 @@ class Cart extends Actor<{ lines: string[] }> {
   async ship(line: string): Promise<void> {
     this.state.lines.push(line)
     await shipped
+  }
+  async plan(): Promise<void> {
+    for (let day = 22; day > 0; day--)
+      this.schedule.with({ id: `${day}` }).at(Date.UTC(YEAR, 0, day), this.fail)
+    for (const line of ['tea', 'cups']) await this.context.actor(Cart, 'ada').send.ship(line)
   }
   async ask(other: string): Promise<void> {
     await this.context.actor(Cart, other).add('asked')
@@ -105,6 +112,17 @@ test('changes that a relaxed policy has put off are in the state', async () => {
   expect(await other.actorState('Lazy', 'x')).toMatchObject({ state: { count: 3 }, notes: [] })
 })
 
+test('a state comes with the next alarms, and the sends that are not delivered yet', async () => {
+  const { host, other } = await two()
+  await host.actor(Cart, 'bob').plan()
+  const { agenda } = await other.actorState('Cart', 'bob')
+  expect(agenda[0]).toBe(`The alarm "1" runs fail at ${YEAR}-01-01T00:00:00.000Z.`)
+  expect(agenda.slice(20)).toEqual([
+    'It has 2 later alarms.',
+    'It still has to deliver 2 sends of ship to Cart/ada.',
+  ])
+})
+
 test('the state of an encrypted actor needs the key', async () => {
   const key = '5e'.repeat(32)
   const host = await start({ encryption: { key } })
@@ -112,6 +130,11 @@ test('the state of an encrypted actor needs the key', async () => {
   await host.actor(Cart, 'ada').add('tea')
   expect((await host.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea'] })
   await expect(keyless.actorState('Cart', 'ada')).rejects.toThrow('has not the key')
+  await keyless.figures()
+  await expect(host.actor(Cart, 'ada').fail()).rejects.toThrow('too many')
+  const figures = JSON.stringify(await keyless.figures())
+  expect(figures).toContain('"text":"RangeError"')
+  expect(figures).not.toContain('too many')
 })
 
 test('explains what a busy actor waits for, and names the call to end', async () => {
@@ -145,9 +168,10 @@ test('explains actors that cannot start, have no home, or have ended', async () 
   await host.actor(Cart, 'ada').add('tea')
   await other.explainActor('Cart', 'ada') // the first question begins the counting
   await expect(host.call('Cart', 'ada', 'fail', [])).rejects.toThrow()
-  expect((await other.explainActor('Cart', 'ada')).sentences[1]).toBe(
+  expect((await other.explainActor('Cart', 'ada')).sentences.slice(1, 3)).toEqual([
     'Methods of Cart that failed on host: fail 1 time (mostly RangeError).',
-  )
+    'The last error of fail was on this actor: too many.',
+  ])
   await host.stopActor('Cart', 'ada')
   await vi.waitFor(async () => {
     const first = async (type: string, name: string) => (await other.explainActor(type, name)).sentences[0]

@@ -15,6 +15,7 @@ import type { MethodFigures } from '../api/figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { ActorStatus } from '../api/status.ts'
 import type { MeshDriver } from '../driver/driver.ts'
+import { agendaText } from './agenda-text.ts'
 import { explain, type SeenActor } from './explain.ts'
 import { readFigures } from './figures-schema.ts'
 import { roughly } from './lasting-troubles.ts'
@@ -84,7 +85,14 @@ export class ActorView {
     const { driver, runtime } = this.#init
     const actor = actorKey(type, name)
     const host = record === undefined ? await this.#newestAt(actor) : undefined
-    const { state, record: found, at, version, doubts } = await runtime.inspection.state(actor, record)
+    const {
+      state,
+      record: found,
+      at,
+      version,
+      agenda,
+      doubts,
+    } = await runtime.inspection.state(actor, record)
     const why = host?.silence ? [host.silence] : doubts
     const isNewest = why.length === 0 || (host?.durable !== undefined && found >= host.durable)
     const doubt = `This is the newest state that was found. Later changes may be missing, and the last one may not count: ${why.join('; ')}.`
@@ -94,6 +102,7 @@ export class ActorView {
       record: found,
       at: at === 0 ? undefined : at,
       version,
+      agenda: agendaText(agenda),
       notes: [...(host?.notes ?? []), ...(isNewest ? [] : [doubt])].map((note) => withNames(note, nameOf)),
     }
   }

@@ -192,9 +192,14 @@ function failures({ status }: SeenActor, { methods }: Known): readonly string[] 
       const [most] = Object.entries(method.errors).sort(([, a], [, b]) => b - a)
       return `${method.method} ${count(errorsOf(method), 'time')} (mostly ${most?.[0]})`
     })
+  const own = methods.flatMap(({ method, lastError }) =>
+    lastError?.name === status.name
+      ? `The last error of ${method} was on this actor: ${ended(lastError.text)}`
+      : [],
+  )
   return failing.length === 0
     ? []
-    : [`Methods of ${status.type} that failed on ${status.peer?.name}: ${some(failing)}.`]
+    : [`Methods of ${status.type} that failed on ${status.peer?.name}: ${some(failing)}.`, ...own]
 }
 
 /** Where it lives, and why there. */
@@ -261,7 +266,7 @@ function history({ entry, status }: SeenActor, { reports, nameOf, now }: Known):
   return [`It was restarted ${count(status.restarts, 'time')}.${loss}`, ...tried]
 }
 
-const count = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`
+export const count = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`
 const are = (names: readonly string[]): string => (names.length === 1 ? 'is' : 'are')
 const ended = (text: string): string => (/[.!?]$/.test(text) ? text : `${text}.`)
 

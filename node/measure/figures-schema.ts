@@ -11,6 +11,7 @@ const method = object<MethodFigures>({
   method: name,
   calls: number,
   errors: record(name, number),
+  lastError: optional(object({ name, at: number, text: name })),
   running: number,
   times: object({ sumMs: number, maxMs: number, buckets: list(number, 100) }),
 })

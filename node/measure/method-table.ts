@@ -5,10 +5,10 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { isReserved } from '../actors/type/reserved.ts'
 import type { CallEnded, ChannelMessages, MethodRan } from '../api/channels.ts'
 import { type MethodFigures, TIME_BOUNDS_MS } from '../api/figures.ts'
+import { ByMethod } from './by-method.ts'
 
-/** Callers can name methods that no class has, so the table needs a limit. */
-const MAX_METHODS = 1000
-/** So do the errors of a method, whose codes come from the app. Further ones are counted together. */
+const MAX_ERROR_TEXT = 300
+/** The codes of errors come from the app, so they need a limit. Further ones are counted together. */
 const MAX_ERRORS = 20
 const OTHERS = 'OTHERS'
 
@@ -17,6 +17,7 @@ interface Counts {
   readonly method: string
   calls: number
   readonly errors: Record<string, number>
+  lastError?: MethodFigures['lastError']
   sumMs: number
   maxMs: number
   readonly buckets: number[]
@@ -24,7 +25,10 @@ interface Counts {
 
 export class MethodTable {
   readonly #peer: string
-  readonly #methods = new Map<string, Counts>()
+  readonly #methods = new ByMethod<Counts>((type, method) => {
+    const buckets = Array.from({ length: TIME_BOUNDS_MS.length + 1 }, () => 0)
+    return { type, method, calls: 0, errors: Object.create(null), sumMs: 0, maxMs: 0, buckets }
+  })
 
   constructor(peer: string) {
     this.#peer = peer
@@ -44,19 +48,34 @@ export class MethodTable {
       const counts = this.#countsOf(type, method)
       if (counts !== undefined) now.set(counts, (now.get(counts) ?? 0) + 1)
     }
-    return [...this.#methods.values()].map((counts) => {
-      const { type, method, calls, errors, sumMs, maxMs, buckets } = counts
+    return this.#methods.values.map((counts) => {
+      const { type, method, calls, errors, lastError, sumMs, maxMs, buckets } = counts
       const times = { sumMs, maxMs, buckets: [...buckets] }
-      return { type, method, calls, errors: { ...errors }, running: now.get(counts) ?? 0, times }
+      return {
+        type,
+        method,
+        calls,
+        errors: { ...errors },
+        running: now.get(counts) ?? 0,
+        times,
+        ...(lastError && { lastError }),
+      }
     })
   }
 
   readonly #ran = (message: unknown): void => {
-    const { peer, type, method, by, durationMs, error } = message as MethodRan
+    const { peer, type, name, method, by, durationMs, error, errorText } = message as MethodRan
     const counts = peer === this.#peer ? this.#countsOf(type, method) : undefined
     if (counts === undefined) return
     counts.calls++
-    if (error !== undefined) countError(counts, error)
+    if (error !== undefined) {
+      countError(counts, error)
+      counts.lastError = {
+        name,
+        at: Date.now(),
+        text: errorText?.slice(0, MAX_ERROR_TEXT).toWellFormed() || error,
+      }
+    }
     if (by === 'stream') return
     counts.sumMs += durationMs
     if (durationMs > counts.maxMs) counts.maxMs = durationMs
@@ -71,21 +90,7 @@ export class MethodTable {
   }
 
   #countsOf(type: string, method: string): Counts | undefined {
-    const key = `${type}.${method}`
-    const known = this.#methods.get(key)
-    if (known !== undefined || this.#methods.size >= MAX_METHODS || isReserved(type)) return known
-    const buckets = Array.from({ length: TIME_BOUNDS_MS.length + 1 }, () => 0)
-    const counts: Counts = {
-      type,
-      method,
-      calls: 0,
-      errors: Object.create(null),
-      sumMs: 0,
-      maxMs: 0,
-      buckets,
-    }
-    this.#methods.set(key, counts)
-    return counts
+    return isReserved(type) ? undefined : this.#methods.at(type, method)
   }
 }
 

@@ -4,6 +4,7 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { ChannelMessages } from '../api/channels.ts'
 import { TIME_BOUNDS_MS } from '../api/figures.ts'
+import { ByMethod } from '../measure/by-method.ts'
 import type { Attributes, Meter, Observe } from './meter.ts'
 import type { MeasuredNode, PeerState, TypeCalls } from './peer-state.ts'
 
@@ -107,6 +108,12 @@ const OBSERVED: readonly Observed[] = [
     values: ({ agenda }) => [[agenda.alarms]],
   },
   {
+    name: 'actor_mesh.alarms.late',
+    unit: '{alarm}',
+    description: 'Alarms that were due more than a second ago, and whose run has not ended.',
+    values: ({ agenda }) => [[agenda.late]],
+  },
+  {
     name: 'actor_mesh.disk.used',
     unit: 'By',
     description: "Size of the peer's data directory by content.",
@@ -168,12 +175,21 @@ export function report(meter: Meter, nodes: () => Iterable<MeasuredNode>): () =>
     description:
       'From the moment when the peer missed another one until the mesh had decided about its actors.',
   })
+  const attributesOf = (call: Called) => ({
+    call: attributesOfCall(call),
+    type: { 'actor_mesh.actor.type': call.type },
+  })
+  const known = new ByMethod((type, method) => attributesOf({ type, method }))
+  /** The same objects for all successful calls of a method, so that a meter recognises them at once. */
+  const attributes = (call: Called) =>
+    (call.error === undefined && known.at(call.type, call.method)) || attributesOf(call)
   const listeners: Listeners = {
-    'actor-mesh:call': (call) => called.record(call.durationMs / 1000, attributesOfCall(call)),
+    'actor-mesh:call': (call) => called.record(call.durationMs / 1000, attributes(call).call),
     'actor-mesh:execute': (run) => {
-      if (run.by === 'stream') return streams.add(1, attributesOfCall(run))
-      served.record(run.durationMs / 1000, attributesOfCall(run))
-      waited.record(run.waitedMs / 1000, { 'actor_mesh.actor.type': run.type })
+      const { call, type } = attributes(run)
+      if (run.by === 'stream') return streams.add(1, call)
+      served.record(run.durationMs / 1000, call)
+      waited.record(run.waitedMs / 1000, type)
     },
     'actor-mesh:append': ({ durationMs }) => appended.record(durationMs / 1000),
     'actor-mesh:activation': ({ type, durationMs }) =>

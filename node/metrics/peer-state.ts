@@ -32,7 +32,7 @@ export interface PeerState {
   /** Copies that this peer's journals lack. */
   readonly keepersMissing: number
   /** One-way calls that are not delivered yet, and alarms, of the actors here. */
-  readonly agenda: { readonly sends: number; readonly alarms: number }
+  readonly agenda: Runtime['agenda']
   readonly disk: DiskFigures
 }
 

@@ -5,6 +5,7 @@ import type { Attributes, InstrumentOptions, Meter, Observe, Observer } from './
 
 /** Further combinations of attributes are counted together, as by OpenTelemetry's SDKs. */
 const MAX_SERIES = 2000
+const NONE: Attributes = {}
 const OVERFLOW: Attributes = { 'otel.metric.overflow': 'true' }
 
 const UNITS: Readonly<Record<string, string>> = { s: '_seconds', By: '_bytes' }
@@ -25,6 +26,8 @@ class Metric {
   readonly #description: string
   readonly #bounds: readonly number[]
   readonly #series = new Map<string, Series>()
+  /** Most values come with an object of attributes that came before. */
+  readonly #known = new WeakMap<Attributes, Series>()
 
   constructor(kind: Kind, name: string, { unit, description, advice }: InstrumentOptions) {
     this.#name = `${name.replace(/\W/g, '_')}${UNITS[unit] ?? ''}${kind === 'counter' ? '_total' : ''}`
@@ -45,7 +48,16 @@ class Metric {
     this.#at(attributes).value += value
   }
 
-  #at(attributes: Attributes = {}): Series {
+  #at(attributes = NONE): Series {
+    let series = this.#known.get(attributes)
+    if (series === undefined) {
+      series = this.#find(attributes)
+      this.#known.set(attributes, series)
+    }
+    return series
+  }
+
+  #find(attributes: Attributes): Series {
     let key = ''
     for (const name in attributes) key += `${name}\0${attributes[name]}\0`
     const known = this.#series.get(key)

@@ -16,11 +16,18 @@ class Counter extends Actor<{ count: number }> {
   increment(): number {
     return ++this.state.count
   }
+  plan(): void {
+    for (const ms of [0, 0, 600_000]) this.schedule.after(ms, this.hang)
+  }
+  async hang(): Promise<void> {
+    await hanging.promise
+  }
   fail(): void {
     throw Object.assign(new Error('no'), { code: 'NOPE' })
   }
 }
 
+const hanging = Promise.withResolvers<void>()
 const open: { readonly node: MeshNode; readonly dir: string }[] = []
 afterEach(async () => {
   for (const { node, dir } of open.splice(0)) {
@@ -94,6 +101,16 @@ test('a node serves what it measures, and never the names of its actors', async 
   const { error, status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], { input: text })
   if (error === undefined) expect(`${stdout}${stderr}`).toBe('')
   if (error === undefined) expect(status).toBe(0)
+})
+
+test('alarms that are overdue count as late', async () => {
+  const { node, url } = await start()
+  const late = async () =>
+    sampleOf(readExposition(await (await fetch(`${url}/metrics`)).text()), 'actor_mesh_alarms_late')
+  await node.actor(Counter, 'x').plan()
+  await expect.poll(late, { timeout: 20_000 }).toBe(2)
+  hanging.resolve()
+  await expect.poll(late, { timeout: 20_000 }).toBe(0)
 })
 
 test('it says whether it is alive and ready, and ends with the node', async () => {

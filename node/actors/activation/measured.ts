@@ -11,12 +11,24 @@ import { typeOfFrame } from '../messages/error-type.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 import type { Job } from './jobs.ts'
 
+type ActorHere = ActorName & { readonly peer: string }
+
+/** Listeners look these texts up for every call, which is faster if they are the same strings each time. */
+const named = new WeakMap<ActorEntry, ActorHere>()
+
 /** An actor that is at home here. */
-export const actorHere = ({ key, home }: ActorEntry): ActorName & { readonly peer: string } => ({
-  peer: home === null ? '' : peerOfBoot(home),
-  type: typeOfActor(key),
-  name: nameOfActor(key),
-})
+export function actorHere(entry: ActorEntry): ActorHere {
+  const known = named.get(entry)
+  if (known !== undefined) return known
+  const { key, home } = entry
+  const actor = {
+    peer: home === null ? '' : peerOfBoot(home),
+    type: typeOfActor(key),
+    name: nameOfActor(key),
+  }
+  named.set(entry, actor)
+  return actor
+}
 
 export function publishRun(
   entry: ActorEntry,
@@ -27,8 +39,9 @@ export function publishRun(
   const { method, by, waitedMs, durationMs } = run
   // Field by field: it is made for every call, and spreading takes several times as long.
   const message = { peer, type, name, method, by, waitedMs, durationMs }
-  if (error === undefined) methodRan.publish(message)
-  else methodRan.publish({ ...message, error: errorType(error) })
+  if (error === undefined) return methodRan.publish(message)
+  const hasText = error !== 'INTERRUPTED' && entry.options.keyId === undefined
+  methodRan.publish({ ...message, error: errorType(error), ...(hasText && { errorText: error.message }) })
 }
 
 const errorType = (error: ErrorFrame | 'INTERRUPTED'): string =>

@@ -32,3 +32,6 @@ export const DELIVERY_PAUSE_MOST_MS = 10_000
 export const ALARM_ATTEMPTS = 5
 /** The pause after a failed attempt, which grows fourfold: 1, 4, 16 and 64 seconds, so that other actors can recover meanwhile. */
 export const ALARM_RETRY_MS = 1000
+
+/** Metrics count an alarm as late this long after its time. */
+export const ALARM_LATE_MS = 1000

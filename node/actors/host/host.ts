@@ -14,6 +14,7 @@ import { type Activity, type ActivityDetails, IDLE } from '../activation/activit
 import { isSend, standingOf } from '../activation/callers.ts'
 import type { HomeServices } from '../activation/services.ts'
 import type { WakeUps } from '../agenda/alarm-clock.ts'
+import { ALARM_LATE_MS } from '../agenda/limits.ts'
 import { callerGone, diedError, inCycle } from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
 import { newestOf, type Passive } from '../journal/passive.ts'
@@ -163,16 +164,19 @@ export class Host {
   }
 
   /** Numbers of waiting sends and alarms. An actor that is not loaded yet counts with at least one alarm. */
-  get agenda(): { readonly sends: number; readonly alarms: number } {
+  get agenda(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
     let sends = 0
     let alarms = 0
+    let late = 0
+    const lateBefore = this.#init.clock.wall() - ALARM_LATE_MS
     for (const { log } of this.#activations.values()) {
       sends += log.now?.agenda.sendCount ?? 0
       alarms += log.now?.agenda.alarmCount ?? 1
+      for (const { at } of log.now?.agenda.alarms() ?? []) if (at < lateBefore) late++
     }
     // For a passivated actor, only the next alarm is known.
     for (const key of this.#passive.keys()) if (this.#init.wakeUps.dueAt(key) !== undefined) alarms++
-    return { sends, alarms }
+    return { sends, alarms, late }
   }
 
   /** An alarm of the actor is due. */

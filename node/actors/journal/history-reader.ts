@@ -9,6 +9,7 @@
 // (history-carrier.ts); others may be gone. The reader reads all journals and sorts the records by number.
 
 import { isError } from '../../../checkpoint/realms.ts'
+import type { Agenda } from '../../../checkpoint/records/agenda.ts'
 import type { Cipher } from '../../../checkpoint/records/cipher.ts'
 import { type HistoryLine, historyOf } from '../../../checkpoint/records/history.ts'
 import { carriedIn } from '../../../checkpoint/records/records.ts'
@@ -62,6 +63,7 @@ export interface RecordedState extends EarlierState {
   readonly record: number
   /** Wall-clock milliseconds; 0: unknown. */
   readonly at: number
+  readonly agenda: Agenda
 }
 
 interface Found extends HistoryLine {
@@ -164,8 +166,8 @@ export class HistoryReader {
     const carried = carriedIn(blocks, life)
     const restored = replay(life, [...carried, ...blocks], makeRef, this.#cipherOf(entry), record)
     if (restored?.sequence !== record) return undefined
-    const { state, version } = restored
-    return { state, version, record, at }
+    const { state, version, agenda } = restored
+    return { state, version, agenda, record, at }
   }
 
   /** This copy of the registry may lack a new journal. Resolves with the reason if the head cannot confirm that it is complete. */

@@ -194,7 +194,7 @@ export class FakeNode implements MeshNode {
   actors = (): readonly ActorStatus[] => this.currentActors
   reports = (): ReturnType<MeshNode['reports']> => []
   figures = async (): Promise<readonly PeerFigures[]> => this.currentFigures
-  currentState: ActorState = { state: {}, record: 1, at: undefined, version: 0, notes: [] }
+  currentState: ActorState = { state: {}, record: 1, at: undefined, version: 0, agenda: [], notes: [] }
   async actorState(type: string, name: string, { record }: StateOptions = {}): Promise<ActorState> {
     this.asked.push(`state ${type}/${name} ${record}`)
     return this.currentState

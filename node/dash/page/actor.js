@@ -8,22 +8,33 @@ import { differences, Tree } from './tree.js'
 import { plural, time } from './words.js'
 
 const RECORDS = 30
+/** A state is read again and again, but for at most this share of the time, because a large one costs its peer much. */
+const READING_SHARE = 0.1
 
 export function Actor({ mesh, type, name }) {
   const actor = mesh.actors.find((each) => each.type === type && each.name === name)
   const [read, setRead] = useState({})
   const [asked, setAsked] = useState(undefined)
-  const look = () => {
+  const looks = useRef(0)
+  const lookAt = useRef(0)
+  const look = async () => {
+    const began = performance.now()
+    const n = ++looks.current // an earlier look may end later
+    lookAt.current = Number.POSITIVE_INFINITY
     const part = (what, answer) =>
       answer.then(
-        (value) => setRead((before) => ({ ...before, [what]: value })),
-        (error) => setRead((before) => ({ ...before, [what]: { error } })),
+        (value) => n === looks.current && setRead((before) => ({ ...before, [what]: value })),
+        (error) => n === looks.current && setRead((before) => ({ ...before, [what]: { error } })),
       )
-    part('state', ask('state', { type, name }))
-    part('history', ask('history', { type, name, limit: RECORDS }))
+    await Promise.all([
+      part('state', ask('state', { type, name })),
+      part('history', ask('history', { type, name, limit: RECORDS })),
+    ])
+    lookAt.current = began + (performance.now() - began) / READING_SHARE
   }
   useEffect(() => void look(), [type, name])
   // Whenever the list of actors is new.
+  useEffect(() => void (performance.now() >= lookAt.current && look()), [mesh.actors])
   useEffect(
     () =>
       void ask('explain', { type, name }).then(
@@ -57,7 +68,12 @@ export function Actor({ mesh, type, name }) {
       ${state?.notes?.map((text) => html`<p class="warn">${text}</p>`)}
       ${state?.state && html`<${Tree} value=${state.state} />`}
     </section>
-    <${CallForm} type=${type} name=${name} done=${look} />
+    <section>
+      <h2>Alarms and sends</h2>
+      ${state?.agenda?.length === 0 && html`<p class="soft">None</p>`}
+      <ul class="plain">${state?.agenda?.map((text) => html`<li>${text}</li>`)}</ul>
+    </section>
+    <${CallForm} type=${type} name=${name} setAsked=${setAsked} done=${look} />
     <section>
       <h2>History</h2>
       ${history?.error && html`<p class="bad" role="alert">${history.error.message}</p>`}
@@ -127,11 +143,15 @@ function HistoryRow({
   </li>`
 }
 
-function CallForm({ type, name, done }) {
+function CallForm({ type, name, setAsked, done }) {
   const [outcome, setOutcome] = useState(undefined)
-  const call = async (event) => {
+  const submit = (event) => {
     event.preventDefault()
     const { method, args } = Object.fromEntries(new FormData(event.target))
+    setAsked({ text: `Call ${method}(${args}) on ${type}/${name}?`, act: () => void call(method, args) })
+  }
+  const call = async (method, args) => {
+    setOutcome({ text: 'The call is under way.' })
     try {
       const list = JSON.parse(`[${args}]`)
       const { result } = await ask('call', { type, name, method, args: list })
@@ -147,7 +167,7 @@ function CallForm({ type, name, done }) {
   }
   return html`<section>
     <h2>Call a method</h2>
-    <form onSubmit=${call}>
+    <form onSubmit=${submit}>
       <input name="method" required aria-label="Method" placeholder="method" />
       <input name="args" aria-label="Arguments, as JSON with commas between them" placeholder='5, "blue"' />
       <button>Call</button>

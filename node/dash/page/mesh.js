@@ -64,9 +64,10 @@ export function useMesh() {
 function methodsOf(figures) {
   const methods = new Map()
   for (const { methods: own = [] } of figures)
-    for (const { type, method, calls, errors, running, times } of own) {
+    for (const { type, method, calls, errors, lastError, running, times } of own) {
       const name = `${type}.${method}`
       const sum = methods.get(name) ?? { name, calls: 0, failed: 0, codes: {}, running: 0, ms: 0 }
+      if (lastError?.at > (sum.lastError?.at ?? 0)) sum.lastError = { ...lastError, type }
       sum.calls += calls
       sum.running += running
       sum.ms += times.sumMs
@@ -94,6 +95,7 @@ export function recentMethods({ samples, figures }) {
     const calls = Math.max(0, now.calls - before.calls)
     return {
       name: now.name,
+      lastError: now.lastError,
       calls,
       perSecond: calls / seconds,
       failed: Math.max(0, now.failed - before.failed),

@@ -9,7 +9,7 @@ const TOP = 5
 /** A call that runs for longer, or a mailbox that waits for longer, is worth a look. */
 const STUCK_MS = 1000
 
-function Top({ title, methods, by, cells, since }) {
+function Top({ title, methods, by, cells, since, detail }) {
   const top = methods
     .filter((method) => by(method) > 0)
     .sort((a, b) => by(b) - by(a))
@@ -21,7 +21,8 @@ function Top({ title, methods, by, cells, since }) {
         (method) => html`<tr key=${method.name}>
           <td><a href=${`#/actors/${encodeURIComponent(method.name.split('.')[0])}`}>${method.name}</a></td>
           ${cells(method).map((cell) => html`<td class="number">${cell}</td>`)}
-        </tr>`,
+        </tr>
+        ${detail?.(method)}`,
       )}
     </table>
     <p class="soft">${top.length === 0 && 'None '}${since}</p>
@@ -56,6 +57,10 @@ export function stuckActors({ actors, figures }) {
 
 export const actorLink = ({ type, name }) =>
   html`<a href=${`#/actors/${encodeURIComponent(type)}/${encodeURIComponent(name)}`}>${type}/${name}</a>`
+
+const lastErrorRow = ({ lastError }) =>
+  lastError &&
+  html`<tr><td colspan="3" class="soft detail">Last on ${actorLink(lastError)}: ${lastError.text}</td></tr>`
 
 /** A sentence in which the names of actors lead to them. */
 function Linked({ text, actors }) {
@@ -96,7 +101,7 @@ export function Overview({ mesh }) {
         cells=${({ perSecond }) => [`${rate(perSecond)}/s`]} since=${since} />
       <${Top} title="Failing methods" methods=${methods} by=${({ failed }) => failed}
         cells=${({ failed, calls, codes }) => [`${failed} of ${Math.max(failed, calls)}`, codes.join(', ')]}
-        since=${since} />
+        detail=${lastErrorRow} since=${since} />
     </div>
     <section>
       <h2>Calls and errors per second</h2>

@@ -1,0 +1,28 @@
+// An actor's alarms and undelivered sends, as sentences for people.
+
+import type { Agenda, AlarmEntry } from '../../checkpoint/records/agenda.ts'
+import { count } from './explain.ts'
+
+/** Of alarms, and again of sends. */
+const MOST_LINES = 20
+
+export function agendaText(agenda: Agenda): readonly string[] {
+  const alarms = [...agenda.alarms()].sort((a, b) => a.at - b.at)
+  const sends = [...Map.groupBy(agenda.sends(), ({ target, method }) => `${method} to ${target}`)]
+  const moreAlarms = alarms.length - MOST_LINES
+  const moreSends = sends.slice(MOST_LINES).flatMap(([, those]) => those).length
+  return [
+    ...alarms.slice(0, MOST_LINES).map(alarmText),
+    ...(moreAlarms > 0 ? [`It has ${count(moreAlarms, 'later alarm')}.`] : []),
+    ...sends
+      .slice(0, MOST_LINES)
+      .map(([what, { length }]) => `It still has to deliver ${count(length, 'send')} of ${what}.`),
+    ...(moreSends > 0 ? [`It has ${count(moreSends, 'other send')}.`] : []),
+  ]
+}
+
+function alarmText({ id, method, at, every, failures }: AlarmEntry): string {
+  const again = every > 0 ? `, and then every ${every / 1000} s` : ''
+  const failed = failures > 0 ? ` It has failed ${count(failures, 'time')}.` : ''
+  return `The alarm "${id}" runs ${method} at ${new Date(at).toISOString()}${again}.${failed}`
+}
