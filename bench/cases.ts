@@ -4,6 +4,7 @@
 import { calls } from './cases/calls.ts'
 import { durable } from './cases/durable.ts'
 import { idle, memory } from './cases/idle.ts'
+import { metrics } from './cases/metrics.ts'
 import { reads } from './cases/reads.ts'
 import { recovery, restore } from './cases/recovery.ts'
 import { activation, spawn } from './cases/spawn.ts'
@@ -16,6 +17,7 @@ import { peersRecovery } from './peers/recovery.ts'
 export const CASES: readonly Case[] = [
   calls,
   durable,
+  metrics,
   reads,
   spawn,
   activation,

@@ -3,6 +3,9 @@
 import { importActors } from '../../node/actors-module.ts'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import { createNode } from '../../node/index.ts'
+import { report } from '../../node/metrics/instruments.ts'
+import { measuredNodes } from '../../node/metrics/offer.ts'
+import { PrometheusMeter } from '../../node/metrics/prometheus.ts'
 import { drive, each, type Plan, payload } from '../harness/drive.ts'
 import { type Measured, measured } from '../harness/statistics.ts'
 
@@ -163,4 +166,12 @@ export const usage = (): {
   const { user, system } = process.cpuUsage()
   const messages = node?.status().messages ?? { sent: 0, received: 0 }
   return { cpuUs: user + system, rss: process.memoryUsage().rss, ...messages }
+}
+
+let endMetrics: (() => void) | undefined
+/** Measures as `mesh node --metrics` does, or stops that. */
+export function keepMetrics(isWanted: boolean): void {
+  if (isWanted === (endMetrics !== undefined)) return
+  endMetrics?.()
+  endMetrics = isWanted ? report(new PrometheusMeter(), () => measuredNodes) : undefined
 }
