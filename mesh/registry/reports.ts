@@ -13,10 +13,13 @@ export function addReport(
   what: Pick<Report, 'kind' | 'at' | 'boot' | 'cause'>,
   actors: readonly ActorReport[],
 ): void {
+  const rank = ({ outcome }: ActorReport): number => (outcome === 'recovered' ? 1 : 0)
+  // If not all fit, those that need a person are named first.
+  const listed = actors.length > MAX_REPORTED_ACTORS ? actors.toSorted((a, b) => rank(a) - rank(b)) : actors
   table.reports.push({
     id: table.nextReport++,
     ...what,
-    actors: actors.slice(0, MAX_REPORTED_ACTORS),
+    actors: listed.slice(0, MAX_REPORTED_ACTORS),
     more: Math.max(0, actors.length - MAX_REPORTED_ACTORS),
   })
   if (table.reports.length > MAX_REPORTS) table.reports.splice(0, table.reports.length - MAX_REPORTS)

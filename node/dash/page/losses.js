@@ -1,25 +1,33 @@
-// What became of the actors of lost peers, newest first.
+// What became of the actors of lost peers, as a time line with the newest first.
 
 import { html } from './html.js'
+import { actorLink } from './overview.js'
 import { plural, time } from './words.js'
 
 export function Losses({ mesh }) {
   const names = new Map(mesh.members.map(({ peerId, name }) => [peerId, name]))
   const nameOf = (boot) => names.get(boot.split('/')[0]) ?? boot.slice(0, 12)
+  const known = new Map(mesh.actors.map((actor) => [`${actor.type}/${actor.name}`, actor]))
+  const row = ({ actor, detail }) => {
+    const now = known.get(actor)
+    const where = now ? `${now.status}${now.peer ? ` on ${now.peer.name}` : ''}` : 'deleted'
+    const then = detail.replace(/12D3\w+/g, nameOf)
+    return html`<li>${now ? actorLink(now) : actor} <span class="soft">${then}; now ${where}</span></li>`
+  }
   return html`<h1>Lost peers</h1>
     ${mesh.reports.length === 0 && html`<p class="soft">No peer was lost.</p>`}
     ${[...mesh.reports].reverse().map(({ id, kind, at, boot, cause, actors, more }) => {
       const outcomes = Map.groupBy(actors, ({ outcome }) => outcome)
-      return html`<section key=${id}>
-        <h2>${kind === 'rescue' ? `${nameOf(boot)} rescued the registry` : `${nameOf(boot)} was lost`}</h2>
-        <p class="soft">${time(at)}: ${cause}</p>
+      return html`<section key=${id} class="moment">
+        <h2>${time(at)}: ${kind === 'rescue' ? `${nameOf(boot)} rescued the registry` : `${nameOf(boot)} was lost`}</h2>
+        <p class="soft">${cause}</p>
         ${[...outcomes].map(
           ([outcome, those]) => html`<details key=${outcome}>
           <summary>${plural(those.length, 'actor')} ${outcome}</summary>
-          <ul class="plain">${those.map(({ actor, detail }) => html`<li>${actor} <span class="soft">${detail}</span></li>`)}</ul>
+          <ul class="plain">${those.map(row)}</ul>
         </details>`,
         )}
-        ${more > 0 && html`<p>${plural(more, 'more actor')}</p>`}
+        ${more > 0 && html`<p>${plural(more, 'more actor')}${actors.at(-1).outcome === 'recovered' && ' recovered'}</p>`}
       </section>`
     })}`
 }
