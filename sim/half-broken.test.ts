@@ -370,3 +370,32 @@ test('a host that is cut off hands its actors over in peace if its last link wor
   expect(at.home(host)).not.toBe(host)
   expect(at.mesh.peers.get(host)!.events.filter(({ kind }) => kind === 'fenced')).toEqual([])
 })
+
+test('a recovery that is called off leaves no seal that fences the idle host later', async () => {
+  const at = await populated()
+  const { clock, peers } = at.mesh
+  const host = someone(at, 'other')
+  const { boot, registry } = peers.get(host)!.driver
+  const {
+    key: log,
+    order,
+    keepers,
+  } = [...registry!.journals.values()].findLast((each) => each.boot === boot)!
+  const { peer, store } = keepers.find(({ peer }) => peer !== host && peer !== at.head)!
+  const ballot = { n: 1, boot: peers.get(at.head)!.driver.boot }
+  peers
+    .get(peer)!
+    .driver.message(at.head, ballot.boot, {
+      kind: 'seal',
+      log,
+      store,
+      order,
+      ballot,
+      registry: false,
+      force: 'cut-off',
+    })
+  await clock.run(ANSWERED_MS)
+  await at.call(at.head, host, 'add', 'later')
+  await clock.run(AT_ONCE_MS)
+  expect(peers.get(host)!.driver.boot).toBe(boot)
+})

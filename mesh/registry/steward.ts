@@ -39,6 +39,11 @@ export class Steward {
   readonly #balancer: Balancer
   readonly #cutOff: CutOffHosts
   readonly #askedToRoll = new Map<LogKey, number>()
+  /**
+   * Journals that a keeper has sealed. If a recovery is called off, such a journal is rolled. Otherwise an idle host would be
+   * fenced by its next call, however much later.
+   */
+  readonly #sealed = new Set<LogKey>()
   /** When each peer was last offered the head, and how often in vain. A peer that cannot take it is asked less and less. */
   readonly #offers = new Map<PeerId, { at: number; count: number }>()
   /** For each reader, until when it needs journals that are otherwise unneeded. */
@@ -84,6 +89,8 @@ export class Steward {
   }
 
   handle(from: PeerId, message: LogMessage): void {
+    if (message.kind === 'sealed' && this.#parts.follower.state?.journals.has(message.log))
+      this.#sealed.add(message.log)
     for (const recovery of this.#recoveries.values()) recovery.handle(from, message)
     this.#settleRecoveries()
   }
@@ -353,11 +360,13 @@ export class Steward {
     for (const journal of state.journals.values()) {
       const asked = this.#askedToRoll.get(journal.key) ?? Number.NEGATIVE_INFINITY
       if (journal.status.kind !== 'open' || state.boots.get(journal.boot)?.status !== 'live') continue
-      if (env.now - asked < env.settings.headTimeoutMs || !needsRoll(journal)) continue
+      const isSpoilt = this.#sealed.has(journal.key) && !this.#recoveries.has(journal.boot)
+      if (env.now - asked < env.settings.headTimeoutMs || !(isSpoilt || needsRoll(journal))) continue
       this.#askedToRoll.set(journal.key, env.now)
       env.send(peerOfBoot(journal.boot), { kind: 'roll', journal: journal.key })
     }
-    for (const key of this.#askedToRoll.keys()) if (!state.journals.has(key)) this.#askedToRoll.delete(key)
+    for (const known of [this.#askedToRoll, this.#sealed])
+      for (const key of known.keys()) if (!state.journals.has(key)) known.delete(key)
   }
 
   #retireJournals(state: RegistryState): void {
