@@ -109,6 +109,8 @@ describe.skipIf(executable === undefined)('in a browser', () => {
     await see('Note.fail')
     await see('RangeError')
     await see('Last on Note/a: no <b>ink</b>')
+    await page.setViewportSize({ width: 390, height: 800 })
+    await page.waitForFunction('document.documentElement.scrollWidth <= 390')
     await open('Peers')
     await see('berlin')
     await open('Losses')

@@ -91,7 +91,7 @@ function Explained({ answers, sentences, advice, kill }) {
     <ul class="plain">
       ${sentences.map((text) => html`<li>${text}</li>`)} ${advice.map((text) => html`<li><strong>${text}</strong></li>`)}
     </ul>
-    ${!answers && html`<p><button onClick=${kill}>End what it does now</button></p>`}
+    ${!answers && html`<p><button onClick=${kill}>End what it does now (mesh kill)</button></p>`}
   </section>`
 }
 

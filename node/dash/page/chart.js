@@ -36,7 +36,7 @@ export function Chart({ rates }) {
             { label: 'errors/s', stroke: '#e5484d', width: 2, points: { show: false } },
           ],
         },
-        [[], [], []],
+        plot.current?.data ?? [[], [], []],
         element,
       )
     }

@@ -7,6 +7,8 @@ import { plural, time } from './words.js'
 export function Losses({ mesh }) {
   const names = new Map(mesh.members.map(({ peerId, name }) => [peerId, name]))
   const nameOf = (boot) => names.get(boot.split('/')[0]) ?? boot.slice(0, 12)
+  const isBack = (boot) =>
+    mesh.members.some(({ peerId, liveness }) => boot.startsWith(peerId) && liveness === 'alive')
   const known = new Map(mesh.actors.map((actor) => [`${actor.type}/${actor.name}`, actor]))
   const row = ({ actor, detail }) => {
     const now = known.get(actor)
@@ -19,7 +21,7 @@ export function Losses({ mesh }) {
     ${[...mesh.reports].reverse().map(({ id, kind, at, boot, cause, actors, more }) => {
       const outcomes = Map.groupBy(actors, ({ outcome }) => outcome)
       return html`<section key=${id} class="moment">
-        <h2>${time(at)}: ${kind === 'rescue' ? `${nameOf(boot)} rescued the registry` : `${nameOf(boot)} was lost`}</h2>
+        <h2>${time(at)}: ${kind === 'rescue' ? `${nameOf(boot)} rescued the registry` : `${nameOf(boot)} was lost${isBack(boot) ? ', and is back' : ''}`}</h2>
         <p class="soft">${cause}</p>
         ${[...outcomes].map(
           ([outcome, those]) => html`<details key=${outcome}>

@@ -58,9 +58,11 @@ export function stuckActors({ actors, figures }) {
 export const actorLink = ({ type, name }) =>
   html`<a href=${`#/actors/${encodeURIComponent(type)}/${encodeURIComponent(name)}`}>${type}/${name}</a>`
 
-const lastErrorRow = ({ lastError }) =>
-  lastError &&
-  html`<tr><td colspan="3" class="soft detail">Last on ${actorLink(lastError)}: ${lastError.text}</td></tr>`
+const errorsRow = ({ codes, lastError }) => html`<tr>
+  <td colspan="2" class="soft detail">
+    ${codes.join(', ')}${lastError && html`<br />Last on ${actorLink(lastError)}: ${lastError.text}`}
+  </td>
+</tr>`
 
 /** A sentence in which the names of actors lead to them. */
 function Linked({ text, actors }) {
@@ -100,8 +102,8 @@ export function Overview({ mesh }) {
       <${Top} title="Busiest methods" methods=${methods} by=${({ perSecond }) => perSecond}
         cells=${({ perSecond }) => [`${rate(perSecond)}/s`]} since=${since} />
       <${Top} title="Failing methods" methods=${methods} by=${({ failed }) => failed}
-        cells=${({ failed, calls, codes }) => [`${failed} of ${Math.max(failed, calls)}`, codes.join(', ')]}
-        detail=${lastErrorRow} since=${since} />
+        cells=${({ failed, calls }) => [`${failed} of ${Math.max(failed, calls)}`]}
+        detail=${errorsRow} since=${since} />
     </div>
     <section>
       <h2>Calls and errors per second</h2>
