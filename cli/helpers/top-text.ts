@@ -25,6 +25,7 @@ export interface TopOptions {
 
 /** Rows of a table that has to fit on a screen. */
 const MOST_ROWS = 10
+const MOST_ERRORS = 3
 const NAME_WIDTH = 36
 
 interface Method extends MethodFigures {
@@ -46,14 +47,26 @@ export function topText(now: Sample, before: Sample, options: TopOptions): strin
     section('no actor has calls now', actors.slice(0, most), actors.length, actorColumns),
     table(now.peers, peerColumns(nameOf)),
   ]
-  const errors = notable(methods, most).flatMap(({ type, method, lastError: last }) =>
-    last ? wrap(`last error of ${method}, on ${type}/${last.name}: ${last.text}`, '  ', '') : [],
-  )
+  const errors = lastErrors(methods, isWhole)
   if (errors.length > 0) parts.push(errors.join(''))
   const warnings = new Set(measuredPeers(now.peers).flatMap((peer) => peer.warnings))
   if (warnings.size > 0)
     parts.push([...warnings].map((text) => wrap(`warning: ${withNames(text, nameOf)}`, '  ', '')).join(''))
   return parts.join('\n')
+}
+
+/** The newest first. */
+function lastErrors(methods: readonly Method[], isWhole: boolean): readonly string[] {
+  const all = methods
+    .flatMap(({ type, method, lastError }) => (lastError ? { type, method, ...lastError } : []))
+    .sort((a, b) => b.at - a.at)
+  return (isWhole ? all : all.slice(0, MOST_ERRORS)).map(({ type, method, name, at, text }) =>
+    wrap(
+      `${method} failed on ${type}/${name} ${duration(Math.max(0, Date.now() - at))} ago: ${text}`,
+      '  ',
+      '',
+    ),
+  )
 }
 
 function section<Row>(

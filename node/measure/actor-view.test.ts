@@ -170,7 +170,7 @@ test('explains actors that cannot start, have no home, or have ended', async () 
   await expect(host.call('Cart', 'ada', 'fail', [])).rejects.toThrow()
   expect((await other.explainActor('Cart', 'ada')).sentences.slice(1, 3)).toEqual([
     'Methods of Cart that failed on host: fail 1 time (mostly RangeError).',
-    'The last error of fail was on this actor: too many.',
+    expect.stringMatching(/^The last error of fail was on this actor, \d+ s ago: too many\.$/),
   ])
   await host.stopActor('Cart', 'ada')
   await vi.waitFor(async () => {

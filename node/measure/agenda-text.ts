@@ -24,5 +24,5 @@ export function agendaText(agenda: Agenda): readonly string[] {
 function alarmText({ id, method, at, every, failures }: AlarmEntry): string {
   const again = every > 0 ? `, and then every ${every / 1000} s` : ''
   const failed = failures > 0 ? ` It has failed ${count(failures, 'time')}.` : ''
-  return `The alarm "${id}" runs ${method} at ${new Date(at).toISOString()}${again}.${failed}`
+  return `The alarm "${id}" runs ${method} at ${new Date(Math.max(0, at)).toISOString()}${again}.${failed}`
 }

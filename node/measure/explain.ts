@@ -184,7 +184,7 @@ function tries({ failures, options }: ActorEntry): string {
 }
 
 /** Errors are counted by type, so they may be those of other actors there. */
-function failures({ status }: SeenActor, { methods }: Known): readonly string[] {
+function failures({ status }: SeenActor, { methods, now }: Known): readonly string[] {
   const failing = methods
     .filter((method) => errorsOf(method) > 0)
     .sort((a, b) => errorsOf(b) - errorsOf(a))
@@ -194,7 +194,7 @@ function failures({ status }: SeenActor, { methods }: Known): readonly string[] 
     })
   const own = methods.flatMap(({ method, lastError }) =>
     lastError?.name === status.name
-      ? `The last error of ${method} was on this actor: ${ended(lastError.text)}`
+      ? `The last error of ${method} was on this actor, ${roughly(Math.max(0, now - lastError.at))} ago: ${ended(lastError.text)}`
       : [],
   )
   return failing.length === 0

@@ -15,6 +15,7 @@ export function Actor({ mesh, type, name }) {
   const actor = mesh.actors.find((each) => each.type === type && each.name === name)
   const [read, setRead] = useState({})
   const [asked, setAsked] = useState(undefined)
+  const records = useRef(null)
   const looks = useRef(0)
   const lookAt = useRef(0)
   const look = async () => {
@@ -24,7 +25,8 @@ export function Actor({ mesh, type, name }) {
     const part = (what, answer) =>
       answer.then(
         (value) => n === looks.current && setRead((before) => ({ ...before, [what]: value })),
-        (error) => n === looks.current && setRead((before) => ({ ...before, [what]: { error } })),
+        (error) =>
+          n === looks.current && setRead((before) => ({ ...before, [what]: { ...before[what], error } })),
       )
     await Promise.all([
       part('state', ask('state', { type, name })),
@@ -34,7 +36,10 @@ export function Actor({ mesh, type, name }) {
   }
   useEffect(() => void look(), [type, name])
   // Whenever the list of actors is new.
-  useEffect(() => void (performance.now() >= lookAt.current && look()), [mesh.actors])
+  useEffect(() => {
+    const isInUse = records.current?.matches(':hover, :focus-within') // its rows must not move then
+    if (!document.hidden && !isInUse && performance.now() >= lookAt.current) look()
+  }, [mesh.actors])
   useEffect(
     () =>
       void ask('explain', { type, name }).then(
@@ -74,7 +79,7 @@ export function Actor({ mesh, type, name }) {
       <ul class="plain">${state?.agenda?.map((text) => html`<li>${text}</li>`)}</ul>
     </section>
     <${CallForm} type=${type} name=${name} setAsked=${setAsked} done=${look} />
-    <section>
+    <section ref=${records}>
       <h2>History</h2>
       ${history?.error && html`<p class="bad" role="alert">${history.error.message}</p>`}
       <ul class="plain">
