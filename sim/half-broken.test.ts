@@ -383,17 +383,15 @@ test('a recovery that is called off leaves no seal that fences the idle host lat
   } = [...registry!.journals.values()].findLast((each) => each.boot === boot)!
   const { peer, store } = keepers.find(({ peer }) => peer !== host && peer !== at.head)!
   const ballot = { n: 1, boot: peers.get(at.head)!.driver.boot }
-  peers
-    .get(peer)!
-    .driver.message(at.head, ballot.boot, {
-      kind: 'seal',
-      log,
-      store,
-      order,
-      ballot,
-      registry: false,
-      force: 'cut-off',
-    })
+  peers.get(peer)!.driver.message(at.head, ballot.boot, {
+    kind: 'seal',
+    log,
+    store,
+    order,
+    ballot,
+    registry: false,
+    force: 'cut-off',
+  })
   await clock.run(ANSWERED_MS)
   await at.call(at.head, host, 'add', 'later')
   await clock.run(AT_ONCE_MS)
