@@ -38,6 +38,7 @@ test('an actor gets no home without a working link to the head, although the con
     {
       get: (id: PeerId) => members.find(({ peer }) => peer === id),
       reach: () => new Reach(members),
+      isShaky: () => false,
     } as never,
     { head } as never,
   )
