@@ -11,12 +11,10 @@ import { pathToFileURL } from 'node:url'
 import { parseArgs } from 'node:util'
 import { promiseHooks } from 'node:v8'
 import type { ActorClass } from '../node/index.ts'
-import { report } from '../node/metrics/instruments.ts'
-import { measuredNodes } from '../node/metrics/offer.ts'
-import { PrometheusMeter } from '../node/metrics/prometheus.ts'
 import { drive, payload } from './harness/drive.ts'
 import { quantile } from './harness/statistics.ts'
 import { aligned, short } from './harness/table.ts'
+import { keepMetrics } from './mesh/peer.ts'
 
 const HERE = resolve(import.meta.dirname, '..')
 const ACTORS = 100
@@ -78,15 +76,10 @@ async function start(checkout: string, index: number): Promise<Subject> {
 
 /** The same peers, while nobody and while somebody wants their metrics. */
 function withMetrics({ name, measure }: Subject): readonly Subject[] {
-  let end: (() => void) | undefined
   const subject = (isWanted: boolean): Subject => ({
     name: isWanted ? 'with metrics' : name,
     async measure(shape, forMs) {
-      if ((end !== undefined) !== isWanted) {
-        end?.()
-        end = isWanted ? report(new PrometheusMeter(), () => measuredNodes) : undefined
-        await measure(shape, SWITCH_MS)
-      }
+      if (keepMetrics(isWanted)) await measure(shape, SWITCH_MS)
       return measure(shape, forMs)
     },
   })

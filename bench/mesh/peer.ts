@@ -169,9 +169,10 @@ export const usage = (): {
 }
 
 let endMetrics: (() => void) | undefined
-/** Measures as `mesh node --metrics` does, or stops that. */
-export function keepMetrics(isWanted: boolean): void {
-  if (isWanted === (endMetrics !== undefined)) return
+/** Measures as `mesh node --metrics` does, or stops that. True if this changed anything. */
+export function keepMetrics(isWanted: boolean): boolean {
+  if (isWanted === (endMetrics !== undefined)) return false
   endMetrics?.()
   endMetrics = isWanted ? report(new PrometheusMeter(), () => measuredNodes) : undefined
+  return true
 }

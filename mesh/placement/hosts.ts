@@ -2,10 +2,9 @@
 //
 // P4 Among the possible homes, these decide, in this order: most of the preferred labels, fewest actors of the same
 //    kind if the type is spread, the oldest class that can read the state, a steady link, a peer with the actor's
-//    journal, the least busy peer, and the hash.
-//    rebalance.ts relies on the first two. The oldest class comes first because a migrated
-//    state cannot go back. So while only few peers are upgraded, few states are migrated, and the upgrade can be
-//    undone.
+//    journal, the least busy peer, and the hash. rebalance.ts relies on the first two. The oldest class comes first
+//    because a migrated state cannot go back. So while only few peers are upgraded, few states are migrated, and the
+//    upgrade can be undone.
 
 import { versionAt } from '../abilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'

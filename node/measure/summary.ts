@@ -20,6 +20,7 @@ function added(one: MethodFigures, other: MethodFigures): MethodFigures {
   const errors = { ...one.errors }
   for (const [code, count] of Object.entries(other.errors)) errors[code] = (errors[code] ?? 0) + count
   return {
+    // This keeps the newer of their last errors.
     ...((other.lastError?.at ?? 0) > (one.lastError?.at ?? 0) ? other : one),
     calls: one.calls + other.calls,
     running: one.running + other.running,

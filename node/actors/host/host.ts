@@ -163,7 +163,7 @@ export class Host {
     else reply(decision)
   }
 
-  /** Numbers of waiting sends and alarms. An actor that is not loaded yet counts with at least one alarm. */
+  /** Numbers of waiting sends, of alarms, and of overdue ones. An actor that is not loaded yet counts with one alarm. */
   get agenda(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
     let sends = 0
     let alarms = 0
