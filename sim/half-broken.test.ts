@@ -8,7 +8,7 @@ import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 import { around, behindBridge, between, cutPairs, ring } from './cuts.ts'
 import { slowLoop } from './slow-loop.ts'
-import { calls, commands } from './waits.ts'
+import { calls, commands, writes } from './waits.ts'
 
 /** Far longer than a call takes, and far shorter than any time-out. */
 const AT_ONCE_MS = 200
@@ -109,6 +109,31 @@ describe('a peer is cut off for a while and returns', () => {
       expect(undisturbed.longestMs).toBeLessThan(AT_ONCE_MS)
       expect(taken.longestMs).toBeLessThan(ANSWERED_MS)
       expect(again.longestMs).toBeLessThan(SERVED_AGAIN_MS)
+    })
+})
+
+describe('writes among the other peers take no longer than without a fault', () => {
+  const FAULTS = {
+    'cut off': (at: ActorMesh, id: PeerId) => cutPairs(at.mesh.network, around(id, at.ids)),
+    'behind a bridge': (at: ActorMesh, id: PeerId) =>
+      cutPairs(at.mesh.network, behindBridge(id, at.others(id, ...at.keepers(id))[0]!, at.ids)),
+    grey: (at: ActorMesh, id: PeerId) => at.mesh.network.grey.set(id, 0.56),
+  }
+  for (const who of ['head', 'other'] as const)
+    test.each(Object.entries(FAULTS))(`${who} is %s, and returns`, async (_, inject) => {
+      const at = await populated()
+      const { clock, network } = at.mesh
+      const id = someone(at, who)
+      const waits = writes(at, at.others(id))
+      await clock.run(2000)
+      const calmMs = waits.longestMs
+      inject(at, id)
+      await clock.run(CUT_MS)
+      network.grey.clear()
+      network.heal()
+      await clock.run(SERVED_AGAIN_MS)
+      // Without one keeper, a write waits for the other one, and not for the faster of the two.
+      expect(waits.longestMs).toBeLessThan(calmMs + 2 * network.maxDelayMs)
     })
 })
 

@@ -53,6 +53,15 @@ export const calls = (at: ActorMesh, from: readonly PeerId[], actors: readonly s
     from.flatMap((id) => actors.map((actor) => () => at.send(id, actor, 'size'))),
   )
 
+/** Each of these peers changes the actor that is named after the next one. */
+export const writes = (at: ActorMesh, from: readonly PeerId[]): WaitTimes =>
+  new WaitTimes(
+    at.mesh.clock,
+    from.map(
+      (id, n) => () => at.send(id, from[(n + 1) % from.length]!, 'add', [`${id}#${at.mesh.clock.now}`]),
+    ),
+  )
+
 /** Each of these peers issues commands to the head. */
 export const commands = (at: ActorMesh, from: readonly PeerId[]): WaitTimes =>
   new WaitTimes(
