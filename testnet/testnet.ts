@@ -14,6 +14,7 @@ import { availableParallelism, tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import type { OperationEvent } from './chaos/workload.ts'
 import { fillDisk } from './disk/full.ts'
+import { chooseIdentity } from './identity.ts'
 import type { LoadPlan, LoadReport, PeerEvent, PeerOptions, PeerSnapshot } from './ipc.ts'
 import type { TestnetLinks } from './links/links.ts'
 import { ProxiedLinks } from './links/proxied.ts'
@@ -297,14 +298,7 @@ export class Testnet {
 
   async #giveLowestId({ index, dir }: Peer): Promise<void> {
     const others = this.peers.flatMap((peer) => (peer.index === index ? [] : [peer.peerId ?? '']))
-    const file = join(dir, 'identity.key')
-    // Loaded only here: it takes longer than all that `mesh` commands need otherwise.
-    const { loadIdentity, peerIdOf } = await import('../node/transport/index.ts')
-    const isAbove = async (): Promise<boolean> => {
-      const id = peerIdOf(await loadIdentity(file))
-      return others.some((other) => other < id)
-    }
-    while (await isAbove()) await rm(file)
+    await chooseIdentity(dir, (id) => others.every((other) => id < other))
   }
 
   #keepLogs(): void {

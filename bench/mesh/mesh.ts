@@ -2,6 +2,7 @@
 
 import { join } from 'node:path'
 import type { NodeSettings } from '../../node/api/node.ts'
+import { chooseIdentity } from '../../testnet/identity.ts'
 import type { Bench } from '../harness/case.ts'
 import { Worker } from '../harness/worker.ts'
 
@@ -27,21 +28,25 @@ export async function startMesh(
 ): Promise<Mesh> {
   const directory = bench.directory()
   const { settings, flags } = options
+  const ids: string[] = []
   const start = async (name: string, more: object): Promise<PeerWorker> => {
     const worker = await Worker.start<typeof import('./peer.ts')>(PEER, flags)
     bench.teardown(() => worker.kill())
-    await worker.run('start', {
+    const id = await worker.run('start', {
       dataDir: join(directory, name),
       name,
       ...(settings && { settings }),
       ...more,
     })
+    ids.push(id)
     return worker
   }
   const first = await start('host-0', { labels: seat(0) })
   const invite = await first.run('invite')
   const hosts = [first]
   for (let n = 1; n < size; n += 1) hosts.push(await start(`host-${n}`, { labels: seat(n), invite }))
+  // The client must not become the head, because some cases kill the head.
+  await chooseIdentity(join(directory, 'client'), (id) => ids.every((host) => host < id))
   const client = await start('client', { host: false, keep: false, invite })
   const settled = { peers: size + 1, keepers: size >= 5 ? 5 : size >= 3 ? 3 : 1 }
   const everybody = () => Promise.all([...hosts, client].map((peer) => peer.run('settled', settled)))
