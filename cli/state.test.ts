@@ -16,7 +16,7 @@ test('state: nested, shortened, and harmless for a terminal', async () => {
     record: 7,
     at: 0,
     version: 0,
-    agenda: [],
+    agenda: [`The alarm "${CLEAR}" runs ship.`],
     notes: ['ship has been running for 12 s.'],
   }
   const { code, out } = await cli(['state', 'Cart/ada'], { node })
@@ -24,7 +24,7 @@ test('state: nested, shortened, and harmless for a terminal', async () => {
   expect(out).toContain('Cart/ada, record 7, 1970-01-01T00:00:00.000Z\n{\n  owner: "ada')
   expect(out).toContain('    { sku: "article 19", amount: 19 }\n    … 30 items more\n  ]\n')
   expect(out).toContain(`text: "${'x'.repeat(53)}"… 947 characters more\n`)
-  expect(out.endsWith('}\nship has been running for 12 s.\n')).toBe(true)
+  expect(out).toMatch(/}\nThe alarm ".*" runs ship\.\nship has been running for 12 s\.\n$/)
   // biome-ignore lint/suspicious/noControlCharactersInRegex: none may be left
   expect(out).not.toMatch(/[\u0000-\u0009\u000b-\u001f\u007f-\u009f]/)
   const { state: whole } = JSON.parse((await cli(['state', 'Cart/ada', '--json'], { node })).out)

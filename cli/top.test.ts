@@ -61,7 +61,7 @@ Cart.add 5 0.0 1.0 ms 400 ms
 Cart.pay 1 0.0 1.0 ms 1.0 ms 3 TypeError
 Cart.ship 0 0.0 1
 
-ACTOR HOST WAITING FOR RUNS FOR
+ACTOR HOST WAITING WAITED RUNS FOR
 Cart/ada one 59 12.0 s ship 14.0 s
 
 PEER CORES LATE BY AT MOST MEMORY DISK FREE NOTE
@@ -89,6 +89,19 @@ test('a method that fails is shown although ten others are busier, and names fit
   const byErrors = (await cli(['top', '--sort', 'errors'], { node })).out
   expect(byErrors.split('\n')[1]).toContain('fail')
   expect((await cli(['top', '--sort', 'name'], { node })).code).toBe(2)
+})
+
+test('the three newest errors are shown with their actors, and steer no terminal', async () => {
+  const node = await fakeNode()
+  const methods = [4, 1, 3, 2].map((age) =>
+    method(`pay${age}`, [1], {
+      lastError: { name: 'ada', at: Date.now() - age * 1000, text: 'no\u001b[2J' },
+    }),
+  )
+  node.currentFigures = [peer('one', { methods })]
+  const { out } = await cli(['top'], { node })
+  expect(out.match(/^pay\d(?= failed on Cart\/ada .* ago: no)/gm)).toEqual(['pay1', 'pay2', 'pay3'])
+  expect(out).not.toContain('\u001b')
 })
 
 test('on a terminal it goes on until Ctrl-C', async () => {

@@ -139,7 +139,11 @@ const actorColumns: readonly Column<BusyActor & { readonly host: string }>[] = [
   { title: 'actor', value: ({ type, name }) => clipped(`${type}/${name}`) },
   { title: 'host', value: ({ host }) => host },
   { title: 'waiting', value: ({ waiting }) => some(waiting), align: 'right' },
-  { title: 'for', value: ({ waiting, waitingMs }) => (waiting > 0 ? time(waitingMs) : ''), align: 'right' },
+  {
+    title: 'waited',
+    value: ({ waiting, waitingMs }) => (waiting > 0 ? time(waitingMs) : ''),
+    align: 'right',
+  },
   { title: 'runs', value: runs },
   { title: 'for', value: ({ running }) => time(running?.forMs), align: 'right' },
 ]

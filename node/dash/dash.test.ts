@@ -148,4 +148,23 @@ describe.skipIf(executable === undefined)('in a browser', () => {
     expect(changes.join()).not.toContain('second')
     expect(wrong).toEqual([])
   })
+
+  test('a loss accounts for every actor', PATIENCE, async () => {
+    const actors = [
+      { actor: 'Note/gone', outcome: 'dead', detail: 'no <b>copy</b> was left' },
+      { actor: 'Note/a', outcome: 'recovered', detail: `on ${node.peerId}` },
+    ]
+    const json = [
+      { id: 1, kind: 'lost', at: 0, boot: `${node.peerId}/1`, cause: 'silent', actors, more: 300 },
+    ]
+    await page.route('**/v1/reports', (route) => route.fulfill({ json }))
+    await open('Losses')
+    await see('berlin was lost, and is back')
+    await page.getByText('1 actor dead').click()
+    await see('no <b>copy</b> was left; now deleted')
+    await page.getByText('1 actor recovered').click()
+    await see('on berlin; now running on berlin')
+    await see('300 more actors recovered')
+    expect(wrong).toEqual([])
+  })
 })

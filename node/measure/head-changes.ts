@@ -23,7 +23,7 @@ export class HeadChanges {
       {
         key: 'head',
         code: 'HEAD_CHANGES',
-        text: `the head has changed ${this.#changes.length} times within ${roughly(WITHIN_MS)}, now to ${this.#head}. Its machine, or those of the peers that keep the registry, are too busy, or their links fail. "mesh top" shows how late each peer is, "mesh doctor" missing links`,
+        text: `the head has changed ${this.#changes.length} times within ${roughly(WITHIN_MS)}, now to ${this.#head}. Either peers end, or their machines are too busy, or their links fail. "mesh reports" lists lost peers, "mesh top" shows how late each peer is, and "mesh doctor" finds missing links`,
         over: 'the head stays the same',
       },
     ]
