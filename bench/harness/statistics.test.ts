@@ -53,3 +53,8 @@ test('a spread has the median and the extremes of the rounds, in whatever order 
   expect(spread([30, 10, 20])).toEqual({ median: 20, min: 10, max: 30 })
   expect(spread([7])).toEqual({ median: 7, min: 7, max: 7 })
 })
+
+test('the median of many rounds has a confidence interval that outliers do not move', () => {
+  const values = Array.from({ length: 100 }, (_, n) => (n < 95 ? n + 1 : 1e9))
+  expect(spread(values)).toMatchObject({ median: 50, confidence: [41, 60] })
+})

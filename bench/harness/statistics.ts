@@ -10,11 +10,16 @@ export interface Measured {
   readonly count: number
 }
 
+/** With this many rounds, the range shows the machine's worst moment, and says little about the median. */
+const MANY_ROUNDS = 20
+
 /** One figure over several rounds. */
 export interface Spread {
   readonly median: number
   readonly min: number
   readonly max: number
+  /** The 95 % confidence interval of the median. Only with {@link MANY_ROUNDS} or more. */
+  readonly confidence?: readonly [from: number, to: number]
 }
 
 /** The smallest value that is not exceeded by at least `share` of the values. NaN for an empty list. */
@@ -37,5 +42,10 @@ export function measured(times: readonly number[], elapsedMs: number): Measured 
 
 export function spread(values: readonly number[]): Spread {
   const ascending = [...values].sort((a, b) => a - b)
-  return { median: quantile(ascending, 0.5), min: quantile(ascending, 0), max: quantile(ascending, 1) }
+  const at = (share: number): number => quantile(ascending, share)
+  const range = { median: at(0.5), min: at(0), max: at(1) }
+  if (values.length < MANY_ROUNDS) return range
+  // The number of values below the true median is binomial, whatever their distribution is.
+  const margin = (1.96 * 0.5) / Math.sqrt(values.length)
+  return { ...range, confidence: [at(0.5 - margin), at(0.5 + margin)] }
 }

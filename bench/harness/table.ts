@@ -14,9 +14,11 @@ export function short(value: number): string {
     .replace(/\.$/, '')
 }
 
-/** The median, with the range of the rounds in brackets. */
-export const shown = ({ median, min, max }: Spread): string =>
-  min === max ? short(median) : `${short(median)} (${short(min)}–${short(max)})`
+/** The median, with its confidence interval or else the range of the rounds in brackets. */
+export function shown({ median, min, max, confidence }: Spread): string {
+  if (confidence !== undefined) return `${short(median)} (95 %: ${confidence.map(short).join('–')})`
+  return min === max ? short(median) : `${short(median)} (${short(min)}–${short(max)})`
+}
 
 /** The tables of one case, one for each group, followed by its notes. */
 export function tables(rows: readonly Row[]): string {
