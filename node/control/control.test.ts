@@ -1,4 +1,13 @@
-import { existsSync, mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  copyFileSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -115,6 +124,28 @@ test('serve S2: with a long path, the private directory of a killed node is remo
   expect(existsSync(dead)).toBe(false)
   expect(await code(startControlServer(new FakeNode(dir)))).toBe('DATA_DIR_IN_USE')
   expect((await client.status()).name).toBe('shop-1')
+})
+
+test.each(['short', 'long'.repeat(25)])(
+  'a copy of a data directory does not lead to the node of the original: %s',
+  async (name) => {
+    const [original, copy] = [dataDir(name), dataDir()]
+    const { client } = await serve(original)
+    copyFileSync(join(original, 'control.json'), join(copy, 'control.json'))
+    expect(await code(new ControlClient(copy).status())).toBe('NOT_RUNNING')
+    await (await serve(copy)).server.close()
+    expect((await client.status()).name).toBe('shop-1')
+  },
+)
+
+test('a renamed data directory leads to its own node, not to a new one under the old name', async () => {
+  const [before, after] = [dataDir(), dataDir()]
+  const { node } = await serve(before)
+  renameSync(before, after)
+  mkdirSync(before)
+  await serve(before)
+  await new ControlClient(after).leave()
+  expect(node.asked).toEqual(['leave'])
 })
 
 test('serve S3: a leave that closes the server is answered', async () => {

@@ -1,10 +1,12 @@
 // The path of a node's control socket. Normally it is `control.sock` in the data directory. The path of a Unix socket
 // can have only about 104 bytes, so a longer one is replaced by one in a private directory below the system's temporary
 // directory. Either way, `control.json` in the data directory names it, and only the owner can open both.
+//
+// `control.json` counts only in the directory for which it was written. A copy must not lead to the original's node.
 
-import { mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join, resolve } from 'node:path'
+import { dirname, join, relative, resolve } from 'node:path'
 import { number, object, text } from '../../checkpoint/shapes.ts'
 
 /** The system's buffer has 104 bytes on macOS and 108 on Linux, including a final zero. */
@@ -18,9 +20,21 @@ export interface ControlLocation {
   readonly startedAt: number
 }
 
-const content = object<ControlLocation>({ socket: text(), pid: number, startedAt: number })
+const content = object<ControlLocation & { readonly directory: string }>({
+  socket: text(),
+  pid: number,
+  startedAt: number,
+  directory: text(),
+})
+
+/** The same for all paths that lead to a directory, and another one for its copy. */
+function identityOf(dataDir: string): string {
+  const { dev, ino } = statSync(dataDir, { bigint: true })
+  return `${dev}:${ino}`
+}
 
 const file = (dataDir: string): string => join(dataDir, 'control.json')
+const isInside = (dataDir: string, socket: string): boolean => dirname(socket) === resolve(dataDir)
 
 /** Chooses the path for a new socket, and creates a private directory for it if necessary. */
 export function chooseSocketPath(dataDir: string): string {
@@ -30,13 +44,17 @@ export function chooseSocketPath(dataDir: string): string {
 }
 
 export function writeLocation(dataDir: string, location: ControlLocation): void {
-  writeFileSync(file(dataDir), `${JSON.stringify(location)}\n`, { mode: 0o600 })
+  // A relative path stays right if the directory is renamed, or seen from outside its container.
+  const socket = isInside(dataDir, location.socket) ? relative(dataDir, location.socket) : location.socket
+  const written = { ...location, socket, directory: identityOf(dataDir) }
+  writeFileSync(file(dataDir), `${JSON.stringify(written)}\n`, { mode: 0o600 })
 }
 
 /** The last location, or undefined if no node ever ran there or the file is unreadable. */
 export function readLocation(dataDir: string): ControlLocation | undefined {
   try {
-    return content(JSON.parse(readFileSync(file(dataDir), 'utf8')))
+    const { directory, socket, ...rest } = content(JSON.parse(readFileSync(file(dataDir), 'utf8')))
+    return directory === identityOf(dataDir) ? { ...rest, socket: resolve(dataDir, socket) } : undefined
   } catch {
     return undefined
   }
@@ -46,7 +64,7 @@ export function readLocation(dataDir: string): ControlLocation | undefined {
 export function removeLocation(dataDir: string, socket: string): void {
   rmSync(socket, { force: true })
   if (readLocation(dataDir)?.socket === socket) rmSync(file(dataDir), { force: true })
-  if (dirname(socket) === resolve(dataDir)) return
+  if (isInside(dataDir, socket)) return
   try {
     rmdirSync(dirname(socket)) // never recursive, because nobody has checked the path in control.json
   } catch {
