@@ -94,7 +94,10 @@ export const chaosCommand: CommandSpec = {
       throw new UsageError('--scenario: packets are lost only in network namespaces; add --netns')
     const own = await ownWorkloads(run, options)
     if (netns) checkNetns()
-    const live = new LiveLines(json ? run.io.err : run.io.out, run.io.isTty && !json)
+    const live = new LiveLines(
+      json ? run.io.err : run.io.out,
+      run.io.isTty && !json ? run.io.steer : undefined,
+    )
     const ends: (() => Promise<void>)[] = []
     const stopListening = run.io.onSignal(() => {
       void Promise.all(ends.map((end) => end())).finally(() => run.io.exit(EXIT.interrupted))

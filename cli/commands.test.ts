@@ -173,13 +173,11 @@ test('create, stop, leave, invite and reports', async () => {
   )
   expect((await cli(['stop', 'Counter/visits'], { node })).out).toBe('Counter/visits is stopped\n')
   expect((await cli(['invite'], { node })).out).toBe(
-    `mesh node --data-dir ${node.dataDir}-3 --invite mesh1-fake-invite\n`,
+    `MESH_INVITE=mesh1-fake-invite mesh node --data-dir ${node.dataDir}-3\n`,
   )
-  expect((await cli(['invite'], { node, env: { npm_command: 'exec' } })).out).toMatch(/^npx mesh node/)
+  expect((await cli(['invite'], { node, env: { npm_command: 'exec' } })).out).toMatch(/ npx mesh node/)
   const withActors = await fakeNode('/shop/actors.ts')
-  expect((await cli(['invite'], { node: withActors })).out).toContain(
-    ' --actors /shop/actors.ts --invite mesh1-',
-  )
+  expect((await cli(['invite'], { node: withActors })).out).toContain(' --actors /shop/actors.ts\n')
   expect((await cli(['reports'], { node })).out).toBe('nothing to report: no peer was lost\n')
   node.reports = () => [
     {

@@ -10,7 +10,7 @@ import { COMMANDS } from './commands.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
 import { viewError } from './helpers/errors.ts'
 import { EXIT, EXIT_CODE_TABLE, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
-import { type Io, processIo, type Services } from './helpers/io.ts'
+import { guarded, type Io, processIo, type Services } from './helpers/io.ts'
 import { wrap } from './helpers/output.ts'
 
 /** The data directory if neither --data-dir nor MESH_DATA_DIR is set. */
@@ -31,13 +31,16 @@ export async function main(argv: readonly string[]): Promise<void> {
     if (error.code === 'EPIPE') process.exit(EXIT.ok) // `mesh actors | head`
     throw error
   })
+  // The title replaces the arguments in the process list.
+  if (argv.some((argument) => /^--invite(=|$)/.test(argument))) process.title = 'mesh node'
   process.exitCode = await run(argv, processIo(), realServices)
   // Normally nothing is open any more. If a closed node left something behind, the command must still end.
   setTimeout(() => process.exit(), EXIT_GRACE_MS).unref()
 }
 
 /** Runs one command line (without `node` and the script) and resolves with its exit code. Never rejects. */
-export async function run(argv: readonly string[], io: Io, services: Services): Promise<ExitCode> {
+export async function run(argv: readonly string[], terminal: Io, services: Services): Promise<ExitCode> {
+  const io = guarded(terminal)
   const flags = { verbose: argv.includes('--verbose'), json: argv.includes('--json') }
   let exitCode: ExitCode = EXIT.ok
   const program = newProgram(io)
@@ -123,8 +126,7 @@ function report(
   if (flags.json) io.err(`${JSON.stringify({ error: { code: view.code, message: view.line } })}\n`)
   else if (io.isErrTty) io.err(wrap(line, '  ', 'mesh: '))
   else io.err(`mesh: ${printable(line)}\n`)
-  if (flags.verbose && view.stack !== undefined)
-    io.err(`${view.stack.split('\n').map(printable).join('\n')}\n`)
+  if (flags.verbose && view.stack !== undefined) io.err(`${view.stack}\n`)
   return exitCodeOf(view.code, view.thrown)
 }
 

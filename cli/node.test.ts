@@ -75,7 +75,7 @@ test('at a terminal it says who it is and the exact command that adds a peer', a
   expect(run.out()).toContain('shop-1 is up\n')
   expect(run.out()).toContain('peer     …ePeerOne\n')
   expect(run.out()).toContain('address  127.0.0.1:4001\n')
-  expect(run.out()).toContain(`\n  mesh node --data-dir ${node.dataDir}-3 --invite mesh1-fake-invite\n`)
+  expect(run.out()).toContain(`\n  MESH_INVITE=mesh1-fake-invite mesh node --data-dir ${node.dataDir}-3\n`)
   expect(run.out()).toContain('listens on this machine only')
   await node.close()
 })
@@ -234,4 +234,33 @@ test('an encryption key is taken from a file that only its owner can read', asyn
     expect([refused.code, refused.err]).toEqual([2, expect.stringContaining('chmod 600')])
   }
   expect((await cli(['node', '--encryption-key-file', 'none'], { cwd })).err).toContain('there is no file')
+})
+
+test('an invite comes from the environment, a file or standard input; as an argument it causes a warning', async () => {
+  const cwd = tempDir()
+  writeFileSync(join(cwd, 'bare'), 'mesh1-a\n', { mode: 0o600 })
+  writeFileSync(join(cwd, 'printed'), 'MESH_INVITE=mesh1-a mesh node\n', { mode: 0o600 })
+  const ways: readonly (readonly [readonly string[], CliSetup])[] = [
+    [[], { env: { MESH_INVITE: 'mesh1-a' } }],
+    [['--invite-file', 'bare'], { cwd, env: { MESH_INVITE: 'mesh1-b' } }],
+    [['--invite-file', 'printed'], { cwd }],
+    [['--invite-file', '-'], { input: 'mesh1-a' }],
+    [['--invite', 'mesh1-a'], {}],
+  ]
+  for (const [argv, setup] of ways) {
+    const { run, options } = await started(argv, setup)
+    expect(options.invite).toBe('mesh1-a')
+    expect(run.out().includes('warning')).toBe(argv[0] === '--invite')
+  }
+})
+
+test('an empty invite founds no mesh, and a misplaced one is in no error', async () => {
+  const empty = { code: 2, err: expect.stringContaining('is empty') }
+  expect(await cli(['node'], { env: { MESH_INVITE: '' } })).toMatchObject(empty)
+  expect(await cli(['node', '--invite-file', '-'])).toMatchObject(empty)
+  const invite = `mesh1-${'hush'.repeat(40)}`
+  for (const argv of [[invite], ['--invite-file', invite], ['--join', invite], [`--invit=${invite}`]]) {
+    const { code, err } = await cli(['node', ...argv], { isErrTty: true })
+    expect([code, err]).toEqual([2, expect.not.stringContaining('hush')])
+  }
 })

@@ -2,11 +2,13 @@
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
+import { Option } from 'commander'
 import type { ActorClasses } from '../node/api/actor.ts'
 import type { MeshNode, NodeOptions } from '../node/api/node.ts'
 import { type CommandSpec, type CommonOptions, collect, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
+import type { Io } from './helpers/io.ts'
 import { loadActors } from './helpers/load-actors.ts'
 import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
@@ -21,6 +23,7 @@ interface Options extends CommonOptions {
   readonly join?: readonly string[]
   readonly joinTimeout?: number
   readonly invite?: string
+  readonly inviteFile?: string
   readonly secretFile?: string
   readonly encryptionKeyFile?: string
   readonly name?: string
@@ -36,7 +39,7 @@ interface Options extends CommonOptions {
 export const nodeCommand: CommandSpec = {
   usage: 'node',
   summary: 'Run a peer: found a mesh, or join one.',
-  details: `With an empty data directory and nothing to join, the peer founds a new mesh. With --invite or --join it joins. Started again with its data directory, it comes back to its mesh and needs neither.
+  details: `With an empty data directory and nothing to join, the peer founds a new mesh. With an invite (in MESH_INVITE, or by --invite-file) or --join it joins. Started again with its data directory, it comes back to its mesh and needs neither.
 
 Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the last peer just stops and keeps everything. A second Ctrl-C stops at once, as a crash would: nothing acknowledged is lost by it.`,
   options: (command) => {
@@ -57,7 +60,8 @@ Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the las
         'a peer of the mesh to join; repeatable; needs the secret too',
         (text, before: readonly string[] | undefined) => collect(parseAddress(text, '--join'), before),
       )
-      .option('--invite <invite>', 'the invite from `mesh invite`, with addresses and secret')
+      .option('--invite-file <file>', 'a file with the invite from `mesh invite`; - is standard input')
+      .addOption(new Option('--invite <invite>').hideHelp().conflicts('inviteFile'))
       .option(
         '--join-timeout <duration>',
         'time limit for a first join; by default the peer waits for the others, and says so',
@@ -88,10 +92,19 @@ Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the las
     const options = run.options<Options>()
     const types = options.actors === undefined ? {} : await loadActors(options.actors, run.io.cwd)
     const log = nodeLog(run.io, options)
+    const invite = await inviteOf(options, run.io, log)
+    const wanted = {
+      ...nodeOptions(options, types, log, run.io.cwd),
+      ...(invite !== undefined && { invite }),
+    }
     // Joining can take long, and the first process of a container ignores signals for which it has no listener.
     const unlisten = run.io.onSignal(() => run.io.exit(EXIT.interrupted))
-    const node = await run.services.createNode(nodeOptions(options, types, log, run.io.cwd)).finally(unlisten)
+    const node = await run.services.createNode(wanted).finally(unlisten)
     await reportStart(run, options, node, Object.keys(types), log)
+    if (options.invite !== undefined)
+      log.command.warn(
+        '--invite shows the secret of the mesh to other users of this machine. Use MESH_INVITE or --invite-file',
+      )
     const stopLogging = logEvents(node, log.command)
     try {
       return await untilStopped(node, run.io, log.command)
@@ -102,7 +115,7 @@ Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the las
 }
 
 function nodeOptions(options: Options, actors: ActorClasses, log: NodeLog, cwd: string): NodeOptions {
-  const { listen, announce, join, invite, name, labels, resources, metrics } = options
+  const { listen, announce, join, name, labels, resources, metrics } = options
   return {
     dataDir: options.dataDir,
     actors,
@@ -113,19 +126,38 @@ function nodeOptions(options: Options, actors: ActorClasses, log: NodeLog, cwd: 
     host: options.host,
     keep: options.keep,
     joinTimeoutMs: options.joinTimeout ?? Number.POSITIVE_INFINITY,
-    ...(options.secretFile !== undefined && { secret: readSecret(resolve(cwd, options.secretFile), log) }),
+    ...(options.secretFile !== undefined && {
+      secret: readSecret('--secret-file', resolve(cwd, options.secretFile), log),
+    }),
     ...(options.encryptionKeyFile !== undefined && {
       encryption: { key: readKey(resolve(cwd, options.encryptionKeyFile)) },
     }),
     ...(listen !== undefined && { listen }),
     ...(announce !== undefined && { announce }),
     ...(join !== undefined && { join }),
-    ...(invite !== undefined && { invite }),
     ...(name !== undefined && { name }),
     ...(labels !== undefined && { labels }),
     ...(resources !== undefined && { resources }),
     ...(metrics !== undefined && { metrics }),
   }
+}
+
+/** An empty invite is refused, because the peer would found a mesh of its own. */
+async function inviteOf({ invite, inviteFile }: Options, io: Io, log: NodeLog): Promise<string | undefined> {
+  if (invite !== undefined) return invite
+  if (inviteFile === undefined) {
+    const given = io.env['MESH_INVITE']
+    if (given === '')
+      throw new UsageError(
+        'MESH_INVITE is empty. Set it to an invite, or unset it to found a mesh or return to one',
+      )
+    return given
+  }
+  const text =
+    inviteFile === '-' ? await io.readLine() : readSecret('--invite-file', resolve(io.cwd, inviteFile), log)
+  if (text.trim() === '') throw new UsageError('--invite-file: the first line of standard input is empty')
+  // The whole command that `mesh invite` prints will do, too.
+  return /^MESH_INVITE=(\S+)/.exec(text)?.[1] ?? text
 }
 
 /** Refuses a key that other users can read, because it protects nothing. Other users may read the secret if they are members. */
@@ -150,8 +182,8 @@ function readTextFile(flag: string, file: string): string {
   return text
 }
 
-function readSecret(file: string, log: NodeLog): string {
-  const secret = readTextFile('--secret-file', file)
+function readSecret(flag: string, file: string, log: NodeLog): string {
+  const secret = readTextFile(flag, file)
   if ((statSync(file).mode & 0o077) !== 0)
     log.command.warn(`others on this machine can read ${file}: run "chmod 600 ${file}"`)
   return secret

@@ -31,6 +31,16 @@ test('state: nested, shortened, and harmless for a terminal', async () => {
   expect(whole).toEqual({ ...state, seen: { [`a${CLEAR}`]: 1 } })
 })
 
+test('JSON and errors steer no terminal either, and JSON keeps its meaning', async () => {
+  const node = await fakeNode()
+  const state = `${CLEAR}\\\u009b2J\u202e\u007f`
+  node.currentState = { state: [state], record: 1, at: 0, version: 0, agenda: [], notes: [] }
+  const { out } = await cli(['state', 'Cart/ada', '--json'], { node })
+  const { err } = await cli(['state', 'Cart/ada', `--${state}`], { node })
+  expect(out + err).toMatch(/^[\n -~]+$/)
+  expect(JSON.parse(out).state).toEqual([state])
+})
+
 test('state: an earlier record, and a part of it', async () => {
   const node = await fakeNode()
   node.currentState = {

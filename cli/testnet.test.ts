@@ -89,9 +89,10 @@ const progress = (phase: string, elapsedMs: number, acknowledged: number): LiveS
 
 test('on a terminal, lines are rewritten, and one line per phase stays', () => {
   let text = ''
-  const live = new LiveLines((more) => {
+  const write = (more: string): void => {
     text += more
-  }, true)
+  }
+  const live = new LiveLines(write, write)
   live.show(progress('steady load', 1000, 0))
   live.show(progress('steady load', 2000, 250))
   expect(text).toContain('\u001b[3A\u001b[J  2.0 s  250 calls acknowledged, 250/s\n')
@@ -106,7 +107,7 @@ test('elsewhere: a line per phase and one every second, without control characte
   let text = ''
   const live = new LiveLines((more) => {
     text += more
-  }, false)
+  })
   for (let at = 0; at < 12_000; at += 250) live.show(progress(at < 3000 ? 'starting' : 'steady load', at, at))
   live.end()
   expect(text.trimEnd().split('\n')).toHaveLength(12)

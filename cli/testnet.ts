@@ -43,7 +43,10 @@ The commands below are for a testnet that stays in the background: "mesh testnet
   async run(run) {
     const { json, peers, actors, seconds, rate } = run.options<Options>()
     // stdout gets only the JSON. Programs that want the progress read stderr.
-    const live = new LiveLines(json ? run.io.err : run.io.out, run.io.isTty && !json)
+    const live = new LiveLines(
+      json ? run.io.err : run.io.out,
+      run.io.isTty && !json ? run.io.steer : undefined,
+    )
     const ends: (() => Promise<void>)[] = []
     const stopListening = run.io.onSignal(() => {
       void Promise.all(ends.map((end) => end())).finally(() => run.io.exit(EXIT.interrupted))

@@ -40,7 +40,9 @@ export const topCommand: CommandSpec = {
     const ignore = run.io.onSignal(() => over.abort())
     while (!over.signal.aborted) {
       const now = await sample(run)
-      run.io.out(`${CLEAR}${await pictureOf(run, now, before)}\nCtrl-C ends this\n`)
+      const picture = await pictureOf(run, now, before)
+      run.io.steer(CLEAR)
+      run.io.out(`${picture}\nCtrl-C ends this\n`)
       before = now
       await sleep(EVERY_MS, undefined, { signal: over.signal }).catch(() => {}) // Ctrl-C
     }

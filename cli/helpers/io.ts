@@ -1,12 +1,18 @@
 // Everything that commands use of their process, so that tests can replace it.
 
+import { createInterface } from 'node:readline'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import type { ControlClient } from '../../node/control/client.ts'
+import { printableLines } from '../../node/printable.ts'
 
 /** The terminal and the process. */
 export interface Io {
   out(text: string): void
   err(text: string): void
+  /** Writes an escape sequence to stdout. `out` and `err` of a command pass none. */
+  steer(sequence: string): void
+  /** Resolves with the first line of standard input, or an empty text if there is none. */
+  readLine(): Promise<string>
   /** True if stdout is a terminal, so that a person is reading. */
   readonly isTty: boolean
   /** The same for stderr. */
@@ -29,6 +35,13 @@ export function processIo(): Io {
   return {
     out: (text) => void process.stdout.write(text),
     err: (text) => void process.stderr.write(text),
+    steer: (sequence) => void process.stdout.write(sequence),
+    async readLine() {
+      const lines = createInterface({ input: process.stdin })
+      const { value = '' } = await lines[Symbol.asyncIterator]().next()
+      lines.close()
+      return value
+    },
     isTty: process.stdout.isTTY === true,
     isErrTty: process.stderr.isTTY === true,
     env: process.env,
@@ -44,3 +57,13 @@ export function processIo(): Io {
     exit: (code) => process.exit(code),
   }
 }
+
+/** Errors quote wrong arguments, and an invite in the wrong place is one. */
+const INVITE = /\b(mesh\d+-)[\w-]{64,}/g
+
+/** All output of commands passes here, so none of them can forget to clean a foreign text. */
+export const guarded = (io: Io): Io => ({
+  ...io,
+  out: (text) => io.out(printableLines(text)),
+  err: (text) => io.err(printableLines(text).replace(INVITE, '$1…')),
+})

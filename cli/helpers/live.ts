@@ -1,6 +1,7 @@
 // Live progress. On a terminal, a few lines are rewritten; elsewhere, plain lines appear from time to time.
 
 import type { PeerGlimpse } from '../../testnet/view.ts'
+import type { Io } from './io.ts'
 import { shortSeconds } from './testnet-text.ts'
 
 /** Interval of the lines within a long phase if there is no terminal. Each phase has at least one. */
@@ -24,21 +25,22 @@ export interface LiveState {
 
 export class LiveLines {
   readonly #write: (text: string) => void
-  readonly #rewrite: boolean
+  readonly #steer: Io['steer'] | undefined
   #shown = 0
   #phase = ''
   #plainAt = Number.NEGATIVE_INFINITY
   #mark = { at: 0, acknowledged: 0 }
   #perSecond = 0
 
-  constructor(write: (text: string) => void, rewrite: boolean) {
+  /** Without `steer`, no line is rewritten. */
+  constructor(write: (text: string) => void, steer?: Io['steer']) {
     this.#write = write
-    this.#rewrite = rewrite
+    this.#steer = steer
   }
 
   show(progress: LiveState): void {
     this.#measure(progress)
-    if (this.#rewrite) this.#lines(progress)
+    if (this.#steer) this.#lines(progress)
     else this.#plain(progress)
   }
 
@@ -71,7 +73,7 @@ export class LiveLines {
 
   #summary({ elapsedMs, phase, acknowledged, notes }: LiveState): string {
     const parts = [`${acknowledged} calls acknowledged`, `${Math.round(this.#perSecond)}/s`, ...notes]
-    return `${shortSeconds(elapsedMs)}  ${this.#rewrite ? '' : `${phase}: `}${parts.join(', ')}`
+    return `${shortSeconds(elapsedMs)}  ${this.#steer ? '' : `${phase}: `}${parts.join(', ')}`
   }
 
   #measure({ elapsedMs, acknowledged }: LiveState): void {
@@ -82,7 +84,7 @@ export class LiveLines {
   }
 
   #erase(): void {
-    if (this.#shown > 0) this.#write(`\u001b[${this.#shown}A\u001b[J`)
+    if (this.#shown > 0) this.#steer?.(`\u001b[${this.#shown}A\u001b[J`)
     this.#shown = 0
   }
 }

@@ -10,10 +10,10 @@ type Env = Readonly<Record<string, string | undefined>>
 /** The command that started this program: `npx mesh` or `mesh`. */
 const invocation = (env: Env): string => (env['npm_command'] === 'exec' ? 'npx mesh' : 'mesh')
 
-/** The command that adds a peer, to be typed elsewhere. */
+/** The command that adds a peer, to be typed elsewhere. Other users can see arguments, but not the environment. */
 export function inviteCommandLine(invite: string, env: Env, actors?: string, dataDir?: string): string {
   const more = [dataDir && ` --data-dir ${quote(dataDir)}`, actors && ` --actors ${quote(actors)}`]
-  return `${invocation(env)} node${more.filter(Boolean).join('')} --invite ${invite}`
+  return `MESH_INVITE=${invite} ${invocation(env)} node${more.filter(Boolean).join('')}`
 }
 
 const quote = (text: string): string =>

@@ -25,6 +25,8 @@ export interface CliSetup {
   readonly isTty?: boolean
   readonly isErrTty?: boolean
   readonly env?: Io['env']
+  /** The first line of standard input. */
+  readonly input?: string
   readonly cwd?: string
   readonly createNode?: (options: NodeOptions) => Promise<FakeNode>
 }
@@ -46,6 +48,10 @@ export function startCli(argv: readonly string[], setup: CliSetup = {}): CliRun 
     err: (text) => {
       printed.err += text
     },
+    steer: (sequence) => {
+      printed.out += sequence
+    },
+    readLine: async () => setup.input ?? '',
     isTty: setup.isTty ?? false,
     isErrTty: setup.isErrTty ?? false,
     env: setup.env ?? {},
