@@ -8,6 +8,7 @@ import { metrics } from './cases/metrics.ts'
 import { reads } from './cases/reads.ts'
 import { recovery, restore } from './cases/recovery.ts'
 import { activation, spawn } from './cases/spawn.ts'
+import { strangers } from './cases/strangers.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
 import { peersCalls } from './peers/calls.ts'
@@ -23,6 +24,7 @@ export const CASES: readonly Case[] = [
   activation,
   recovery,
   restore,
+  strangers,
   idle,
   memory,
   program('large-state', 'a state of 100 MB: event loops, latency and memory in each step of its life', [

@@ -20,6 +20,8 @@ interface Options extends CommonOptions {
   readonly actors?: string
   readonly listen?: readonly string[]
   readonly announce?: readonly string[]
+  readonly allow?: readonly string[]
+  readonly deny?: readonly string[]
   readonly join?: readonly string[]
   readonly joinTimeout?: number
   readonly invite?: string
@@ -55,6 +57,12 @@ Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the las
         'the address for other peers, if it differs from --listen (published ports); repeatable',
         collect,
       )
+      .option(
+        '--allow <network>',
+        'accept connections only from there, such as 10.0.0.0/8; repeatable',
+        collect,
+      )
+      .option('--deny <network>', 'accept no connections from there; repeatable', collect)
       .option(
         '--join <host:port>',
         'a peer of the mesh to join; repeatable; needs the secret too',
@@ -115,7 +123,7 @@ Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the las
 }
 
 function nodeOptions(options: Options, actors: ActorClasses, log: NodeLog, cwd: string): NodeOptions {
-  const { listen, announce, join, name, labels, resources, metrics } = options
+  const { listen, announce, allow, deny, join, name, labels, resources, metrics } = options
   return {
     dataDir: options.dataDir,
     actors,
@@ -134,6 +142,8 @@ function nodeOptions(options: Options, actors: ActorClasses, log: NodeLog, cwd: 
     }),
     ...(listen !== undefined && { listen }),
     ...(announce !== undefined && { announce }),
+    ...(allow !== undefined && { allow }),
+    ...(deny !== undefined && { deny }),
     ...(join !== undefined && { join }),
     ...(name !== undefined && { name }),
     ...(labels !== undefined && { labels }),

@@ -19,6 +19,7 @@ const ADDRESSES: Rule = [
   (value) => Array.isArray(value) && value.every(isText),
   "a list of addresses, such as ['10.0.0.5:4001']",
 ]
+const NETWORKS: Rule = [ADDRESSES[0], "a list of IP addresses or networks, such as ['10.0.0.0/8']"]
 const OBJECT: Rule = [isObject, 'an object']
 
 const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
@@ -27,6 +28,8 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   name: TEXT,
   listen: ADDRESSES,
   announce: ADDRESSES,
+  allow: NETWORKS,
+  deny: NETWORKS,
   join: ADDRESSES,
   joinTimeoutMs: [(value) => typeof value === 'number' && value >= 0, 'a number of milliseconds'],
   invite: [isText, 'a text; invite() of a node gives a promise, which has to be awaited'],

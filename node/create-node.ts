@@ -107,6 +107,8 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
           boot: () => driver.boot,
           listen,
           announce: options.announce ?? [],
+          allow: options.allow,
+          deny: options.deny,
           secret: joining.secret,
           meshId: () => driver.pointer?.meshId ?? joining.meshId,
           mdns: options.mdns === true,

@@ -39,6 +39,7 @@ export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Pr
 }
 
 export const invite = (): Promise<string> => running().invite()
+export const leave = (): Promise<void> => running().leave()
 
 /** Waits until the mesh has this many peers, this one is admitted, and enough of them keep the registry. */
 export const settled = ({

@@ -32,6 +32,9 @@ export interface Services {
 }
 
 export function processIo(): Io {
+  const env = { ...process.env }
+  // Programs that actors start must not inherit the secret.
+  delete process.env['MESH_INVITE']
   return {
     out: (text) => void process.stdout.write(text),
     err: (text) => void process.stderr.write(text),
@@ -44,7 +47,7 @@ export function processIo(): Io {
     },
     isTty: process.stdout.isTTY === true,
     isErrTty: process.stderr.isTTY === true,
-    env: process.env,
+    env,
     cwd: process.cwd(),
     onSignal(listener) {
       process.on('SIGINT', listener)

@@ -35,6 +35,13 @@ export interface NodeOptions {
    */
   readonly announce?: readonly string[]
   /**
+   * IP addresses, or networks such as `10.0.0.0/8`, from which others may connect. Default: all. They still need the
+   * secret. It does not limit whom this peer dials.
+   */
+  readonly allow?: readonly string[]
+  /** IP addresses or networks from which nobody may connect, even if `allow` has them. */
+  readonly deny?: readonly string[]
+  /**
    * Addresses of peers of the mesh. This peer tries them, and looks up their names again, as long as a peer is missing.
    * A peer with this option never founds a mesh.
    */

@@ -10,7 +10,7 @@
 //
 // H1 A proof covers both peer IDs (already proven by the secure channel), both nonces and the role, so that it can be
 //    neither replayed nor reflected, nor used towards a third peer.
-// H2 Until the other side has proven the secret, this peer reveals nothing but its ID and addresses.
+// H2 Until the other side has proven the secret, this peer reveals nothing but its ID.
 // H3 A refusal names its reason, so that people on both sides read the same.
 // H4 The lower ID alone decides between two streams, and the higher one follows the newest `open`. So both keep the
 //    same stream.

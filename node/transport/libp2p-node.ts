@@ -1,8 +1,9 @@
 // Configures libp2p: TCP, noise, yamux, identify, gossip, and mDNS if requested. Its dialler, its redialler and its
 // connection monitor are not used, because they give up, or notice losses too late.
 
+import type { Server } from 'node:net'
 import { identify } from '@libp2p/identify'
-import type { Libp2p, PeerInfo } from '@libp2p/interface'
+import type { Libp2p, Listener, PeerInfo, Transport, Upgrader } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
@@ -14,15 +15,13 @@ import type { Identity } from './identity.ts'
 import { NEGOTIATION_TIMEOUT_MS } from './limits.ts'
 import type { Dial } from './links/dialling.ts'
 import { inOnePiece } from './links/fewer-writes.ts'
+import type { Gate } from './links/gate.ts'
 import { calmYamux } from './links/muxer.ts'
 import { cheaperNoise } from './links/noise.ts'
-import { strangers } from './links/strangers.ts'
+import { distrust } from './links/strangers.ts'
 import { lookUp } from './names.ts'
 
-/**
- * A testnet starts dozens of peers on one address within a second. libp2p's limits, 5 per second and 10 pending, are
- * for strangers.
- */
+/** libp2p's own limits cannot tell members from strangers. The gate does that before (links/gate.ts). */
 const MANY_CONNECTIONS = {
   inboundConnectionThreshold: 1_000,
   maxIncomingPendingConnections: 1_000,
@@ -33,6 +32,7 @@ export interface NodeInit {
   readonly identity: Identity
   readonly listen: readonly Multiaddr[]
   readonly gossip: Gossip
+  readonly gate: Gate
   /** Undefined if mDNS is off. */
   readonly mdns?: { readonly serviceTag: string; found(peer: PeerInfo): void }
 }
@@ -63,12 +63,13 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
     start: false,
     privateKey: init.identity,
     addresses: { listen: init.listen.map((address) => address.toString()) },
-    transports: [tcp({ dialOpts: { lookup: lookUp } as object })],
+    transports: [
+      (components) => behind(init.gate, tcp({ dialOpts: { lookup: lookUp } as object })(components)),
+    ],
     connectionEncrypters: [(components) => inOnePiece(cheaperNoise(components))],
     streamMuxers: [calmYamux],
     ...(discovery === undefined ? {} : { peerDiscovery: [discovery] }),
     connectionMonitor: { enabled: false },
-    connectionGater: strangers,
     connectionManager: {
       ...MANY_CONNECTIONS,
       reconnectRetries: 0,
@@ -89,11 +90,43 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
   } catch (error) {
     throw listenError(error, init.listen)
   }
+  // identify would tell every stranger the addresses of this peer, and sign them each time.
+  await node.unhandle('/ipfs/id/1.0.0')
+  // libp2p would remember every identity that ever connected.
+  node.addEventListener('peer:disconnect', ({ detail }) => void node.peerStore.delete(detail).catch(() => {}))
   return {
     node,
     listening: () => transports?.getListeners().map((listener) => listener.getAddrs()) ?? [],
     connect: (target, options) => transports!.dial(target, options),
   }
+}
+
+/** Unlike libp2p's connection gater, this also sees dials of addresses without a peer ID. */
+const distrusting = (upgrader: Upgrader): Upgrader =>
+  Object.assign(Object.create(upgrader), {
+    upgradeInbound: (connection, options) => upgrader.upgradeInbound(distrust(connection), options),
+    upgradeOutbound: (connection, options) => upgrader.upgradeOutbound(distrust(connection), options),
+  } satisfies Partial<Upgrader>)
+
+/** Puts the limits for strangers between TCP and libp2p. The server of a listener is not part of its interface. */
+function behind(gate: Gate, transport: Transport): Transport {
+  const { createListener, dial } = transport
+  transport.dial = (target, options) =>
+    dial.call(transport, target, { ...options, upgrader: distrusting(options.upgrader) })
+  transport.createListener = (options) => {
+    const upgrader = distrusting(options.upgrader)
+    const listener = createListener.call(transport, { ...options, upgrader }) as Listener & {
+      readonly server: Server
+    }
+    const { close } = listener
+    gate.guard(listener.server)
+    listener.close = (...args) => {
+      gate.clear()
+      return close.apply(listener, args)
+    }
+    return listener
+  }
+  return transport
 }
 
 /** libp2p reports all failed addresses in one text, which contains the codes of the operating system. */

@@ -29,10 +29,35 @@ export const MAX_QUEUED_RELAYED_BYTES = 16 * 1024 * 1024
 /** A handshake message has a few hundred bytes. A stranger must not fill more memory. */
 export const MAX_HANDSHAKE_BYTES = 8 * 1024
 /**
- * All bytes from a peer that has not proven the secret: three handshakes, of which ours may take MAX_HANDSHAKE_BYTES
- * twice, and the peer's data for libp2p, which reads some of it at only 100 kB a second.
+ * All bytes from a peer that has not proven the secret: libp2p's handshakes and ours, whose introduction may take
+ * MAX_HANDSHAKE_BYTES. libp2p reads some of them at only 100 kB a second.
  */
-export const STRANGER_BYTES = 32 * 1024
+export const STRANGER_BYTES = 12 * 1024
+/** Bytes of all strangers that libp2p reads in one turn of the event loop: some 50 ms of the worst garbage. */
+export const STRANGER_TURN_BYTES = 4 * 1024
+/** A smaller packet counts as this many bytes, because each one wakes the process. */
+export const PACKET_COST = 64
+/** The key exchange of a connection counts as this many bytes. */
+export const CONNECTION_COST = 1024
+/** Bytes that a dialler may send before it has an answer. libp2p's greeting has 28. */
+export const GREETING_COST = 512
+/** A stranger's time from the first packet: for libp2p's handshakes, to open a stream, and for ours, 10 s each. */
+export const STRANGER_MS = 30_000
+
+export interface BudgetLimits {
+  /** Sockets that libp2p does not have yet. Each holds a file descriptor. */
+  readonly waiting: number
+  /** Handshakes that may begin at once. */
+  readonly handshakes: number
+  /** The refill. A handshake that fails costs about 2 KiB. */
+  readonly bytesPerSecond: number
+}
+/** A testnet starts dozens of peers on one address within a second. */
+export const ADDRESS_BUDGET: BudgetLimits = { waiting: 128, handshakes: 32, bytesPerSecond: 8 * 1024 }
+/** Twice as much, so that one address cannot take everything. */
+export const ALL_STRANGERS_BUDGET: BudgetLimits = { waiting: 256, handshakes: 64, bytesPerSecond: 16 * 1024 }
+/** Streams that the other side may open in the first STRANGER_MS. A member needs two, and one for each new boot. */
+export const STRANGER_STREAMS = 16
 /** Frames that arrive between the peer's `open` and the end of our handshake: one read of the initial stream window. */
 export const MAX_HELD_BYTES = 2 * 1024 * 1024
 /** A lane gets a turn after this many chunks of more urgent lanes, so that it cannot starve. */

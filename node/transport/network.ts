@@ -16,6 +16,7 @@ import type { ProbeResult } from '../../mesh/input.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { Network, NetworkListener, ServiceFrame } from '../ports.ts'
+import { type AddressLists, allowedBy } from './address-lists.ts'
 import {
   isLoopback,
   isOfOneMachine,
@@ -41,6 +42,7 @@ import {
   TICK_MS,
 } from './limits.ts'
 import type { StreamEnd } from './links/framed-stream.ts'
+import { Gate } from './links/gate.ts'
 import type { Link } from './links/link.ts'
 import { LinkTable } from './links/link-table.ts'
 import { Losses } from './links/losses.ts'
@@ -53,7 +55,10 @@ import { WarningThrottle } from './warnings.ts'
 
 export const DEFAULT_LISTEN: readonly string[] = ['/ip4/127.0.0.1/tcp/0']
 
-export interface NetworkOptions {
+/** Strangers choose their own IDs, so warnings count all of them as one. */
+const ANY_STRANGER = ''
+
+export interface NetworkOptions extends AddressLists {
   readonly identity: Identity
   /** This peer's present boot. Call `reboot()` after a change. */
   boot(): BootId
@@ -95,6 +100,7 @@ export class LibP2pNetwork implements Network {
   readonly #node: Libp2p
   readonly #listening: StartedNode['listening']
   readonly #gossip: Gossip
+  readonly #gate: Gate
   readonly #links: LinkTable
   readonly #losses: Losses
   readonly #redialer: Redialer
@@ -124,10 +130,17 @@ export class LibP2pNetwork implements Network {
       hopeless: (connection) => abort(connection),
       debug: (text, error) => options.logger?.debug({ error }, text),
     })
+    const gate = new Gate({
+      isAllowed: allowedBy(options),
+      warn: (code, text) => {
+        if (network !== undefined) network.#warnings.warn(code, ANY_STRANGER, text)
+      },
+    })
     const started = await startLibp2p({
       identity: options.identity,
       listen,
       gossip,
+      gate,
       ...(options.mdns === true
         ? {
             mdns: {
@@ -139,7 +152,7 @@ export class LibP2pNetwork implements Network {
           }
         : {}),
     })
-    network = new LibP2pNetwork(options, listener, started, gossip, keys.handshake)
+    network = new LibP2pNetwork(options, listener, started, gossip, gate, keys.handshake)
     await network.#meeting.listen()
     return network
   }
@@ -149,6 +162,7 @@ export class LibP2pNetwork implements Network {
     listener: NetworkListener,
     { node, listening, connect }: StartedNode,
     gossip: Gossip,
+    gate: Gate,
     handshakeKey: Uint8Array,
   ) {
     this.#options = options
@@ -156,6 +170,7 @@ export class LibP2pNetwork implements Network {
     this.#node = node
     this.#listening = listening
     this.#gossip = gossip
+    this.#gate = gate
     this.self = peerId(node.peerId.toString())
     this.#warnings = new WarningThrottle((code, text) => this.#notify((to) => to.warning(code, text)))
     this.#discovery = new Discovery((peer, addresses) => void this.#meeting.dial(peer, addresses))
@@ -186,7 +201,8 @@ export class LibP2pNetwork implements Network {
         unknown: (link, what) =>
           this.#warnings.warn('BAD_MESSAGE', link.peer, `${this.#called(link)}: ${what}`),
       },
-      refused: (peer, code, text) => this.#warnings.warn(code, peer, text),
+      refused: (peer, code, text) =>
+        this.#warnings.warn(code, this.#redialer.wants(peer) ? peer : ANY_STRANGER, text),
       debug: (text) => options.logger?.debug({ peer: this.self }, text),
     })
     this.#redialer = new Redialer({
@@ -356,6 +372,7 @@ export class LibP2pNetwork implements Network {
     this.#losses.found(link.peer)
     this.#redialer.found(link.peer)
     const host = tcpTarget(link.connection.remoteAddr)?.host
+    if (host !== undefined) this.#gate.metMemberAt(host)
     this.#introduced.set(link.peer, withLoopback(link.remote.addresses, host, this.#listening().flat()))
     this.#discovery.drop(link.peer)
     this.#gossip.admit(link.connection)

@@ -1,21 +1,22 @@
 // A libp2p peer without the mesh secret gets nothing, and a member that sends garbage is disconnected.
 
-import { createConnection } from 'node:net'
+import { type AddressInfo, createConnection, createServer } from 'node:net'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import { multiaddr } from '@multiformats/multiaddr'
-import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { bootId, peerId } from '../../mesh/ids.ts'
 import { parseAddress, tcpTarget } from './addresses.ts'
 import { Lane } from './chunks.ts'
 import { Gossip } from './gossip.ts'
 import { createIdentity } from './identity.ts'
 import { startLibp2p } from './libp2p-node.ts'
-import { MAX_HELD_BYTES, STRANGER_BYTES } from './limits.ts'
+import { ADDRESS_BUDGET, MAX_HELD_BYTES, STRANGER_BYTES, STRANGER_STREAMS } from './limits.ts'
 import { FramedStream } from './links/framed-stream.ts'
+import { Gate } from './links/gate.ts'
 import { STREAM_PROTOCOL } from './links/meeting.ts'
 import { shake } from './links/shake.ts'
 import { deriveKeys } from './secret.ts'
-import { factOf, Peers, secretOf, type TestPeer, until } from './test-peers.ts'
+import { factOf, Peers, ping, secretOf, type TestPeer, until } from './test-peers.ts'
 
 const peers = new Peers()
 const heard: string[] = []
@@ -37,6 +38,7 @@ beforeEach(async () => {
     identity: await createIdentity(),
     listen: [parseAddress('127.0.0.1:0')],
     gossip,
+    gate: new Gate({ isAllowed: () => true, warn: () => {} }),
   }))
   gossip.start()
   member = await peers.start()
@@ -80,6 +82,62 @@ describe('a stranger', () => {
     expect(heard).toEqual([])
     expect(member.of('gossip')).toEqual([])
     expect(member.of('warning')).toEqual([])
+  })
+
+  it('cannot ask libp2p for the addresses of a peer', () =>
+    expect(connection.newStream('/ipfs/id/1.0.0')).rejects.toMatchObject({
+      name: 'UnsupportedProtocolError',
+    }))
+
+  it('cannot open one stream after the other', async () => {
+    const open = () => connection.newStream('/meshsub/1.2.0')
+    for (let n = 0; n < STRANGER_STREAMS; n++) (await open()).abort(new Error('next'))
+    await expect(open()).rejects.toThrow()
+  })
+
+  it('that listens at an address to join has the same limit: strangers N1', async () => {
+    const server = createServer((socket) =>
+      socket.on('error', () => {}).write(Buffer.alloc(2 * STRANGER_BYTES, 0xff)),
+    )
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
+    const target = parseAddress(`127.0.0.1:${(server.address() as AddressInfo).port}`)
+    await expect(stranger.dial(target).finally(() => server.close())).rejects.toThrow(
+      'has not proven the secret',
+    )
+  })
+
+  it('is forgotten when its connection ends', async () => {
+    await connection.newStream(STREAM_PROTOCOL)
+    expect(await stranger.peerStore.has(connection.remotePeer)).toBe(true)
+    await connection.close()
+    await expect.poll(() => stranger.peerStore.has(connection.remotePeer)).toBe(false)
+  })
+
+  it('with many identities causes one warning', async () => {
+    for (let n = 0; n < 3; n++) {
+      const { network } = await peers.start({ secret: secretOf('b') })
+      await expect(network.connectTo(member.addresses)).rejects.toMatchObject({ code: 'WRONG_SECRET' })
+      await network.stop()
+    }
+    expect(member.of('warning').map(({ code }) => code)).toEqual(['WRONG_SECRET'])
+  })
+
+  it('with many silent connections keeps no member out: gate T2', async () => {
+    const target = tcpTarget(parseAddress(member.addresses[0] as string))!
+    const sockets = Array.from({ length: 300 }, () => createConnection(target).on('error', () => {}))
+    const open = (): number => sockets.filter(({ destroyed }) => !destroyed).length
+    await until(() => open() === ADDRESS_BUDGET.waiting)
+    await (await peers.start()).network.connectTo(member.addresses)
+    expect(member.of('warning').map(({ code }) => code)).toEqual(['STRANGERS'])
+    await member.network.stop()
+    await until(() => open() === 0)
+  })
+
+  it('at a denied address does not get in, even with the secret: gate T1', async () => {
+    const closed = await peers.start({ deny: ['127.0.0.0/8'] })
+    member.want(closed)
+    await until(() => closed.heard.length > 0)
+    expect(closed.heard).toMatchObject([{ kind: 'warning', code: 'DENIED' }])
   })
 
   it.each([
@@ -133,7 +191,7 @@ describe('a stranger', () => {
       else socket.write(hello)
     })
     socket.on('error', () => {})
-    socket.write(Buffer.concat(Array.from({ length: 100 }, () => hello)))
+    socket.write(Buffer.concat(Array.from({ length: 10 }, () => hello)))
     await closed
     expect(answered).toBeGreaterThan(0)
     expect(answered).toBeLessThanOrEqual(STRANGER_BYTES)
@@ -141,6 +199,17 @@ describe('a stranger', () => {
 })
 
 describe('a member', () => {
+  it('is no stranger to the gate any more: gate T5', async () => {
+    const guard = vi.spyOn(Gate.prototype, 'guard')
+    const dialled = await peers.start()
+    const gate = guard.mock.contexts[0] as Gate
+    guard.mockRestore()
+    await member.network.connectTo(dialled.addresses)
+    gate.clear()
+    member.network.send(dialled.id, ping(1))
+    await until(() => dialled.of('message').length > 0, [dialled])
+  })
+
   it('that sends garbage loses its link, with a warning', async () => {
     const framed = await enter()
     framed.send(Lane.protocol, Uint8Array.of(0xff, 0xff))

@@ -3,9 +3,13 @@
 // yamux sends some frames where nobody can catch an error, such as the first frame of a stream, in a microtask of its
 // own. If the connection has closed meanwhile, that would end the process. Streams still learn of the end, by their
 // event `close`.
+//
+// A young connection may open only a few streams. yamux limits only the open ones, but a frame of 12 bytes can open and
+// reset a stream, which takes half a millisecond.
 
 import type { StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
+import { STRANGER_MS, STRANGER_STREAMS } from '../limits.ts'
 
 /** All frames of yamux 8 leave through this method. It is not part of the interface, so its presence is checked. */
 interface Sending {
@@ -17,6 +21,7 @@ export function calmYamux(): StreamMuxerFactory {
   const { createStreamMuxer } = factory
   factory.createStreamMuxer = (connection) => {
     const muxer = createStreamMuxer.call(factory, connection)
+    limitStreams(muxer as object)
     const sending = muxer as Sending
     const { send } = sending
     if (send === undefined) return muxer
@@ -31,4 +36,19 @@ export function calmYamux(): StreamMuxerFactory {
     return muxer
   }
   return factory
+}
+
+/** The method of yamux 8 that opens a stream for the other side. If it throws, the connection ends. */
+interface Opening {
+  incomingStream?: (id: number) => void
+}
+
+function limitStreams(muxer: Opening): void {
+  const { incomingStream } = muxer
+  const youngUntil = performance.now() + STRANGER_MS
+  let opened = 0
+  muxer.incomingStream = (id) => {
+    if (++opened > STRANGER_STREAMS && performance.now() < youngUntil) throw new Error('too many streams')
+    incomingStream?.call(muxer, id)
+  }
 }

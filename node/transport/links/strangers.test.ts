@@ -1,47 +1,56 @@
-// The limit for data from a connection before its peer has proven the secret.
+// The limits for data from a connection before its peer has proven the secret.
 
-import type { Connection, MultiaddrConnection, PeerId } from '@libp2p/interface'
-import { expect, test } from 'vitest'
-import { STRANGER_BYTES } from '../limits.ts'
-import { strangers, trust } from './strangers.ts'
+import { randomBytes } from 'node:crypto'
+import { setImmediate as nextTurn } from 'node:timers/promises'
+import type { Connection, MultiaddrConnection } from '@libp2p/interface'
+import { expect, onTestFinished, test } from 'vitest'
+import { PACKET_COST, STRANGER_BYTES, STRANGER_TURN_BYTES } from '../limits.ts'
+import { distrust, trust } from './strangers.ts'
 
-const peer = undefined as unknown as PeerId
-
-function start(direction: 'inbound' | 'outbound' = 'inbound') {
-  const timeline = { open: 0 }
-  const taken: number[] = []
+function start() {
+  const taken: Uint8Array[] = []
   const ends: Error[] = []
   const connection = {
-    timeline,
-    onData: (data: Uint8Array) => void taken.push(data.byteLength),
+    timeline: { open: 0 },
+    status: 'open',
+    onData: (data: Uint8Array) => void taken.push(data),
     abort: (error: Error) => void ends.push(error),
   }
-  const given = connection as unknown as MultiaddrConnection
-  const isDenied =
-    direction === 'inbound'
-      ? strangers.denyInboundConnection?.(given)
-      : strangers.denyOutboundConnection?.(peer, given)
-  expect(isDenied).toBe(false)
-  const bring = (bytes: number): void => connection.onData(new Uint8Array(bytes))
-  return { bring, taken, ends, member: { timeline } as unknown as Connection }
+  distrust(connection as unknown as MultiaddrConnection)
+  const bring = (bytes: number): Buffer => {
+    const data = randomBytes(bytes)
+    connection.onData(data)
+    return data
+  }
+  const prove = (): void => trust(connection as unknown as Connection)
+  onTestFinished(() => nextTurn(prove()))
+  return { bring, taken: () => Buffer.concat(taken), ends, prove }
 }
 
-test.each(['inbound', 'outbound'] as const)(
-  'N1 an %s connection is cut off with the first byte too many, which nobody reads',
-  (direction) => {
-    const { bring, taken, ends } = start(direction)
-    bring(STRANGER_BYTES - 1)
-    bring(1)
-    expect([taken, ends]).toEqual([[STRANGER_BYTES - 1, 1], []])
-    bring(1)
-    expect([taken.length, ends.length]).toEqual([2, 1])
-  },
-)
+test('N1 a connection is cut off with the first byte too many, which nobody reads', async () => {
+  const { bring, taken, ends } = start()
+  const allowed = Buffer.concat([bring(STRANGER_BYTES - PACKET_COST), bring(1)])
+  expect(ends).toEqual([])
+  bring(1)
+  expect(ends).toHaveLength(1)
+  await expect.poll(() => taken().equals(allowed)).toBe(true)
+})
 
-test('N1 the connection of a member has no limit', () => {
-  const { bring, taken, ends, member } = start()
-  bring(1000)
-  trust(member)
-  for (let n = 0; n < 3; n++) bring(STRANGER_BYTES)
-  expect([taken.length, ends]).toEqual([4, []])
+test('N1 the connection of a member has no limit, and keeps its order', () => {
+  const { bring, taken, ends, prove } = start()
+  const before = bring(STRANGER_BYTES)
+  prove()
+  const all = Buffer.concat([before, bring(3 * STRANGER_BYTES)])
+  expect([taken().equals(all), ends]).toEqual([true, []])
+})
+
+test('N2 all strangers together get a part of each turn, and a short message does not wait for long ones', async () => {
+  const [first, second, short] = [start(), start(), start()]
+  first.bring(STRANGER_BYTES)
+  second.bring(STRANGER_BYTES)
+  short.bring(100)
+  expect([first, second, short].map(({ taken }) => taken().length)).toEqual([STRANGER_TURN_BYTES, 0, 0])
+  await nextTurn()
+  expect(short.taken()).toHaveLength(100)
+  expect(first.taken().length + second.taken().length).toBeLessThanOrEqual(2 * STRANGER_TURN_BYTES)
 })

@@ -1,43 +1,83 @@
 // Limits the data from a connection before its peer has proven the mesh secret. Until then libp2p's own parts read it,
 // some of them byte by byte: 400 kB of 0xff blocked the event loop for seconds.
 //
-// N1 All streams of such a connection together may bring STRANGER_BYTES. The next byte ends the connection.
+// N1 All streams of such a connection together may bring STRANGER_BYTES. A packet beyond that ends the connection.
+// N2 In one turn of the event loop, libp2p reads STRANGER_TURN_BYTES of all such connections. They take turns.
 
-import type { Connection, ConnectionGater, MultiaddrConnection } from '@libp2p/interface'
-import { STRANGER_BYTES } from '../limits.ts'
+import type { Socket } from 'node:net'
+import { setImmediate } from 'node:timers'
+import type { Connection, MultiaddrConnection } from '@libp2p/interface'
+import { PACKET_COST, STRANGER_BYTES, STRANGER_TURN_BYTES } from '../limits.ts'
 
-/** Ends the count of a connection, by what libp2p's two objects for one have in common. */
-const counted = new WeakMap<object, () => void>()
+const SLICE_BYTES = STRANGER_TURN_BYTES / 4
 
-/** Called for each connection before anything is read from it. */
-export const strangers: ConnectionGater = {
-  denyInboundConnection: (connection) => count(connection),
-  denyOutboundConnection: (_peer, connection) => count(connection),
-}
-
-/** The connection's peer has proven the secret. */
-export const trust = ({ timeline }: Connection): void => counted.get(timeline)?.()
-
-/** Where libp2p's connections take what their sockets bring; not part of its interface, so it is looked for. */
-interface Taking {
+/** A connection of libp2p's TCP transport. These members are not part of its interface. */
+interface TcpConnection extends MultiaddrConnection {
+  readonly socket: Socket
   onData(data: Uint8Array): void
 }
 
-/** Lets it in. */
-function count(connection: MultiaddrConnection): false {
-  if (!isTaking(connection)) return false
-  const { onData } = connection
-  let left = STRANGER_BYTES
-  connection.onData = (data) => {
-    left -= data.byteLength
-    if (left >= 0) onData.call(connection, data)
-    else connection.abort(new Error('too much from a peer that has not proven the secret')) // N1
-  }
-  counted.set(connection.timeline, () => {
-    connection.onData = onData
-  })
-  return false
+/** The data of one connection that libp2p has not read yet. */
+interface Backlog {
+  readonly slices: Uint8Array[]
+  readonly read: (slice: Uint8Array) => void
 }
 
-const isTaking = (connection: object): connection is Taking =>
-  typeof (connection as Partial<Taking>).onData === 'function'
+/** Ends the limits of a connection, by what libp2p's two objects for one have in common. */
+const limited = new WeakMap<object, () => void>()
+const watchers = new WeakMap<Socket, () => void>()
+/** In the order of their turns. All peers of a process share them, as they share the event loop. */
+const backlogs = new Set<Backlog>()
+let readInTurn = 0
+
+/** Calls back when the peer at this socket has proven the secret. */
+export const whenTrusted = (socket: Socket, trusted: () => void): void => void watchers.set(socket, trusted)
+
+/** The number of bytes that a stranger's packet counts as. */
+export const costOf = (packet: Uint8Array): number => Math.max(PACKET_COST, packet.byteLength)
+
+/** The connection's peer has proven the secret. */
+export const trust = ({ timeline }: Connection): void => limited.get(timeline)?.()
+
+/** Called for each connection before anything is read from it. */
+export function distrust(given: MultiaddrConnection): MultiaddrConnection {
+  const connection = given as TcpConnection
+  const { onData } = connection
+  const read = (slice: Uint8Array): void => {
+    if (connection.status === 'open') onData.call(connection, slice)
+  }
+  const backlog: Backlog = { slices: [], read }
+  let left = STRANGER_BYTES
+  connection.onData = (data) => {
+    left -= costOf(data)
+    if (left < 0) return connection.abort(new Error('too much from a peer that has not proven the secret')) // N1
+    for (let at = 0; at < data.length; at += SLICE_BYTES)
+      backlog.slices.push(data.subarray(at, at + SLICE_BYTES))
+    backlogs.add(backlog)
+    readBacklogs()
+  }
+  limited.set(connection.timeline, () => {
+    connection.onData = onData
+    for (const slice of backlog.slices.splice(0)) read(slice)
+    watchers.get(connection.socket)?.()
+  })
+  return connection
+}
+
+function readBacklogs(): void {
+  for (const backlog of backlogs) {
+    if (readInTurn >= STRANGER_TURN_BYTES) return // N2
+    backlogs.delete(backlog)
+    const slice = backlog.slices.shift()
+    if (slice === undefined) continue
+    backlogs.add(backlog)
+    if (readInTurn === 0) setImmediate(beginTurn)
+    readInTurn += costOf(slice)
+    backlog.read(slice)
+  }
+}
+
+function beginTurn(): void {
+  readInTurn = 0
+  readBacklogs()
+}

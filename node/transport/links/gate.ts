@@ -1,0 +1,248 @@
+// Decides when an incoming socket may go on to libp2p. Until its peer has proven the mesh secret, it is a stranger's.
+// libp2p spends milliseconds on each connection, so sockets wait here, where they cost almost nothing.
+//
+// T1 A socket from an address that the lists exclude is closed at once.
+// T2 A socket waits until it has sent a short greeting. The number of waiting sockets is limited, for each address and
+//    in all. The address with the most of them loses its oldest silent one.
+// T3 A socket goes on when its address, and all strangers together, can pay the most that it may cost. They get back
+//    what it did not use, and everything if it proves the secret.
+// T4 Addresses at which members were met pay only from their own budget, so no flood from elsewhere keeps them out.
+// T5 A socket that has not proven the secret after STRANGER_MS is closed, whatever it does.
+
+import type { Server, Socket } from 'node:net'
+import {
+  ADDRESS_BUDGET,
+  ALL_STRANGERS_BUDGET,
+  type BudgetLimits,
+  CONNECTION_COST,
+  GREETING_COST,
+  STRANGER_BYTES,
+  STRANGER_MS,
+} from '../limits.ts'
+import { costOf, whenTrusted } from './strangers.ts'
+
+const DEPOSIT = CONNECTION_COST + STRANGER_BYTES
+/** Budgets refill with time, so waiting sockets are looked at again after this. */
+const LOOK_MS = 100
+
+export interface GateInit {
+  isAllowed(host: string): boolean
+  warn(code: 'DENIED' | 'STRANGERS', text: string): void
+}
+
+/** A token bucket, in bytes that libp2p reads. */
+class Budget {
+  readonly #most: number
+  readonly #perMs: number
+  #left: number
+  #at = performance.now()
+
+  constructor({ handshakes, bytesPerSecond }: BudgetLimits) {
+    this.#most = handshakes * DEPOSIT
+    this.#perMs = bytesPerSecond / 1000
+    this.#left = this.#most
+  }
+
+  get left(): number {
+    return Math.min(this.#most, this.#left + (performance.now() - this.#at) * this.#perMs)
+  }
+
+  get isFull(): boolean {
+    return this.left === this.#most
+  }
+
+  add(bytes: number): void {
+    this.#left = this.left + bytes
+    this.#at = performance.now()
+  }
+}
+
+interface Address {
+  readonly host: string
+  readonly budget: Budget
+  /** The oldest first. */
+  readonly waiting: Visitor[]
+  /** The number of its visitors, waiting or not. */
+  visitors: number
+}
+
+/** A socket without a proof of the secret. */
+interface Visitor {
+  readonly socket: Socket
+  readonly address: Address
+  readonly greeting: Buffer[]
+  /** Gives the socket to libp2p. */
+  readonly accept: () => void
+  readonly unwatch: () => void
+  /** The budgets that hold its deposit. Empty while it waits. */
+  paidBy: readonly Budget[]
+  cost: number
+}
+
+const hasGreeted = ({ greeting }: Visitor): boolean => greeting.length > 0
+
+/** A server for IPv6 sees IPv4 addresses in this form. */
+const unmapped = (host: string): string => host.replace(/^::ffff:(?=\d+\.)/, '')
+
+export class Gate {
+  readonly #init: GateInit
+  readonly #all = new Budget(ALL_STRANGERS_BUDGET)
+  /** Addresses with visitors, or with a budget that is not full. */
+  readonly #addresses = new Map<string, Address>()
+  readonly #memberHosts = new Set<string>()
+  readonly #visitors = new Set<Visitor>()
+  #waiting = 0
+  #timer: NodeJS.Timeout | undefined
+
+  constructor(init: GateInit) {
+    this.#init = init
+  }
+
+  /** From now on, the server's present listeners get only sockets that have passed. */
+  guard(server: Server): void {
+    const listeners = server.listeners('connection') as ((socket: Socket) => void)[]
+    server.removeAllListeners('connection')
+    server.on('connection', (socket) =>
+      this.#arrive(socket, () => {
+        if (server.listening) for (const listener of listeners) listener(socket)
+        else socket.destroy()
+      }),
+    )
+  }
+
+  /** A link to a member at this IP address is open, whoever dialled. */
+  metMemberAt(host: string): void {
+    this.#memberHosts.add(unmapped(host))
+  }
+
+  /** Closes all sockets of strangers. A server that closes would wait for them. */
+  clear(): void {
+    for (const visitor of this.#visitors) this.#close(visitor)
+  }
+
+  #arrive(socket: Socket, accept: () => void): void {
+    socket.on('error', () => {}) // `close` follows
+    if (socket.remoteAddress === undefined) return void socket.destroy()
+    const host = unmapped(socket.remoteAddress)
+    if (!this.#init.isAllowed(host)) {
+      socket.destroy() // T1
+      return this.#init.warn(
+        'DENIED',
+        `a connection from ${host} was closed, because "allow" or "deny" excludes it`,
+      )
+    }
+    const address = this.#addresses.get(host) ?? {
+      host,
+      budget: new Budget(ADDRESS_BUDGET),
+      waiting: [],
+      visitors: 0,
+    }
+    const receive = (data: Buffer): void => this.#receive(visitor, data)
+    const close = (): void => this.#close(visitor)
+    const deadline = setTimeout(close, STRANGER_MS).unref() // T5
+    const unwatch = (): void => {
+      clearTimeout(deadline)
+      socket.off('data', receive).off('close', close)
+    }
+    const visitor: Visitor = { socket, address, greeting: [], accept, unwatch, paidBy: [], cost: 0 }
+    socket.on('data', receive).on('close', close)
+    this.#addresses.set(host, address)
+    this.#visitors.add(visitor)
+    address.visitors++
+    address.waiting.push(visitor)
+    this.#waiting++
+    this.#makeRoom(address)
+  }
+
+  /** T2 */
+  #makeRoom(newest: Address): void {
+    if (newest.waiting.length <= ADDRESS_BUDGET.waiting && this.#waiting <= ALL_STRANGERS_BUDGET.waiting)
+      return
+    const { host, waiting } = [...this.#addresses.values()].reduce((most, each) =>
+      each.waiting.length > most.waiting.length ? each : most,
+    )
+    // The newest one had no time to greet.
+    this.#close(waiting.slice(0, -1).find((visitor) => !hasGreeted(visitor)) ?? waiting[0]!)
+    this.#warnOf(host)
+  }
+
+  #receive(visitor: Visitor, data: Buffer): void {
+    visitor.cost += costOf(data)
+    if (visitor.paidBy.length > 0) return
+    if (visitor.cost > GREETING_COST) return this.#close(visitor) // T2
+    visitor.greeting.push(data)
+    if (this.#canPay(visitor.address)) this.#letIn(visitor)
+    else this.#lookSoon()
+  }
+
+  #budgetsOf({ host, budget }: Address): readonly Budget[] {
+    return this.#memberHosts.has(host) ? [budget] : [budget, this.#all] // T4
+  }
+
+  /** The last deposit is for the socket that `#look` chooses. Otherwise whoever connects most often would get it. */
+  #canPay(address: Address, isChosen = false): boolean {
+    const needed = isChosen ? DEPOSIT : 2 * DEPOSIT
+    return this.#budgetsOf(address).every(({ left }) => left >= needed) // T3
+  }
+
+  #letIn(visitor: Visitor): void {
+    const { socket, address, greeting } = visitor
+    if (!socket.readable) return this.#close(visitor)
+    this.#endWait(visitor)
+    visitor.paidBy = this.#budgetsOf(address)
+    for (const budget of visitor.paidBy) budget.add(-DEPOSIT)
+    visitor.cost = CONNECTION_COST // the greeting is read and counted again
+    whenTrusted(socket, () => this.#settle(visitor, 0))
+    socket.pause().unshift(Buffer.concat(greeting))
+    visitor.accept()
+    socket.resume()
+  }
+
+  #endWait(visitor: Visitor): void {
+    const { waiting } = visitor.address
+    waiting.splice(waiting.indexOf(visitor), 1)
+    this.#waiting--
+  }
+
+  #close(visitor: Visitor): void {
+    this.#settle(visitor, Math.min(DEPOSIT, visitor.cost))
+    visitor.socket.destroy()
+  }
+
+  #settle(visitor: Visitor, cost: number): void {
+    if (!this.#visitors.delete(visitor)) return
+    visitor.unwatch()
+    if (visitor.paidBy.length === 0) this.#endWait(visitor)
+    for (const budget of visitor.paidBy) budget.add(DEPOSIT - cost)
+    visitor.address.visitors--
+    this.#forgetIfIdle(visitor.address)
+    this.#lookSoon()
+  }
+
+  #forgetIfIdle({ host, visitors, budget }: Address): void {
+    if (visitors === 0 && budget.isFull) this.#addresses.delete(host)
+  }
+
+  #lookSoon(): void {
+    this.#timer ??= setTimeout(() => this.#look(), LOOK_MS).unref()
+  }
+
+  /** Serves the address that has used least, and its newest socket: older ones are about to give up. */
+  #look(): void {
+    this.#timer = undefined
+    const addresses = [...this.#addresses.values()].reverse().sort((a, b) => b.budget.left - a.budget.left)
+    for (const address of addresses) {
+      for (const visitor of address.waiting.filter(hasGreeted).reverse())
+        if (this.#canPay(address, true)) this.#letIn(visitor)
+      if (address.waiting.some(hasGreeted)) this.#lookSoon()
+      this.#forgetIfIdle(address)
+    }
+  }
+
+  #warnOf(host: string): void {
+    this.#init.warn(
+      'STRANGERS',
+      `too many connections have not proven the secret of the mesh, most of them from ${host}. The oldest are closed. If no peer runs there, exclude the address with "deny" (--deny) or a firewall`,
+    )
+  }
+}
