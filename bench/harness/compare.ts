@@ -33,7 +33,7 @@ export async function compare(
   { group, by, subjects, steady }: Comparison,
   { rounds, warmUpMs, say }: Pick<Bench, 'rounds' | 'warmUpMs' | 'say'>,
 ): Promise<readonly CallsRow[]> {
-  if (steady) for (const subject of subjects) await warmUp(subject, warmUpMs)
+  if (steady) for (const subject of subjects) await warmUp(subject, warmUpMs, WARM_CALLS[by])
   const measurements = new Map<string, Measured[]>(subjects.map(({ name }) => [name, []]))
   const stalls = new Map<string, Stalls>()
   const processor = new Map<string, number[]>(subjects.map(({ name }) => [name, []]))
@@ -81,10 +81,15 @@ export async function compare(
   })
 }
 
-/** Compilers and caches need some thousand calls. */
-async function warmUp(subject: Subject, forMs: number): Promise<void> {
-  const until = performance.now() + forMs
-  while (performance.now() < until) await subject.measure()
+/** V8 compiles a function after a number of runs. Code that runs once for a whole batch needs many calls for that. */
+const WARM_CALLS = { latency: 5000, throughput: 100_000 } as const
+/** On a slow machine, these calls may take this many times as long as the warm-up that was asked for. */
+const MOST_WARM_UPS = 6
+
+async function warmUp(subject: Subject, forMs: number, wanted: number): Promise<void> {
+  const since = performance.now()
+  for (let calls = 0; performance.now() - since < forMs * (calls < wanted ? MOST_WARM_UPS : 1); )
+    calls += (await subject.measure()).count
 }
 
 /** Latencies of several floors are added up. For rates, the lowest floor is the bound. */
