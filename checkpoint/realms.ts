@@ -22,9 +22,12 @@ export function typeOf(value: object): unknown {
   return Object.hasOwn(prototype, 'constructor') ? prototype.constructor : prototype
 }
 
+/** Looking a class up by its name takes longer than all other checks of a value. */
+const USUAL: ReadonlySet<unknown> = new Set([Uint8Array, Buffer, Date, Map, Set])
+
 /** This realm's class in place of the same built-in class of another realm. Returns other classes unchanged. */
 export function classHere(type: unknown): unknown {
-  if (type === Object || type === Array || typeof type !== 'function') return type
+  if (type === Object || type === Array || typeof type !== 'function' || USUAL.has(type)) return type
   const here: unknown = Reflect.get(globalThis, type.name)
   if (here === type || typeof here !== 'function') return type
   const text = Function.prototype.toString.call(type)

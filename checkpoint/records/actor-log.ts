@@ -495,15 +495,16 @@ export class ActorLog implements RecordSource {
   /** The changes as deltas; undefined if a snapshot was requested, or is cheaper by now. */
   #deltas(pending: readonly Pending[]): readonly EncodedRecord[] | undefined {
     const records: EncodedRecord[] = []
+    const { actor, incarnation, epoch } = this.#options.life
     let bytes = this.#chainBytes
     for (const { change, sequence, kind } of pending) {
       if (change === undefined) return undefined
       const { patches, call, agenda, method } = change
-      const head: RecordHead = { ...this.#options.life, sequence, kind }
+      const head: RecordHead = { actor, incarnation, epoch, sequence, kind }
       const text = encodeDelta({ patches, calls: call === undefined ? [] : [call], agenda })
       const body = this.#encrypted(head, text)
       const isNoted = method !== '' && this.#options.cipher === undefined
-      records.push({ head, body, ...(isNoted && { note: method }) })
+      records.push({ head, body, note: isNoted ? method : undefined })
       bytes += body.length
     }
     const count = this.#chainRecords + records.length

@@ -193,12 +193,9 @@ export class Batcher {
 }
 
 function piecesOf(source: RecordSource, journal: LogKey): readonly Piece[] {
-  const records = source.take(journal)
-  return records.flatMap((record, index) => {
-    const parts = cut(record, PART_BYTES)
-    return parts.map((part, number): Piece => {
-      const last = index === records.length - 1 && number === parts.length - 1
-      return last ? { part, done: { source, sequence: record.head.sequence } } : { part }
-    })
-  })
+  const pieces: Piece[] = []
+  for (const record of source.take(journal)) for (const part of cut(record, PART_BYTES)) pieces.push({ part })
+  const last = pieces.pop()?.part
+  if (last !== undefined) pieces.push({ part: last, done: { source, sequence: last.sequence } })
+  return pieces
 }

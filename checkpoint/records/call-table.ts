@@ -52,7 +52,7 @@ interface Entry {
 interface Caller {
   own: number
   all: number
-  readonly entries: Map<string, Entry>
+  readonly entries: Map<number | string, Entry>
 }
 
 /** Callers with their floors and entries, as a snapshot stores them. */
@@ -63,7 +63,8 @@ export type CallTableData = readonly (readonly [
   entries: readonly (readonly [n: number, path: string, result: Uint8Array, sequence: number])[],
 ])[]
 
-const entryKey = (id: CallId): string => `${id.n} ${id.path}`
+/** Most calls have no path, and a number is found faster than a new string. */
+const entryKey = ({ n, path }: Omit<CallId, 'caller'>): number | string => (path === '' ? n : `${n} ${path}`)
 
 export class CallTable {
   readonly #callers = new Map<CallerId, Caller>()
@@ -74,7 +75,7 @@ export class CallTable {
     for (const [boot, own, all, entries] of data) {
       const caller: Caller = { own, all, entries: new Map() }
       for (const [n, path, result, sequence] of entries) {
-        caller.entries.set(`${n} ${path}`, { n, path, result, sequence })
+        caller.entries.set(entryKey({ n, path }), { n, path, result, sequence })
       }
       table.#callers.set(boot, caller)
     }

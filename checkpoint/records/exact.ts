@@ -52,6 +52,8 @@ export function isExact(value: unknown): boolean {
       const item: unknown = value[index]
       if (item === undefined ? !(index in value) : !isExact(item)) return false
     }
+  } else if (value instanceof Uint8Array) {
+    return true
   } else if (value instanceof Map) {
     for (const [key, item] of value) if (!isExact(key) || !isExact(item)) return false
   } else if (value instanceof Set) {
@@ -133,11 +135,15 @@ const whole = (bytes: Uint8Array): bigint => BigInt(`0x0${Buffer.from(bytes).toS
 addExtension({ tag: 2, decode: whole } as never)
 addExtension({ tag: 3, decode: (bytes: Uint8Array) => -1n - whole(bytes) } as never)
 
+/** V8 keeps this many bytes inside an array's object. Asking for their `buffer` costs far more than copying them. */
+const INLINE_BYTES = 64
+
 // The library's own reader copies the bytes that it was given, which are a copy already where one is wanted.
 addExtension({
   tag: 64,
   decode: (bytes: unknown): Uint8Array => {
     if (!isBytes(bytes)) throw new Error('a byte array without bytes')
+    if (bytes.length <= INLINE_BYTES) return new Uint8Array(bytes)
     return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
   },
 } as never)

@@ -69,7 +69,7 @@ export interface EncodedRecord {
   readonly body: Uint8Array
   /** Replaces the body if the record was made in parts. */
   readonly parts?: readonly Uint8Array[]
-  readonly note?: Note
+  readonly note?: Note | undefined
 }
 
 /** One entry of a block: a record, or part `part` of `parts` of one. */
@@ -85,7 +85,7 @@ export interface BlockEntry extends RecordHead {
   readonly at: number
 }
 
-type HeaderLine = readonly [ActorKey, number, number, number, number, number, number, number, Note?]
+type HeaderLine = [ActorKey, number, number, number, number, number, number, number, Note?]
 const KINDS: readonly EncodedRecord['head']['kind'][] = ['snapshot', 'delta', 'release', 'carried']
 
 // Most actors do not have the last fields, which are left out then.
@@ -132,40 +132,63 @@ export type RecordPart = EncodedRecord['head'] & {
   readonly part: number
   readonly parts: number
   readonly bytes: Uint8Array
-  readonly note?: Note
+  readonly note?: Note | undefined
 }
 
-export function cut(record: EncodedRecord, partBytes = PART_BYTES): readonly RecordPart[] {
-  const count = Math.max(1, Math.ceil(record.body.length / partBytes))
-  const all =
-    record.parts ??
-    Array.from({ length: count }, (_, n) => record.body.subarray(n * partBytes, (n + 1) * partBytes))
+export function cut(
+  { head, body, parts, note }: EncodedRecord,
+  partBytes = PART_BYTES,
+): readonly RecordPart[] {
+  const all = parts ?? slices(body, partBytes)
+  // Field by field: it is made for every call, and spreading takes several times as long.
+  const { actor, incarnation, epoch, sequence, kind } = head
   return all.map((bytes, part) => ({
-    ...record.head,
+    actor,
+    incarnation,
+    epoch,
+    sequence,
+    kind,
     part,
     parts: all.length,
     bytes,
-    ...(part === 0 && record.note !== undefined && { note: record.note }),
+    note: part === 0 ? note : undefined,
   }))
 }
 
+const slices = (body: Uint8Array, bytes: number): readonly Uint8Array[] =>
+  body.length <= bytes
+    ? [body]
+    : Array.from({ length: Math.ceil(body.length / bytes) }, (_, n) =>
+        body.subarray(n * bytes, (n + 1) * bytes),
+      )
+
+function lineOf({
+  actor,
+  incarnation,
+  epoch,
+  sequence,
+  kind,
+  part,
+  parts,
+  bytes,
+  note,
+}: RecordPart): HeaderLine {
+  const line: HeaderLine = [
+    actor,
+    incarnation,
+    epoch,
+    sequence,
+    KINDS.indexOf(kind),
+    part,
+    parts,
+    bytes.length,
+  ]
+  if (note !== undefined) line.push(note)
+  return line
+}
+
 export function encodeBlock(parts: readonly RecordPart[], at = 0): Uint8Array {
-  const header = encode([
-    at,
-    ...parts.map(
-      (part): HeaderLine => [
-        part.actor,
-        part.incarnation,
-        part.epoch,
-        part.sequence,
-        KINDS.indexOf(part.kind),
-        part.part,
-        part.parts,
-        part.bytes.length,
-        ...(part.note === undefined ? ([] as const) : ([part.note] as const)),
-      ],
-    ),
-  ])
+  const header = encode([at, ...parts.map(lineOf)])
   const total = parts.reduce((sum, part) => sum + part.bytes.length, PREFIX_BYTES + header.length)
   const block = new Uint8Array(total)
   block[0] = parts.some(({ kind }) => kind === 'carried') ? VERSION_CARRYING : VERSION
@@ -233,10 +256,9 @@ export function carriedIn(
 
 function blockOf(block: Uint8Array, own: readonly BlockEntry[]): Uint8Array {
   const parts = own.map(
-    ({ offset, length, note, at: _at, ...head }): RecordPart => ({
+    ({ offset, length, at: _at, ...head }): RecordPart => ({
       ...head,
       bytes: block.subarray(offset, offset + length),
-      ...(note !== undefined && { note }),
     }),
   )
   return encodeBlock(parts, own[0]!.at)

@@ -36,10 +36,13 @@ export function applyPatches(state: object, patches: Patches): object {
   if (Object.getPrototypeOf(state) !== Object.prototype || !patches.every(setsMember))
     return apply(state, patches) as object
   // Most changes are of these: they need no draft.
-  return { ...state, ...Object.fromEntries(patches.map(({ path, value }) => [path[0], value])) }
+  const next: Record<string, unknown> = { ...state }
+  for (const { path, value } of patches) next[path[0]!] = value
+  return next
 }
 
-const setsMember = ({ op, path }: Patches[number]): boolean => path.length === 1 && op !== 'remove'
+const setsMember = ({ op, path }: Patches[number]): boolean =>
+  path.length === 1 && op !== 'remove' && String(path[0]) !== '__proto__'
 
 /** The same for a state that nobody else uses, so unchanged parts need no copy. */
 function applyInPlace(state: object, patches: Patches): object {

@@ -242,7 +242,10 @@ export class Execution {
     const { log, agenda, executor, gate } = this.#init
     const { id, floors } = job.frame
     const kept = isSend(id) ? NOTHING : result
-    const call = job.alarm === undefined ? { ...id, floors, result: kept } : undefined
+    const call =
+      job.alarm === undefined
+        ? { caller: id.caller, n: id.n, path: id.path, floors, result: kept }
+        : undefined
     const changes = [...agenda.settled(), ...added]
     const isKnown = left || added.length > 0 || job.alarm !== undefined
     const relaxed = isKnown ? undefined : gate.relaxed(job.frame) // live-actor L6

@@ -16,13 +16,15 @@ import type { EndTrial } from './trials.ts'
 
 export interface Job {
   readonly frame: CallFrame
+  /** The ID of the call as a text. */
+  readonly key: string
   /** The callers' attempts that wait for its answer, by token. */
   readonly replies: Map<string, Reply>
   readonly cancellation: Cancellation
   /** When its caller stops waiting. */
   readonly deadline: number
   /** Set if it is the run of an alarm, not somebody's call. */
-  readonly alarm?: AlarmEntry
+  readonly alarm: AlarmEntry | undefined
   /** When its method began; undefined if it has not begun. */
   runsSince: number | undefined
   /** Its change is in the log. */
@@ -36,10 +38,11 @@ export interface Job {
 /** A job for a call that has just arrived. */
 export const jobOf = (frame: CallFrame, reply: Reply, now: number, alarm?: AlarmEntry): Job => ({
   frame,
-  replies: new Map([[frame.token, reply]]),
+  key: idText(frame.id),
+  replies: new Map<string, Reply>().set(frame.token, reply),
   cancellation: new Cancellation(),
   deadline: now + frame.leftMs,
-  ...(alarm && { alarm }),
+  alarm,
   runsSince: undefined,
   isRecorded: false,
 })
@@ -92,7 +95,7 @@ export class Jobs {
 
   add(job: Job): void {
     this.#jobs ??= new Map()
-    this.#jobs.set(idText(job.frame.id), job)
+    this.#jobs.set(job.key, job)
   }
   queue(job: Job): void {
     this.#queue.push(job.frame.id.caller, job)
@@ -150,8 +153,8 @@ export class Jobs {
   }
 
   /** False if the job was not here. */
-  #drop({ frame }: Job): boolean {
-    const isHere = this.#jobs?.delete(idText(frame.id)) ?? false
+  #drop({ key }: Job): boolean {
+    const isHere = this.#jobs?.delete(key) ?? false
     if (this.#jobs?.size === 0) this.#jobs = undefined
     return isHere
   }

@@ -112,26 +112,26 @@ export class Exchange {
   #receive(from: PeerId, body: unknown): void {
     const frame = readBody(body)
     if (frame === undefined) return
-    const answer = (reply: object): void => {
-      this.#mesh.sendService(from, { service: CALL_SERVICE, body: { ...reply, token: frame.token } })
-    }
+    const { token } = frame
+    const answer = (body: object): void => void this.#mesh.sendService(from, { service: CALL_SERVICE, body })
     if (frame.t === 'call') {
       // The answer is still on its way. Another copy would only come after it, and delay everything else.
       if (this.#large.has(frame.token) && this.#mesh.queued(from) > 0) return
       this.#server.receive(frame, (reply) => {
         if (reply.kind === 'result' && reply.result.length > LARGE_BYTES) this.#large.add(frame.token, true)
-        answer({ t: 'answer', answer: reply })
+        answer({ t: 'answer', answer: reply, token })
       })
     } else if (frame.t === 'cancel') this.#server.cancel(frame)
-    else if (frame.t === 'more') this.#server.more(frame, (reply) => answer({ t: 'answer', answer: reply }))
+    else if (frame.t === 'more')
+      this.#server.more(frame, (reply) => answer({ t: 'answer', answer: reply, token }))
     else if (frame.t === 'answer') this.#hear(frame.token, frame.answer)
     else if (frame.t === 'probe') this.#server.probe(frame)
     else if (frame.t === 'refuse') this.#server.refuse(frame)
     else if (frame.t === 'created') this.#creating.get(frame.token)?.(frame.why)
     else
       this.#server.create(frame).then(
-        (why) => answer({ t: 'created', why }),
-        (error: unknown) => answer({ t: 'created', why: textOf(error) }),
+        (why) => answer({ t: 'created', why, token }),
+        (error: unknown) => answer({ t: 'created', why: textOf(error), token }),
       )
   }
 }

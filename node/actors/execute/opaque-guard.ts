@@ -8,7 +8,7 @@ import { StateError } from '../../api/errors.ts'
 type Opaque = Date | ArrayBufferView
 
 const bytesOf = (view: ArrayBufferView): Uint8Array =>
-  new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
+  view instanceof Uint8Array ? view : new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
 
 /** The cost of checking one value. Comparing BYTES bytes costs 1. */
 const costOf = (value: object): number => (ArrayBuffer.isView(value) ? 1 + value.byteLength / BYTES : 1)
@@ -45,7 +45,7 @@ export class OpaqueGuard {
     this.#added += costOf(value)
     if (isOpaque(value)) {
       this.#copies ??= new Map()
-      this.#copies.set(value, value instanceof Date ? value.getTime() : bytesOf(value).slice())
+      this.#copies.set(value, value instanceof Date ? value.getTime() : new Uint8Array(bytesOf(value)))
       return
     }
     if (value instanceof Map) {

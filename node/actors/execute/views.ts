@@ -46,7 +46,7 @@ export class Views {
 
   /** `path` is called only if the object cannot be stored. */
   put(value: unknown, path: () => string): void {
-    if (typeof value === 'object' && value !== null) this.#put.set(value, path)
+    if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value)) this.#put.set(value, path)
   }
 
   /** Throws if an object contains itself. */
@@ -72,9 +72,9 @@ export class Views {
 
   #make(value: object, above: ViewHandler | undefined, step: unknown): object | undefined {
     if (Array.isArray(value)) return new Proxy(NO_LIST, new ListView(value, this, above, step))
-    if (value instanceof Map) return new Proxy(NOTHING, new CollectionView(value, this, above, step))
-    if (value instanceof Set) return new Proxy(NOTHING, new CollectionView(value, this, above, step))
-    return isPlain(value) ? new Proxy(NOTHING, new RecordView(value, this, above, step)) : undefined
+    if (isPlain(value)) return new Proxy(NOTHING, new RecordView(value, this, above, step))
+    const isCollection = value instanceof Map || value instanceof Set
+    return isCollection ? new Proxy(NOTHING, new CollectionView(value, this, above, step)) : undefined
   }
 }
 

@@ -58,6 +58,9 @@ function putCount(count: number): void {
   head[end++] = rest
 }
 
+/** A host looks a caller up in several tables. That is faster with the same string as before than with an equal one. */
+let lastCaller = '' as CallerId
+
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new Reader(bytes)
   const token = reader.text()
@@ -65,7 +68,9 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     const answer = { kind: 'result', result: reader.rest() } as const
     return reader.isWhole ? { t: 'answer', token, answer } : undefined
   }
-  const caller = reader.text() as CallerId
+  const named = reader.text() as CallerId
+  if (named !== lastCaller) lastCaller = named
+  const caller = lastCaller
   const actor = reader.text() as ActorKey
   const method = reader.text()
   const id = { caller, n: reader.count(), path: '' }
@@ -85,7 +90,7 @@ class Reader {
   isWhole = true
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+    this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
   }
 
   text(): string {
