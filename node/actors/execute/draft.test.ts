@@ -1,6 +1,6 @@
 // Compares the effects of methods on a state, and what they see of it, with the same actions on plain objects.
 
-import { inspect, isDeepStrictEqual } from 'node:util'
+import { inspect } from 'node:util'
 import fc from 'fast-check'
 import type { Patches } from 'mutative'
 import { expect, test } from 'vitest'
@@ -18,6 +18,9 @@ interface Shop {
 
 const empty = (): Shop => ({ items: {}, rows: [], carts: new Map(), seen: new Set() })
 const copy = <T>(value: T): T => decodeUser(encodeUser(value, 'value'), undefined) as T
+
+/** Unlike `toEqual`, it shows holes and the order of keys. */
+const exactly = (value: unknown): string => inspect(value, { depth: null })
 
 /** The state after a call with this action, according to its record. */
 function after<State extends object>(state: State, work: (state: State) => void): State {
@@ -46,11 +49,27 @@ function put(box: unknown, key: string | number, item: unknown): void {
   if (typeof box === 'object' && box !== null) (box as Box)[key] = item
 }
 
+/** Moves one member to the end, as a cache does when it is used. */
+function touch(box: unknown, index: number): void {
+  if (typeof box !== 'object' || box === null || Array.isArray(box)) return
+  const entries = box instanceof Map || box instanceof Set ? [...box.entries()] : Object.entries(box)
+  if (entries.length === 0) return
+  const [key, value] = entries[index % entries.length]!
+  if (box instanceof Map || box instanceof Set) box.delete(key)
+  else delete (box as Box)[key]
+  if (box instanceof Map) box.set(key, value)
+  else if (box instanceof Set) box.add(key)
+  else put(box, key, value)
+}
+
 /** Actions copy the objects that they put, because one object in two places of a state becomes two. */
 const work: readonly ((shop: Shop, step: Step) => void)[] = [
   ({ items }, { key, item }) => put(items, key, copy(item)),
   ({ items }, { key, index, leaf }) => put(items[key], index, leaf),
   ({ items }, { key }) => void delete items[key],
+  ({ items }, { key, leaf }) => put(items, key, leaf),
+  ({ items }, { index }) => touch(items, index),
+  ({ items }, { key }) => touch(items[key], 0),
   ({ rows }, { item }) => void rows.push(copy(item)),
   ({ rows }, { index, leaf }) => put(rows, index, leaf),
   ({ rows }, { index, count, leaf }) => put(rows[index], count, leaf),
@@ -59,8 +78,11 @@ const work: readonly ((shop: Shop, step: Step) => void)[] = [
     // Deleted items of a drafted list are undefined, and moving a hole deletes.
     if (Object.keys(rows).length === rows.length) rows.splice(index, count)
   },
+  ({ rows }, { index }) => touch(rows[index], 0),
   ({ carts }, { key, item }) => void carts.set(key, copy(item)),
   ({ carts }, { key, index, leaf }) => put(carts.get(key), index, leaf),
+  ({ carts }) => carts.clear(),
+  ({ carts }, { index }) => touch(carts, index),
   ({ carts }, { key }) => void carts.delete(key),
   ({ carts }, { index, count, leaf }) => void carts.set(Array(index).fill(count), leaf),
   ({ carts }, { index, item }) => void carts.set([...carts.keys()].at(index), copy(item)),
@@ -68,15 +90,22 @@ const work: readonly ((shop: Shop, step: Step) => void)[] = [
   ({ carts }, { index }) => void carts.delete([...carts.keys()].at(index)),
   ({ seen }, { leaf }) => void seen.add(leaf),
   ({ seen }, { leaf }) => void seen.delete(leaf),
+  ({ seen }) => seen.clear(),
+  ({ seen }, { index }) => touch(seen, index),
+  (shop, { index }) => touch(shop, index),
   (shop, { key, item }) => {
     shop.items = { [key]: copy(item) }
   },
 ]
 
 test('whatever a method does to its state, the record equals the result for plain objects', () => {
-  const call = fc.array(fc.tuple(fc.constantFrom(...work), step), { maxLength: 6 })
+  // Each run uses only a few neighbouring actions, so that they often meet in one place.
+  const runs = fc.nat(work.length - 1).chain((first) => {
+    const action = fc.constantFrom(...[...work, ...work].slice(first, first + 8))
+    return fc.array(fc.array(fc.tuple(action, step), { maxLength: 6 }), { maxLength: 5 })
+  })
   fc.assert(
-    fc.property(fc.array(call, { maxLength: 5 }), (calls) => {
+    fc.property(runs, (calls) => {
       let state = empty()
       const plain = empty()
       for (const steps of calls) {
@@ -84,11 +113,62 @@ test('whatever a method does to its state, the record equals the result for plai
           for (const [run, given] of steps) run(drafted, given)
         })
         for (const [run, given] of steps) run(plain, given)
-        if (!isDeepStrictEqual(state, copy(plain))) expect(state).toEqual(plain)
+        expect(exactly(state)).toBe(exactly(plain))
       }
     }),
     { numRuns: 1000 },
   )
+})
+
+test.each<[string, (shop: Shop) => unknown]>([
+  ['a key of a Map is used again', ({ carts }) => touch(carts, 0)],
+  ['an item of a Set is used again', ({ seen }) => touch(seen, 0)],
+  ['a key of an object is used again', ({ items }) => touch(items, 0)],
+  ['a Map is cleared and filled backwards', ({ carts }) => [carts.clear(), carts.set('b', 2).set('a', 1)]],
+  ['a deleted member becomes undefined', ({ items }) => [delete items['a'], put(items, 'a', undefined)]],
+  ['a hole becomes undefined', ({ rows }) => put(rows, 0, undefined)],
+])('the record has it when %s', (_, change) => {
+  const items = { a: { n: 1 }, b: 2 }
+  const plain = copy<Shop>({
+    items,
+    rows: Array(2),
+    carts: new Map(Object.entries(items)),
+    seen: new Set('ab'),
+  })
+  const recorded = after(copy(plain), change)
+  change(plain)
+  expect(exactly(recorded)).toBe(exactly(plain))
+})
+
+interface Team {
+  members: Set<{ tasks: number[] }>
+  pairs: Set<number[]>
+  former?: { pairs: Set<number[]> }
+}
+
+test.each<[string, (team: Team) => unknown]>([
+  ['all items change deep inside', ({ members }) => [...members].map(({ tasks }) => tasks.push(1))],
+  ['an item is found twice', ({ pairs }) => [[...pairs][0]!.push(3), [...pairs][0]!.push(4)]],
+  [
+    'an item changes its order',
+    ({ members }) => [...members].map((each) => touch(Object.assign(each, { n: 1 }), 0)),
+  ],
+  [
+    'it moves and changes',
+    (team) => Object.assign(team, { former: { pairs: team.pairs }, pairs: new Set() }).former.pairs.add([5]),
+  ],
+])('a Set of objects has every change when %s', (_, change) => {
+  const plain: Team = { members: new Set([{ tasks: [] }, { tasks: [] }]), pairs: new Set([[1, 2]]) }
+  const recorded = after(copy(plain), change)
+  change(plain)
+  expect(exactly(recorded)).toBe(exactly(plain))
+})
+
+test('the use of one key of a large cache is a small record', () => {
+  const state = { cache: new Map(Array.from({ length: 1000 }, (_, n) => [`key ${n}`, { n }])) }
+  const draft = new Draft(state)
+  touch((draft.state as typeof state).cache, 500)
+  expect(draft.finish(state)?.length).toBeLessThan(200)
 })
 
 const count = (box: Box, key: string): void => {

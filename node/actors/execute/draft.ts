@@ -8,6 +8,7 @@ import { isPlain } from '../../../checkpoint/records/exact.ts'
 import { StateError } from '../../api/errors.ts'
 import type { CallState } from '../call/scope.ts'
 import { MOST_FORGOTTEN } from './circles.ts'
+import { moves } from './key-order.ts'
 import { unviewed, Views } from './views.ts'
 
 export class Draft implements CallState {
@@ -53,14 +54,15 @@ export class Draft implements CallState {
       return wholeState(whole)
     }
     const [next, patches] = this.#finalize()
-    // Patches cannot express everything: they fill holes in lists, and do not distinguish 0 from -0.
     if (this.#views.areBeyondPatches) return wholeState(next)
+    for (const { steps } of this.#views.reordered ?? []) {
+      if (!canApply(base, [...steps, 0])) return wholeState(next)
+      const [before, after] = [base, next].map((state) => steps.reduce<unknown>(memberOf, state))
+      if (after instanceof Set && holdsObjects(after)) return wholeState(next)
+      for (const move of moves(steps, before, after)) patches.push(move as Patches[number])
+    }
     if (patches.length === 0) return undefined
-    const plainlyKeyed = new Set<unknown>()
-    const isNamed = ({ path }: { readonly path: unknown }): boolean =>
-      canApply(base, path as readonly unknown[]) &&
-      ![base, next].some((state) => meetsListKey(state, path as readonly unknown[], plainlyKeyed))
-    if (!patches.every(isNamed)) return wholeState(next)
+    if (!patches.every(({ path }) => canApply(base, path as readonly unknown[]))) return wholeState(next)
     let bytes = 0
     for (const { path, value } of patches)
       bytes += checkUser(value, pathText(path as readonly unknown[])).bytes
@@ -163,22 +165,6 @@ function canApply(base: object, path: readonly unknown[]): boolean {
     at = memberOf(at, key)
   }
   return true
-}
-
-/**
- * Whether a Map on the path has a list among its keys. In a path, the items of that key stand in its place, so the path
- * would name another place, or the Map itself. Maps without such keys are remembered, so that each is checked once.
- */
-function meetsListKey(state: unknown, path: readonly unknown[], plainlyKeyed: Set<unknown>): boolean {
-  let at = state
-  for (const step of [...path, undefined]) {
-    if (at instanceof Map && !plainlyKeyed.has(at)) {
-      for (const key of at.keys()) if (Array.isArray(key)) return true
-      plainlyKeyed.add(at)
-    }
-    at = memberOf(at, step)
-  }
-  return false
 }
 
 const memberOf = (value: unknown, key: unknown): unknown =>

@@ -39,8 +39,10 @@ const NO_LIST: unknown[] = Object.assign([], NOTHING)
 /** The views of one draft. Each object has exactly one, so views can be compared. */
 export class Views {
   readonly #views = new Map<object, object>()
-  /** A list was changed in a way that patches cannot express: it has holes, or 0 and -0 were exchanged. */
+  /** A list was changed in a way that patches cannot express: a hole was made, or filled with undefined. */
   areBeyondPatches = false
+  /** Containers in which a key was deleted and set again (key-order.ts). Made on demand. */
+  reordered: Set<{ readonly steps: readonly unknown[] }> | undefined
   /** Objects that the method has put into the state, with their paths. */
   readonly #put = new Map<object, () => string>()
 
@@ -86,6 +88,8 @@ class ViewHandler<Value extends object = object> implements ProxyHandler<object>
   protected readonly views: Views
   readonly #above: ViewHandler | undefined
   readonly #step: unknown
+  /** Made on demand. */
+  #deleted: Set<unknown> | undefined
 
   constructor(value: Value, views: Views, above: ViewHandler | undefined, step: unknown) {
     this.value = value
@@ -96,6 +100,21 @@ class ViewHandler<Value extends object = object> implements ProxyHandler<object>
 
   get path(): string {
     return this.#above === undefined ? String(this.#step) : this.#above.pathTo(this.#step)
+  }
+
+  /** The keys that led from the state to the object, when the method first saw it. */
+  get steps(): readonly unknown[] {
+    return this.#above === undefined ? [] : [...this.#above.steps, this.#step]
+  }
+
+  protected deleting(key: unknown): void {
+    this.#deleted ??= new Set()
+    this.#deleted.add(key)
+  }
+  protected setting(key: unknown): void {
+    if (this.#deleted?.has(key) !== true || !isDraft(this.value)) return
+    this.views.reordered ??= new Set()
+    this.views.reordered.add(this)
   }
 
   pathTo(step: unknown): string {
@@ -155,7 +174,12 @@ class RecordView extends ViewHandler {
   }
   override set(target: object, key: Key, value: unknown): boolean {
     if (key === '__proto__') throw new UnserialisableValue(this.path, 'an object with a key __proto__')
+    this.setting(key)
     return super.set(target, key, value)
+  }
+  override deleteProperty(target: object, key: Key): boolean {
+    this.deleting(key)
+    return super.deleteProperty(target, key)
   }
 }
 
@@ -173,14 +197,13 @@ class ListView extends ViewHandler<readonly unknown[]> {
   override set(target: object, key: Key, value: unknown): boolean {
     const hole = (key === 'length' ? Number(value) : Number(key)) - this.value.length
     if (hole > MAX_HOLES) throw new UnserialisableValue(this.path, `a list with ${hole} holes`)
-    if (hole > 0 || (value === 0 && this.#hadOtherZero(key, value))) this.views.areBeyondPatches = true
-    // What was cut off is undefined to a draft, which would leave it at that.
-    if (hole >= 0 && value === undefined) super.set(target, key, null)
+    if (hole > 0 || (value === undefined && this.#wasHole(key))) this.views.areBeyondPatches = true
     return super.set(target, key, value)
   }
-  #hadOtherZero(key: Key, zero: number): boolean {
-    const before = isDraft(this.value) ? original(this.value)[key as unknown as number] : undefined
-    return before === 0 && !Object.is(before, zero)
+  /** To patches, a hole and undefined are the same. */
+  #wasHole(key: Key): boolean {
+    const before = isDraft(this.value) ? original(this.value) : []
+    return Number(key) < before.length && !(key in before)
   }
 }
 
@@ -205,7 +228,11 @@ class CollectionView extends ViewHandler<Collection> {
       return () => this.#items(key === 'keys' ? 0 : 1)
     return (...args: unknown[]): unknown => {
       const own = args.map(unviewed)
-      if (key === 'set' || key === 'add') this.views.put(own.at(-1), () => this.pathTo(args[0]))
+      if (key === 'set' || key === 'add') {
+        this.views.put(own.at(-1), () => this.pathTo(args[0]))
+        this.setting(own[0])
+      } else if (key === 'delete') this.deleting(own[0])
+      else if (key === 'clear') for (const each of value.keys()) this.deleting(each)
       return this.see(Reflect.apply(member, value, own), args[0])
     }
   }
