@@ -208,7 +208,8 @@ function nameOf(type: unknown): string {
   return typeof name === 'string' && name !== '' ? name : 'an unnamed class'
 }
 
-const isIndex = (key: string): boolean => String(Number(key) >>> 0) === key
+/** Whether a key is that of a list's item. */
+export const isIndex = (key: string): boolean => String(Number(key) >>> 0) === key
 
 function hiddenIn(value: object): string {
   const hidden = Reflect.ownKeys(value).find((key) => !Object.prototype.propertyIsEnumerable.call(value, key))

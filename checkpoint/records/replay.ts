@@ -28,13 +28,16 @@ export interface Replayed {
   readonly bytes: number
 }
 
+/** Any `mark` turns off mutative's own `splice`, with which n items for one list take n² steps. */
+const LINEAR = { mark: () => undefined }
+
 /** Applies patches that came from bytes. A first patch with an empty path replaces the whole state. */
 export function applyPatches(state: object, patches: Patches): object {
   const [first] = patches
   if (first === undefined) return state
   if (first.path.length === 0) return first.value as object
   if (Object.getPrototypeOf(state) !== Object.prototype || !patches.every(setsMember))
-    return apply(state, patches) as object
+    return apply(state, patches, LINEAR) as object
   // Most changes are of these: they need no draft.
   const next: Record<string, unknown> = { ...state }
   for (const { path, value } of patches) next[path[0]!] = value

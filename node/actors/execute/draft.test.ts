@@ -126,6 +126,22 @@ test.each<[string, (shop: Shop) => unknown]>([
   ['a key of an object is used again', ({ items }) => touch(items, 0)],
   ['a Map is cleared and filled backwards', ({ carts }) => [carts.clear(), carts.set('b', 2).set('a', 1)]],
   ['a deleted member becomes undefined', ({ items }) => [delete items['a'], put(items, 'a', undefined)]],
+  [
+    'a loop deletes and adds entries ahead of it',
+    ({ carts }) =>
+      carts.forEach(
+        (_, key) => void (key === 'a' ? [carts.delete('b'), carts.set('c', 0)] : carts.set(key, 'visited')),
+      ),
+  ],
+  [
+    'a longer list gets into three places',
+    (shop) => [
+      shop.rows.push(1),
+      put(shop.items, 'x', shop.rows),
+      shop.seen.size,
+      put(shop, 'seen', shop.rows),
+    ],
+  ],
   ['a hole becomes undefined', ({ rows }) => put(rows, 0, undefined)],
 ])('the record has it when %s', (_, change) => {
   const items = { a: { n: 1 }, b: 2 }
@@ -148,6 +164,10 @@ interface Team {
 
 test.each<[string, (team: Team) => unknown]>([
   ['all items change deep inside', ({ members }) => [...members].map(({ tasks }) => tasks.push(1))],
+  [
+    'it is made again from its items',
+    (team) => Object.assign(team, { pairs: new Set(team.pairs) }).pairs.delete([...team.pairs][0]!),
+  ],
   ['an item is found twice', ({ pairs }) => [[...pairs][0]!.push(3), [...pairs][0]!.push(4)]],
   [
     'an item changes its order',
@@ -162,6 +182,21 @@ test.each<[string, (team: Team) => unknown]>([
   const recorded = after(copy(plain), change)
   change(plain)
   expect(exactly(recorded)).toBe(exactly(plain))
+})
+
+test.each<[string, (shop: Shop) => unknown]>([
+  [
+    'of state.carts was changed in place',
+    ({ carts }) => ([...carts.keys()][0] as { list: number[] }).list.push(1),
+  ],
+  ['of state was changed in place', (shop) => Object.getOwnPropertyDescriptor(shop, 'seen')!.value.add(1)],
+  ['state.carts is a Map with a part of the state as a key', ({ carts, items }) => carts.set(items, 1)],
+  ['state.rows is a list with a property -1', ({ rows }) => put(rows, -1, 1)],
+])('a change that no record could have is refused: %s', (message, change) => {
+  const state: Shop = { ...empty(), carts: new Map([[{ list: [] }, 1]]) }
+  const before = exactly(state)
+  expect(() => after(state, change)).toThrow(message)
+  expect(exactly(state)).toBe(before)
 })
 
 test('the use of one key of a large cache is a small record', () => {

@@ -1,10 +1,12 @@
 // A call's view of its actor's state: a draft that is discarded or becomes patches. The patches contain copies of the
 // values that the method has assigned. So the method cannot change the state later through references that it kept.
 
+import { isDeepStrictEqual } from 'node:util'
 import { create, current, isDraft, type Patches } from 'mutative'
 import { isTooDeep } from '../../../checkpoint/records/checked.ts'
 import { checkUser, encode, encodeUser, memberPath } from '../../../checkpoint/records/codec.ts'
 import { isPlain } from '../../../checkpoint/records/exact.ts'
+import { applyPatches } from '../../../checkpoint/records/replay.ts'
 import { StateError } from '../../api/errors.ts'
 import type { CallState } from '../call/scope.ts'
 import { MOST_FORGOTTEN } from './circles.ts'
@@ -66,6 +68,7 @@ export class Draft implements CallState {
     let bytes = 0
     for (const { path, value } of patches)
       bytes += checkUser(value, pathText(path as readonly unknown[])).bytes
+    if (this.#views.haveMoved && !leadTo(next, base, patches)) return wholeState(next)
     return encode(
       patches.map(({ op, path, value }) =>
         op === 'remove' && value === undefined ? { op, path } : { op, path, value },
@@ -83,6 +86,10 @@ export class Draft implements CallState {
     }
   }
 }
+
+/** If a part of the state is in two places, mutative may report its new items twice. Replacing twice does no harm. */
+const leadTo = (next: object, base: object, patches: Patches): boolean =>
+  patches.every(({ op }) => op === 'replace') || isDeepStrictEqual(applyPatches(base, patches), next)
 
 function wholeState(value: unknown): Uint8Array {
   if (typeof value !== 'object' || value === null) {
@@ -172,8 +179,13 @@ const memberOf = (value: unknown, key: unknown): unknown =>
     ? value.get(key)
     : (value as Readonly<Record<string, unknown>> | undefined)?.[key as string]
 
+/** Each patch of a Set asks. The Sets of a finished state never change. */
+const withoutObjects = new WeakSet<ReadonlySet<unknown>>()
+
 const holdsObjects = (set: ReadonlySet<unknown>): boolean => {
+  if (withoutObjects.has(set)) return false
   for (const item of set) if (typeof item === 'object' && item !== null) return true
+  withoutObjects.add(set)
   return false
 }
 

@@ -1,6 +1,7 @@
 // A key that is deleted and set again moves to the end of its object, Map or Set. Caches rely on that. The patches of a
 // draft say only that its value was replaced, so the move needs patches of its own.
 
+import { isIndex } from '../../../checkpoint/records/checked.ts'
 import { isPlain } from '../../../checkpoint/records/exact.ts'
 
 export interface Move {
@@ -27,5 +28,6 @@ export function moves(path: readonly unknown[], before: unknown, after: unknown)
 
 function entriesOf(value: unknown): readonly (readonly [key: unknown, value: unknown])[] {
   if (value instanceof Map || value instanceof Set) return [...value.entries()]
-  return typeof value === 'object' && value !== null && isPlain(value) ? Object.entries(value) : []
+  if (typeof value !== 'object' || value === null || !isPlain(value)) return []
+  return Object.entries(value).filter(([key]) => !isIndex(key)) // JavaScript keeps those sorted
 }

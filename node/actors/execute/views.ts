@@ -8,12 +8,17 @@
 
 import { inspect } from 'node:util'
 import { isDraft, original } from 'mutative'
+import { isIndex } from '../../../checkpoint/records/checked.ts'
 import { memberPath, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { isPlain, MAX_HOLES } from '../../../checkpoint/records/exact.ts'
+import { StateError } from '../../api/errors.ts'
 import { CircleSearch } from './circles.ts'
 
 /** The property through which a view returns the object behind it. */
 const BEHIND = Symbol('behind')
+
+/** The step to a part of the stored state for which there is no draft. A change of it would be in no record. */
+const UNDRAFTED = Symbol('undrafted')
 
 /** The object behind a view. Returns any other value unchanged. */
 export const unviewed = (value: unknown): unknown =>
@@ -41,6 +46,8 @@ export class Views {
   readonly #views = new Map<object, object>()
   /** A list was changed in a way that patches cannot express: a hole was made, or filled with undefined. */
   areBeyondPatches = false
+  /** A part of the state was put into another place. */
+  haveMoved = false
   /** Containers in which a key was deleted and set again (key-order.ts). Made on demand. */
   reordered: Set<{ readonly steps: readonly unknown[] }> | undefined
   /** Objects that the method has put into the state, with their paths. */
@@ -48,7 +55,9 @@ export class Views {
 
   /** `path` is called only if the object cannot be stored. */
   put(value: unknown, path: () => string): void {
-    if (typeof value === 'object' && value !== null && !ArrayBuffer.isView(value)) this.#put.set(value, path)
+    if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return
+    this.#put.set(value, path)
+    this.haveMoved ||= isDraft(value)
   }
 
   /** Throws if an object contains itself. */
@@ -107,12 +116,21 @@ class ViewHandler<Value extends object = object> implements ProxyHandler<object>
     return this.#above === undefined ? [] : [...this.#above.steps, this.#step]
   }
 
+  protected changing(): void {
+    if (this.#step !== UNDRAFTED) return this.#above?.changing()
+    throw new StateError(
+      `a key or a property descriptor of ${this.#above?.path} was changed in place, which the mesh can't notice. Delete the entry, and set a changed copy`,
+    )
+  }
+  protected wasDeleted(key: unknown): boolean {
+    return this.#deleted?.has(key) === true
+  }
   protected deleting(key: unknown): void {
     this.#deleted ??= new Set()
     this.#deleted.add(key)
   }
   protected setting(key: unknown): void {
-    if (this.#deleted?.has(key) !== true || !isDraft(this.value)) return
+    if (!this.wasDeleted(key) || !isDraft(this.value)) return
     this.views.reordered ??= new Set()
     this.views.reordered.add(this)
   }
@@ -131,6 +149,7 @@ class ViewHandler<Value extends object = object> implements ProxyHandler<object>
     return typeof key === 'symbol' ? value : this.see(value, key)
   }
   set(_: object, key: Key, value: unknown): boolean {
+    this.changing()
     const own = unviewed(value)
     this.views.put(own, () => this.pathTo(key))
     return Reflect.set(this.value, key, own)
@@ -139,6 +158,7 @@ class ViewHandler<Value extends object = object> implements ProxyHandler<object>
     return Reflect.has(this.value, key)
   }
   deleteProperty(_: object, key: Key): boolean {
+    this.changing()
     return Reflect.deleteProperty(this.value, key)
   }
   ownKeys(): Key[] {
@@ -147,9 +167,12 @@ class ViewHandler<Value extends object = object> implements ProxyHandler<object>
   getOwnPropertyDescriptor(target: object, key: Key): PropertyDescriptor | undefined {
     const own = Reflect.getOwnPropertyDescriptor(this.value, key)
     const configurable = Reflect.getOwnPropertyDescriptor(target, key)?.configurable ?? true
-    return own && { ...own, value: this.see(own.value, key), writable: true, configurable }
+    if (own === undefined) return undefined
+    const isStored = isDraft(this.value) && Reflect.get(original(this.value), key) === own.value
+    return { ...own, value: this.see(own.value, isStored ? UNDRAFTED : key), writable: true, configurable }
   }
   defineProperty(_: object, key: Key, descriptor: PropertyDescriptor): boolean {
+    this.changing()
     return Reflect.defineProperty(this.value, key, descriptor)
   }
   // Both would change the shared target.
@@ -185,7 +208,7 @@ class RecordView extends ViewHandler {
 
 class ListView extends ViewHandler<readonly unknown[]> {
   override pathTo(step: unknown): string {
-    return `${this.path}[${step}]`
+    return `${this.path}[${String(step)}]`
   }
   override get(target: object, key: Key): unknown {
     const value = super.get(target, key)
@@ -195,6 +218,8 @@ class ListView extends ViewHandler<readonly unknown[]> {
       Reflect.apply(value as () => unknown, this.see(this.value, ''), [this.see(item, ''), ...from])
   }
   override set(target: object, key: Key, value: unknown): boolean {
+    if (key !== 'length' && !isIndex(String(key)))
+      throw new UnserialisableValue(this.path, `a list with a property ${String(key)}`)
     const hole = (key === 'length' ? Number(value) : Number(key)) - this.value.length
     if (hole > MAX_HOLES) throw new UnserialisableValue(this.path, `a list with ${hole} holes`)
     if (hole > 0 || (value === undefined && this.#wasHole(key))) this.views.areBeyondPatches = true
@@ -209,8 +234,13 @@ class ListView extends ViewHandler<readonly unknown[]> {
 
 type Collection = ReadonlyMap<unknown, unknown> | ReadonlySet<unknown>
 
+const CHANGING: ReadonlySet<Key> = new Set(['set', 'add', 'delete', 'clear'])
+
 /** Of a Map or a Set: what goes in is unviewed, what comes out is seen. */
 class CollectionView extends ViewHandler<Collection> {
+  /** An entry was added or deleted. From then on, a draft works on a copy. */
+  #isResized = false
+
   override pathTo(step: unknown): string {
     return `${this.path}.get(${JSON.stringify(step)})`
   }
@@ -228,17 +258,47 @@ class CollectionView extends ViewHandler<Collection> {
       return () => this.#items(key === 'keys' ? 0 : 1)
     return (...args: unknown[]): unknown => {
       const own = args.map(unviewed)
-      if (key === 'set' || key === 'add') {
-        this.views.put(own.at(-1), () => this.pathTo(args[0]))
-        this.setting(own[0])
-      } else if (key === 'delete') this.deleting(own[0])
-      else if (key === 'clear') for (const each of value.keys()) this.deleting(each)
-      return this.see(Reflect.apply(member, value, own), args[0])
+      // A collection that the method has made from parts of the state contains their views.
+      if (own[0] !== args[0] && !isDraft(value) && value.has(args[0])) own[0] = args[0]
+      if (CHANGING.has(key)) this.#prepare(key, own)
+      const { size } = value
+      const result: unknown = Reflect.apply(member, value, own)
+      this.#isResized ||= value.size !== size
+      return this.see(result, args[0])
     }
   }
 
+  #prepare(method: Key, args: readonly unknown[]): void {
+    const [key] = args
+    this.changing()
+    if (method === 'set' && isDraft(key))
+      throw new UnserialisableValue(this.path, 'a Map with a part of the state as a key')
+    if (method === 'delete') this.deleting(key)
+    else if (method === 'clear') for (const each of this.value.keys()) this.deleting(each)
+    else {
+      this.views.put(args.at(-1), () => this.pathTo(key))
+      this.setting(key)
+    }
+  }
+
+  /** An iterator from before the draft's copy would miss new entries, and visit deleted ones. So it is replaced. */
   *#entries(): Generator<readonly [unknown, unknown], undefined> {
-    for (const [key, item] of this.value.entries()) yield [this.see(key, key), this.see(item, key)]
+    const visited: unknown[] = []
+    if (!this.#isResized)
+      for (const [key, item] of this.value.entries()) {
+        visited.push(key)
+        yield this.#entry(key, item)
+        if (this.#isResized) break
+      }
+    if (!this.#isResized) return
+    const done = new Set(visited)
+    for (const [key, item] of this.value.entries())
+      if (!done.has(key) || this.wasDeleted(key)) yield this.#entry(key, item)
+  }
+  #entry(key: unknown, item: unknown): readonly [unknown, unknown] {
+    const { value } = this
+    const isStored = typeof key === 'object' && isDraft(value) && original(value).has(key)
+    return [this.see(key, isStored ? UNDRAFTED : key), this.see(item, key)]
   }
   *#items(which: 0 | 1): Generator<unknown, undefined> {
     for (const entry of this.#entries()) yield entry[which]
