@@ -15,7 +15,6 @@ interface Options {
   readonly first: number
   readonly seed?: number
   readonly trace?: true
-  readonly availability?: true
   readonly workers: number
   readonly json?: true
 }
@@ -39,9 +38,6 @@ function parse(argv: readonly string[]): Options {
       new Option('--seed <seed>', 'run this one alone').argParser(integer(0)).conflicts(['seeds', 'first']),
     )
     .addOption(new Option('--trace', 'with --seed: tell everything that happens, with its virtual time'))
-    .addOption(
-      new Option('--availability', 'whoever can be served must be, and peers that were never apart live'),
-    )
     .addOption(new Option('--workers <n>', 'processes to run in').argParser(integer(1)).default(2))
     .addOption(new Option('--json', 'one JSON object at the end, instead of text'))
     .exitOverride()
@@ -54,7 +50,7 @@ function parse(argv: readonly string[]): Options {
 
 async function main(): Promise<number> {
   const options = parse(process.argv.slice(2))
-  const { seed, json, availability = false } = options
+  const { seed, json } = options
   const first = seed ?? options.first
   const last = seed ?? options.first + options.seeds - 1
   const report = new Report()
@@ -65,7 +61,7 @@ async function main(): Promise<number> {
   say(`seeds ${first} to ${last}`)
   let isWhole = true
   if (seed === undefined) {
-    const pool = new SeedPool(Math.min(options.workers, last - first + 1), { availability })
+    const pool = new SeedPool(Math.min(options.workers, last - first + 1))
     const progress = setInterval(() => console.error(report.progress(last - first + 1)), PROGRESS_EVERY_MS)
     process.once('SIGINT', () => pool.stop())
     await pool.run(first, last, (result) => say(report.add(result)))
@@ -73,7 +69,7 @@ async function main(): Promise<number> {
     isWhole = !pool.isStopped
   } else {
     const trace = options.trace ? { trace: say } : {}
-    say(report.add(await runSeed(seed, { availability, ...trace })))
+    say(report.add(await runSeed(seed, trace)))
   }
   print(json ? JSON.stringify(report.toJson(first, last)) : report.summary())
   return isWhole || report.outcome !== 'ok' ? EXIT[report.outcome] : EXIT.interrupted

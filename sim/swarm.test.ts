@@ -9,14 +9,10 @@ import { runSeed } from './swarm/run-seed.ts'
 const FIRST = 1
 const SEEDS = 100
 
-async function run(
-  seeds: readonly number[],
-  bias: Partial<Profile> = {},
-  availability = false,
-): Promise<Report> {
+async function run(seeds: readonly number[], bias: Partial<Profile> = {}): Promise<Report> {
   const report = new Report()
   const failed: string[] = []
-  for (const seed of seeds) failed.push(report.add(await runSeed(seed, { bias, availability })))
+  for (const seed of seeds) failed.push(report.add(await runSeed(seed, { bias })))
   const told = failed.filter((text) => text !== '')
   if (told.length > 0) throw new Error(told.join('\n'))
   return report
@@ -33,9 +29,9 @@ test(`${SEEDS} seeds of random faults: nothing acknowledged is lost or applied t
 test.each(FIXTURES)(
   'seed $seed, which found that $why',
   { timeout: 60_000 },
-  async ({ seed, agenda = false, availability = false, asDrawn = availability }) => {
+  async ({ seed, agenda = false, asDrawn = false }) => {
     const without = { kv: false, daemons: false, encrypted: false, looksBack: false, renews: false }
-    await run([seed], asDrawn ? {} : { agenda, ...without }, availability)
+    await run([seed], asDrawn ? {} : { agenda, ...without })
   },
 )
 

@@ -4,7 +4,7 @@ import { SeedPool } from './pool.ts'
 test('every seed runs once, and none is lost when a process is replaced', async () => {
   const seeds: number[] = []
   const outcomes = new Set<string>()
-  await new SeedPool(2, {}, 1).run(1, 4, ({ seed, outcome }) => {
+  await new SeedPool(2, 1).run(1, 4, ({ seed, outcome }) => {
     seeds.push(seed)
     outcomes.add(outcome)
   })

@@ -5,7 +5,7 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import type { RunOptions, SeedResult } from './run-seed.ts'
+import type { SeedResult } from './run-seed.ts'
 
 /** A seed takes a tenth of a second. If one takes this long, it is stuck, however slow the machine is. */
 const HUNG_AFTER_MS = 120_000
@@ -23,17 +23,13 @@ const ENV = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...proce
 const SEEDS_OF_A_PROCESS = 4000
 const WORKER = fileURLToPath(new URL('./worker.ts', import.meta.url))
 
-export type SentOptions = Pick<RunOptions, 'availability'>
-
 export class SeedPool {
   readonly #workers: number
   readonly #seedsOfAProcess: number
-  readonly #options: SentOptions
   #isStopped = false
 
-  constructor(workers: number, options: SentOptions = {}, seedsOfAProcess = SEEDS_OF_A_PROCESS) {
+  constructor(workers: number, seedsOfAProcess = SEEDS_OF_A_PROCESS) {
     this.#workers = workers
-    this.#options = options
     this.#seedsOfAProcess = seedsOfAProcess
   }
 
@@ -60,7 +56,7 @@ export class SeedPool {
         worker = fork(WORKER, { execArgv: EXEC_ARGV, env: ENV })
         left = this.#seedsOfAProcess
       }
-      const result = await runIn(worker, seed, this.#options)
+      const result = await runIn(worker, seed)
       if (typeof result === 'string') {
         worker.kill('SIGKILL')
         worker = undefined
@@ -75,7 +71,7 @@ export class SeedPool {
 }
 
 /** Resolves with the result of the seed, or with a crash as its result. */
-function runIn(worker: ChildProcess, seed: number, options: SentOptions): Promise<SeedResult | string> {
+function runIn(worker: ChildProcess, seed: number): Promise<SeedResult | string> {
   return new Promise((resolve) => {
     const settle = (result: SeedResult | string): void => {
       clearTimeout(timer)
@@ -89,7 +85,7 @@ function runIn(worker: ChildProcess, seed: number, options: SentOptions): Promis
     const timer = setTimeout(() => settle(`it did not end within ${HUNG_AFTER_MS / 1000} s`), HUNG_AFTER_MS)
     worker.on('message', onMessage)
     worker.on('exit', onExit)
-    worker.send([seed, options])
+    worker.send(seed)
   })
 }
 

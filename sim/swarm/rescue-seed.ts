@@ -41,7 +41,7 @@ const MAX_ATTEMPTS = TROUBLED_ATTEMPTS + 8
 const STILL_RULES = /\b(I2|I3|I4|I5|I6|I9|I12|R2|R3)\b/
 
 export async function runRescueSeed(seed: number): Promise<RescueSeedResult> {
-  const world = new World(seed, rescueProfile(seed), () => {})
+  const world = new World(seed, rescueProfile(seed), () => {}, { isServed: false })
   const wrong: string[] = []
   const assignments = new Assignments((text) => wrong.push(text))
   const rescued = new Set<string>()

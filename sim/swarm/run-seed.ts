@@ -1,5 +1,5 @@
 // Runs one seed. A mesh starts, works under faults, and is repaired. Then it must recover within limited virtual time,
-// and come to rest. Safety is checked all the time, and over the whole history at the end.
+// and come to rest. Safety and availability are checked all the time, and safety over the whole history at the end.
 
 import type { PeerId } from '../../mesh/ids.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
@@ -33,8 +33,6 @@ export interface SeedResult {
 export interface RunOptions {
   /** Replaces parts of the seed's profile, to make certain situations more frequent. */
   readonly bias?: Partial<Profile>
-  /** Also checks that callers are served whenever that is possible (sim/availability.ts). */
-  readonly availability?: boolean
   /** Gets a line for every message of the protocol, and for every event of a peer. */
   readonly trace?: (line: string) => void
 }
@@ -52,7 +50,7 @@ const EVENT_LIMIT = 1_000_000
 
 export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedResult> {
   const profile = { ...profileOf(seed), ...options.bias }
-  const world = new World(seed, profile, options.trace ?? (() => {}), options.availability)
+  const world = new World(seed, profile, options.trace ?? (() => {}))
   world.mesh.clock.eventLimit = EVENT_LIMIT
   if (options.trace) traceMessages(world, options.trace)
   const thrown: { error: unknown }[] = []

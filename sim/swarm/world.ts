@@ -71,7 +71,7 @@ export class World {
   readonly #lasting = new Set<() => void>()
   readonly #traps = new Set<Trap>()
 
-  constructor(seed: number, profile: Profile, trace: (line: string) => void, isServed = false) {
+  constructor(seed: number, profile: Profile, trace: (line: string) => void, { isServed = true } = {}) {
     this.profile = profile
     this.#trace = trace
     this.random = seededRandom(seed ^ 0xfa017)
