@@ -341,6 +341,10 @@ export class World {
 
   #started(peer: SimPeer): void {
     this.invariants.watch(peer)
+    // A `left` may have been on its way when the disk went back. That store keeps nothing, so it may return in any state.
+    peer.driver.onRegistry(({ peers }) => {
+      for (const id of this.outdated) if (peer.driver.isHead && !peers.has(id)) this.outdated.delete(id)
+    })
     peer.driver.onRegistry((state) => this.work.history.lives.watch(state))
     this.onStarted(peer)
     this.oracle.watch(peer)
