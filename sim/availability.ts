@@ -4,7 +4,7 @@
 //
 //  V1 A peer is not considered dead by anybody who has reached it directly for SETTLED_MS. Earlier verdicts, and those
 //     of others, change nothing. Boots that were fenced are exceptions.
-//  V2 No boot is fenced that has reached all running peers for SETTLED_MS.
+//  V2 No boot is fenced that has reached all running peers for SETTLED_MS, including those that ended meanwhile.
 //  V3 A call is answered within UNTOUCHED_MS, whatever happens elsewhere, if the caller is admitted, knows the actor's
 //     home and has reached it for SETTLED_MS, and the home has reached a majority of the actor's keepers for as long.
 //     When an actor moves, the time begins anew.
@@ -79,7 +79,8 @@ export class Availability {
     }
     if (event.kind !== 'fenced') return
     const others = [...this.#mesh.peers.keys()].map((other) => contact.direct(id, other))
-    if (Math.max(...others) <= settled) this.#fail(`V2 ${id} was fenced, and reached everybody`)
+    if (Math.max(...others, ...contact.toEnded(id, settled)) <= settled)
+      this.#fail(`V2 ${id} was fenced, and reached everybody`)
   }
 
   #headed(id: PeerId, term: number): void {

@@ -19,6 +19,8 @@ export class Contact {
   readonly #peers = new Map<PeerId, Condition>()
   /** The conditions of links, by both IDs in order. A link that was never cut has none. */
   readonly #ways = new Map<string, Condition>()
+  /** When the process of each peer last ended. */
+  readonly #endedAt = new Map<PeerId, number>()
   readonly #everything: Condition = { causes: new Set(), since: 0 }
   /** Times at which a condition began or ended. */
   readonly #changes: number[] = [0]
@@ -46,6 +48,7 @@ export class Contact {
   stops(id: PeerId, cause = 'ended'): void {
     const known = this.#peers.get(id)
     if (known) this.#begin(known, cause)
+    if (cause === 'ended') this.#endedAt.set(id, this.#now())
   }
 
   cut(from: PeerId, to: PeerId): void {
@@ -83,6 +86,13 @@ export class Contact {
       Math.max(this.direct(a, third), this.direct(third, b)),
     )
     return Math.min(this.direct(a, b), ...over)
+  }
+
+  /** For each peer that ended after that time, since when its link to this one has not been cut. */
+  toEnded(id: PeerId, after: number): number[] {
+    return [...this.#endedAt].flatMap(([other, at]) =>
+      at > after ? sinceOf(this.#ways.get(way(id, other))) : [],
+    )
   }
 
   /** Since when the peer has directly reached a majority of these peers. */
