@@ -33,7 +33,7 @@ export const MAX_HANDSHAKE_BYTES = 8 * 1024
  * MAX_HANDSHAKE_BYTES. libp2p reads some of them at only 100 kB a second.
  */
 export const STRANGER_BYTES = 12 * 1024
-/** Bytes of all strangers that libp2p reads in one turn of the event loop: some 50 ms of the worst garbage. */
+/** Bytes of all strangers that libp2p reads in one turn of the event loop: up to 240 ms of garbage on a slow machine. */
 export const STRANGER_TURN_BYTES = 4 * 1024
 /** A smaller packet counts as this many bytes, because each one wakes the process. */
 export const PACKET_COST = 64
