@@ -39,6 +39,7 @@ export const refusalText: Readonly<Record<RefusalCode, string>> = {
 
 /** Describes an attempt that ended with a time-out. */
 export const NO_ANSWER = 'no answer'
+export const ANOTHER_PEER = 'another peer listens there'
 
 /** The message of any thrown value, on one line. */
 export const messageOf = (error: unknown): string =>

@@ -6,26 +6,20 @@
 //    subscription, and never publish to that peer again.
 // G2 Every message has a MAC under the mesh secret over its sender and content, beside the sender's signature. So a
 //    stranger's message is dropped even if it gets in.
-// G3 For a peer with an open link, there must be a stream to it, and it must be subscribed. Otherwise the stream is
-//    opened again. If that does not help, the connection is closed, which makes both sides begin again (`tick`).
+// G3 For a peer with an open link, there must be a stream to it, and it must be subscribed. Otherwise the streams of
+//    gossip are reset, which makes both sides begin again (`tick`). The connection stays, because calls use it.
 // G4 The message listener never throws, because that would stall the peer's whole stream.
+// G5 A peer's new connection replaces its old one, which may still look open. The end of the old one changes nothing.
 
 import { type GossipSub, type GossipSubComponents, gossipsub, type Message } from '@libp2p/gossipsub'
 import type { Connection, Stream, StreamHandler, Topology } from '@libp2p/interface'
-import {
-  CONNECTION_GRACE_MS,
-  GOSSIP_HOPELESS_TICKS,
-  GOSSIP_PATIENT_TICKS,
-  MAX_GOSSIP_BYTES,
-} from './limits.ts'
+import { CONNECTION_GRACE_MS, GOSSIP_PATIENT_TICKS, GOSSIP_RETRY_TICKS, MAX_GOSSIP_BYTES } from './limits.ts'
 import { type MeshKeys, mac, sameBytes } from './secret.ts'
 
 export interface GossipInit {
   readonly keys: MeshKeys
   /** `from`: the publisher, proven by its signature. */
   receive(from: string, bytes: Uint8Array): void
-  /** Gossip with this peer can only work again on a new connection. */
-  hopeless(connection: Connection): void
   /** Reports a problem. Safety never depends on gossip. */
   debug(text: string, error?: unknown): void
 }
@@ -94,16 +88,17 @@ export class Gossip {
   admit(connection: Connection): void {
     if (this.#isOpen(connection)) return
     const peer = connection.remotePeer.toString()
+    const old = this.#open.get(peer)
+    if (old !== undefined) this.dismiss(old.connection) // G5
     this.#open.set(peer, { connection, missing: 0 })
     this.#settle()
     this.#connect(connection)
   }
 
-  dismiss(peer: string): void {
-    const open = this.#open.get(peer)
-    if (open === undefined) return
-    this.#open.delete(peer)
-    this.#disconnect(open.connection)
+  dismiss(connection: Connection): void {
+    if (!this.#isOpen(connection)) return // G5
+    this.#open.delete(connection.remotePeer.toString())
+    this.#disconnect(connection)
   }
 
   /** G3 */
@@ -111,13 +106,14 @@ export class Gossip {
     const subscribed = new Set(this.#pubsub?.getSubscribers(this.#init.keys.topic).map(String))
     for (const [peer, open] of this.#open) {
       const { connection } = open
-      const healthy = subscribed.has(peer) && connection.streams.some((stream) => this.#isOurs(stream))
+      const streams = connection.streams.filter((stream) => this.#isOurs(stream))
+      const healthy = subscribed.has(peer) && new Set(streams.map(({ direction }) => direction)).size === 2
       open.missing = healthy ? 0 : open.missing + 1
-      if (open.missing === GOSSIP_PATIENT_TICKS) this.#connect(connection)
-      if (open.missing < GOSSIP_HOPELESS_TICKS) continue
-      open.missing = 0
-      this.#init.debug(`gossip with ${peer} does not recover`)
-      this.#init.hopeless(connection)
+      if (open.missing % GOSSIP_RETRY_TICKS !== GOSSIP_PATIENT_TICKS) continue
+      this.#init.debug(`gossip with ${peer} begins again`)
+      for (const stream of streams) this.#guard(() => stream.abort(new Error('gossip begins again')))
+      this.#disconnect(connection)
+      this.#connect(connection)
     }
   }
 
@@ -185,7 +181,7 @@ export class Gossip {
   }
 
   #isOurs(stream: Stream): boolean {
-    return stream.direction === 'outbound' && stream.status === 'open' && this.#protocols.has(stream.protocol)
+    return stream.status === 'open' && this.#protocols.has(stream.protocol)
   }
 
   #admitted(connection: Connection): Promise<boolean> {

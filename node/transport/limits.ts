@@ -124,10 +124,10 @@ export const REDIAL_COURTESY_MS = 60
 /** Facts in one gossip message, of about 300 bytes each. Stays far below gossipsub's own limit. */
 export const GOSSIP_FACTS = 200
 export const MAX_GOSSIP_BYTES = 512 * 1024
-/** After this many ticks without gossip in both directions, the stream to the peer is opened again. */
+/** After this many ticks without gossip in both directions, the streams to the peer are opened again. */
 export const GOSSIP_PATIENT_TICKS = 3
-/** After this many ticks, its connection is closed. Membership does not depend on gossip, so there is no hurry. */
-export const GOSSIP_HOPELESS_TICKS = 15
+/** That is repeated at this interval. Membership does not depend on gossip, so there is no hurry. */
+export const GOSSIP_RETRY_TICKS = 15
 /** The pause before the same warning about the same peer is repeated. */
 export const WARNING_REPEAT_MS = 60_000
 /** `stop()` returns within this time, whatever hangs. */

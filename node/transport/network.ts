@@ -127,7 +127,6 @@ export class LibP2pNetwork implements Network {
       receive: (from, bytes) => {
         if (network !== undefined) network.#gossiped(from, bytes)
       },
-      hopeless: (connection) => abort(connection),
       debug: (text, error) => options.logger?.debug({ error }, text),
     })
     const gate = new Gate({
@@ -291,6 +290,7 @@ export class LibP2pNetwork implements Network {
       addresses: targets,
       isConnected: (peer) => this.#links.get(peer) !== undefined,
       isWhole: () => inMesh() && this.#links.all().length > 0 && this.#redialer.missing().size === 0,
+      isRedialled: (target) => this.#redialer.dials(target),
       dial: (target, patience) => this.#meeting.attempt([target], patience),
     })
     this.#seeds = seeds
@@ -332,7 +332,7 @@ export class LibP2pNetwork implements Network {
   async #meetAgain(peer: PeerId, connection: Connection): Promise<void> {
     const attempt = await this.#meeting.meet(connection, NEGOTIATION_TIMEOUT_MS)
     if (attempt.kind === 'linked') return
-    this.#gossip.dismiss(peer)
+    this.#gossip.dismiss(connection)
     abort(connection)
     this.#redialer.lost(peer)
   }
@@ -382,7 +382,7 @@ export class LibP2pNetwork implements Network {
 
   #closed(link: Link, end: StreamEnd, replacedBy: Link | undefined): void {
     const abandoned = replacedBy?.connection !== link.connection
-    if (abandoned) this.#gossip.dismiss(link.peer)
+    if (abandoned) this.#gossip.dismiss(link.connection)
     this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, end }, 'link closed')
     this.#notify((to) => to.disconnected(link.peer, link.boot, false))
     // Without its link, the rest of the connection is useless, and a new one is certainly complete.

@@ -20,13 +20,18 @@ const failed = (code: TransportErrorCode): Attempt => ({
 })
 
 /** `answer` is called for each dial. If it returns undefined, the dial hangs. */
-function seek(addresses: readonly string[], answer: (address: string) => Attempt | undefined) {
+function seek(
+  addresses: readonly string[],
+  answer: (address: string) => Attempt | undefined,
+  isRedialled = () => false,
+) {
   const dials: string[] = []
   const linked = new Set<PeerId>()
   const seeds = new Seeds({
     addresses: addresses.map(parseAddress),
     isConnected: (each) => linked.has(each),
     isWhole: () => linked.size > 0,
+    isRedialled,
     dial: async (target) => {
       dials.push(target.toString())
       const outcome = answer(target.toString())
@@ -77,4 +82,21 @@ it('a refusal counts only if no other peer accepts this one, and the address is 
   const before = dials.length
   await vi.advanceTimersByTimeAsync(60_000)
   expect(dials.length).toBeGreaterThan(before)
+})
+
+it('S4 after the first contact, an address is not dialled while the redialer does that', async () => {
+  let isRedialled = true
+  const { seeds, dials, linked } = seek(
+    ['10.0.0.1:1'],
+    () => ({ kind: 'linked', peer }),
+    () => isRedialled,
+  )
+  await vi.advanceTimersByTimeAsync(0)
+  expect(await seeds.met).toBe(peer)
+  linked.clear()
+  await vi.advanceTimersByTimeAsync(60_000)
+  expect(dials).toHaveLength(1)
+  isRedialled = false
+  await vi.advanceTimersByTimeAsync(2000)
+  expect(dials).toHaveLength(2)
 })

@@ -3,6 +3,7 @@
 // S1 Each address is dialled at least once, and then again as long as a peer is missing.
 // S2 A name stands for all its present addresses, because the whole mesh may be behind one name.
 // S3 An address is not dialled while its peer has a link, and an address that hangs delays no other.
+// S4 Once a peer was met, the addresses that links/redial.ts dials anyway are left to it.
 
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { PeerId } from '../../mesh/ids.ts'
@@ -24,6 +25,7 @@ export interface SeedsInit {
   isConnected(peer: PeerId): boolean
   /** At least one peer is there, and no wanted peer is missing. */
   isWhole(): boolean
+  isRedialled(target: Multiaddr): boolean
   dial(target: Multiaddr, patience: number): Promise<Attempt>
 }
 
@@ -34,6 +36,7 @@ export class Seeds {
   #attempt = 0
   #since = 0
   #timer: NodeJS.Timeout | undefined
+  #hasMet = false
   #isStopped = false
 
   constructor(init: SeedsInit) {
@@ -97,11 +100,13 @@ export class Seeds {
     const { last } = place
     const isThere = last?.kind === 'linked' && this.#init.isConnected(last.peer)
     if (place.isDialling || isThere || this.#isStopped) return // S3
+    if (this.#hasMet && this.#init.isRedialled(place.target)) return // S4
     place.isDialling = true
     const outcome = await this.#init.dial(place.target, place.patience)
     place.isDialling = false
     place.last = outcome
     place.patience = nextPatience(place.patience, outcome.kind === 'failed' && outcome.late)
+    this.#hasMet ||= outcome.kind === 'linked'
     if (outcome.kind === 'linked') return this.#met.resolve(outcome.peer)
     const ends = [...this.#places.values()].map((each) => each.last)
     const refusal = ends.find((end) => end?.kind === 'failed' && end.error.code in refusalText)

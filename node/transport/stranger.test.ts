@@ -31,7 +31,6 @@ beforeEach(async () => {
   gossip = new Gossip({
     keys: deriveKeys(secretOf('a')),
     receive: (from) => heard.push(from),
-    hopeless: () => {},
     debug: () => {},
   })
   ;({ node: stranger } = await startLibp2p({

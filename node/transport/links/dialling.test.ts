@@ -21,13 +21,18 @@ function dialler() {
       else if (host !== 'frozen') setTimeout(resolve, host === 'slow' ? 2 * NEXT_ADDRESS_MS : 0, connection)
     })
   }
-  const it = new Dialler(dial)
+  let isLinked = false
+  const it = new Dialler(dial, () => isLinked)
+  const link = (): void => {
+    isLinked = true
+    it.linkOpened()
+  }
   const connect = (hosts: readonly string[], patience = 1) =>
     it.connect(
       hosts.map((host) => parseAddress(`${host}:1`)),
       patience,
     ) as Promise<Connection & { readonly host: string }>
-  return { connect, closed }
+  return { connect, closed, link }
 }
 
 it('C1 a silent address delays neither the next one nor the next dial', async () => {
@@ -58,4 +63,11 @@ it('C3 of two connections the first one stays', async () => {
   await vi.advanceTimersByTimeAsync(10 * NEXT_ADDRESS_MS)
   expect((await connecting).host).toBe('answers')
   expect(closed).toEqual(['slow'])
+})
+
+it('C4 a dial ends when its peer gets a link, and tries no further address', async () => {
+  const { connect, link } = dialler()
+  const connecting = connect(['silent', 'answers'])
+  link()
+  await expect(connecting).rejects.toMatchObject({ errors: [{ message: 'aborted' }] })
 })

@@ -6,6 +6,7 @@
 // C2 An overloaded machine is not silent, because its kernel accepts the connection. The following steps take longer
 //    there, and `patience` multiplies their time-outs.
 // C3 If several connections succeed, only one stays.
+// C4 Dials of a peer end when it gets a link. After a cut, TCP would complete them all, and each costs a handshake.
 
 import type { Connection } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
@@ -25,10 +26,13 @@ const ACCEPTED = 'upgrader:encrypt-outbound-connection'
 export class Dialler {
   readonly #dial: Dial
   /** Running dials. A signal must not be aborted after its dial, because libp2p would close the connection. */
-  readonly #ends = new Set<AbortController>()
+  readonly #ends = new Map<AbortController, Multiaddr>()
+  readonly #isLinked: (target: Multiaddr) => boolean
 
-  constructor(dial: Dial) {
+  /** `isLinked`: the address names a peer, and that peer has a link. */
+  constructor(dial: Dial, isLinked: (target: Multiaddr) => boolean) {
     this.#dial = dial
+    this.#isLinked = isLinked
   }
 
   /**
@@ -39,6 +43,7 @@ export class Dialler {
     const attempts: Promise<Connection>[] = []
     let isOpen = false
     for (const target of targets) {
+      if (this.#isLinked(target)) break // C4
       const attempt = this.#connect(target, patience)
       attempts.push(attempt)
       const ended = attempt.then(
@@ -58,8 +63,13 @@ export class Dialler {
     return first
   }
 
+  /** C4 */
+  linkOpened(): void {
+    for (const [end, target] of this.#ends) if (this.#isLinked(target)) end.abort()
+  }
+
   stop(): void {
-    for (const end of this.#ends) end.abort()
+    for (const end of this.#ends.keys()) end.abort()
   }
 
   async #connect(target: Multiaddr, patience: number): Promise<Connection> {
@@ -73,7 +83,7 @@ export class Dialler {
     // What has arrived meanwhile is read first: this process may have been late itself.
     const silence = setTimeout(() => setImmediate(look), SILENT_MS) // C1
     const whole = setTimeout(() => end.abort(), DIAL_TIMEOUT_MS * patience) // C2
-    this.#ends.add(end)
+    this.#ends.set(end, target)
     try {
       const onProgress = ({ type }: { readonly type: string }): void => {
         isAccepted ||= type === ACCEPTED

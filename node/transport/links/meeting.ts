@@ -7,8 +7,15 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { isError } from '../../../checkpoint/realms.ts'
 import { type BootId, compareIds, type PeerId, peerId } from '../../../mesh/ids.ts'
-import { dialable, inWords } from '../addresses.ts'
-import { messageOf, NO_ANSWER, type RefusalCode, refusalText, TransportError } from '../errors.ts'
+import { dialable, inWords, peerOfAddress } from '../addresses.ts'
+import {
+  ANOTHER_PEER,
+  messageOf,
+  NO_ANSWER,
+  type RefusalCode,
+  refusalText,
+  TransportError,
+} from '../errors.ts'
 import type { Introduction, Verdict } from '../handshake.ts'
 import {
   CLOSE_TIMEOUT_MS,
@@ -57,7 +64,7 @@ export class Meeting {
 
   constructor(init: MeetingInit) {
     this.#init = init
-    this.#dialler = new Dialler(init.connect)
+    this.#dialler = new Dialler(init.connect, (target) => this.#linkTo(target) !== undefined)
   }
 
   async listen(): Promise<void> {
@@ -108,6 +115,11 @@ export class Meeting {
     return this.#init.links.get(peer) !== undefined || [...this.#shaking.values()].includes(peer)
   }
 
+  #linkTo(target: Multiaddr): Link | undefined {
+    const named = peerOfAddress(target)
+    return named === undefined ? undefined : this.#init.links.get(peerId(named))
+  }
+
   /** Meets any peer at the first of these addresses that answers. */
   async attempt(targets: readonly Multiaddr[], patience: number): Promise<Attempt> {
     const where = targets.map(inWords).join(', ')
@@ -116,7 +128,8 @@ export class Meeting {
     try {
       connection = await this.#dialler.connect(targets, patience)
     } catch (error) {
-      return failed(where, 'UNREACHABLE', dialFailure(error))
+      const [link] = targets.flatMap((target) => this.#linkTo(target) ?? [])
+      return link ? { kind: 'linked', peer: link.peer } : failed(where, 'UNREACHABLE', dialFailure(error))
     }
     const peer = peerId(connection.remotePeer.toString())
     if (this.#init.links.get(peer) !== undefined) {
@@ -207,6 +220,7 @@ export class Meeting {
           events: this.#init.events,
         }),
       )
+      this.#dialler.linkOpened()
     } else {
       const farewell = this.#farewell(framed, connection, verdict)
       this.#farewells.add(farewell)
@@ -270,7 +284,7 @@ const dialFailure = (error: unknown): string => {
     const text = messageOf(one)
     if (text.includes('ECONNREFUSED')) return 'connection refused'
     if (/EHOSTUNREACH|ENETUNREACH/.test(text)) return 'the network knows no way there'
-    if (/remote identity key/.test(text)) return 'another peer listens there'
+    if (/remote identity key/.test(text)) return ANOTHER_PEER
     if (/newline|message length|handshake stage/.test(text)) return SOMETHING_ELSE
     if (/ECONNRESET|Unexpected EOF/.test(text)) return 'the connection was closed at once'
     if (/ENOTFOUND|EAI_AGAIN/.test(text)) return 'unknown host'

@@ -4,7 +4,10 @@
 // D1 There is at most one dial per peer at a time, and none while the peer is connected.
 // D2 A peer that is no longer wanted is not dialled again.
 
+import type { Multiaddr } from '@multiformats/multiaddr'
 import { compareIds, type PeerId } from '../../../mesh/ids.ts'
+import { dialable, inWords } from '../addresses.ts'
+import { ANOTHER_PEER } from '../errors.ts'
 import {
   MAX_DIAL_PATIENCE,
   REDIAL_COURTESY_MS,
@@ -57,6 +60,14 @@ export class Redialer {
 
   wants(peer: PeerId): boolean {
     return this.#targets.has(peer)
+  }
+
+  /** A missing peer is dialled at this host and port, and no other peer has answered in its place. */
+  dials(address: Multiaddr): boolean {
+    return [...this.missing()].some(([peer, last]) => {
+      if (last?.kind === 'failed' && last.error.message.includes(ANOTHER_PEER)) return false
+      return dialable(peer, this.addressesOf(peer)).some((each) => inWords(each) === inWords(address))
+    })
   }
 
   /** Wanted peers without a connection, with the result of the last dial; undefined before the first one has ended. */

@@ -1,0 +1,70 @@
+// Two real libp2p nodes, whose connections the tests admit by hand.
+
+import type { Connection } from '@libp2p/interface'
+import { expect, it, onTestFinished, vi } from 'vitest'
+import { parseAddress } from './addresses.ts'
+import { Gossip } from './gossip.ts'
+import { createIdentity } from './identity.ts'
+import { startLibp2p } from './libp2p-node.ts'
+import { GOSSIP_PATIENT_TICKS } from './limits.ts'
+import { Gate } from './links/gate.ts'
+import { trust } from './links/strangers.ts'
+import { deriveKeys } from './secret.ts'
+import { secretOf } from './test-peers.ts'
+
+async function start() {
+  const heard = new Set<string>()
+  const gossip = new Gossip({
+    keys: deriveKeys(secretOf('a')),
+    receive: (_from, bytes) => heard.add(Buffer.from(bytes).toString()),
+    debug: () => {},
+  })
+  const { node } = await startLibp2p({
+    identity: await createIdentity(),
+    listen: [parseAddress('127.0.0.1:0')],
+    gossip,
+    gate: new Gate({ isAllowed: () => true, warn: () => {} }),
+  })
+  gossip.start()
+  node.addEventListener('connection:open', ({ detail }) => {
+    trust(detail)
+    gossip.admit(detail)
+  })
+  onTestFinished(async () => {
+    gossip.stop()
+    await node.stop()
+  })
+  return { node, gossip, heard }
+}
+
+async function pair() {
+  const both = await Promise.all([start(), start()])
+  const [{ node, gossip }, other] = both
+  const connect = (): Promise<Connection> => node.dial(other.node.getMultiaddrs(), { force: true })
+  const exchange = (text: string): Promise<void> =>
+    vi.waitFor(() => {
+      for (const each of both) each.gossip.publish(Buffer.from(text))
+      for (const each of both) expect(each.heard).toContain(text)
+    }, 10_000)
+  const first = await connect()
+  await exchange('first')
+  return { gossip, first, connect, exchange }
+}
+
+it('G5 gossip moves to a new connection, and stays there when the old one ends', async () => {
+  const { gossip, first, connect, exchange } = await pair()
+  const second = await connect()
+  await exchange('second')
+  expect(second.streams).toHaveLength(2)
+  gossip.dismiss(first)
+  first.abort(new Error('it has been dead for a while'))
+  await exchange('third')
+})
+
+it.each(['inbound', 'outbound'])('G3 a lost %s stream is made again on the same connection', async (lost) => {
+  const { gossip, first, exchange } = await pair()
+  first.streams.find(({ direction }) => direction === lost)!.abort(new Error('lost'))
+  for (let n = 0; n < GOSSIP_PATIENT_TICKS; n++) gossip.tick()
+  await exchange('second')
+  expect(first.status).toBe('open')
+})
