@@ -422,3 +422,24 @@ test('a recovery that is called off leaves no seal that fences the idle host lat
   await clock.run(AT_ONCE_MS)
   expect(peers.get(host)!.driver.boot).toBe(boot)
 })
+
+test.each([
+  ['a write', 'app', 'add'],
+  ['a read', 'confirm', 'size'],
+] as const)('%s that was lost with a link goes on as soon as the link is back', async (_, lost, method) => {
+  const at = await populated()
+  const { clock, network } = at.mesh
+  const host = someone(at, 'other')
+  const keeper = at.keepers(host).find((peer) => peer !== host)!
+  let isAnswered = false
+  network.fate = (from, _to, { kind }) => (from === host && kind === lost ? 'lost' : 0)
+  void at.send(host, host, method, ['second']).then(() => {
+    isAnswered = true
+  })
+  await clock.run(20)
+  expect(isAnswered).toBe(false)
+  network.fate = () => 0
+  network.reset(host, keeper)
+  await clock.run(AT_ONCE_MS)
+  expect(isAnswered).toBe(true)
+})

@@ -33,6 +33,8 @@ interface Replica {
   synced: number
   /** Length sent so far; blocks beyond it are fetched from the store when it catches up. */
   sent: number
+  /** The log's length when the link was renewed, until the next answer. Missing blocks below it are not on their way. */
+  relinkedAt: number
   /** Time of the last message that needs an answer. */
   askedAt: number
   proving: boolean
@@ -87,6 +89,7 @@ export class LogWriter {
       acknowledged: -1,
       synced: 0,
       sent: init.length,
+      relinkedAt: 0,
       askedAt: 0,
       proving: false,
       confirmedRound: 0,
@@ -191,8 +194,9 @@ export class LogWriter {
     for (const replica of this.#replicas)
       if (replica.keeper.peer === peer && replica.keeper.store !== this.#env.store) {
         replica.acknowledged = -1
-        replica.sent = this.#length
+        replica.sent = replica.relinkedAt = this.#length
         this.#ask(replica)
+        if (this.#roundWaiting.length > 0 && !this.#done) this.#sendRound()
       }
   }
 
@@ -267,6 +271,8 @@ export class LogWriter {
 
     // A keeper cannot have more than was appended, and a late answer with a smaller length changes nothing.
     replica.acknowledged = Math.max(replica.acknowledged, Math.min(length, this.#length))
+    if (replica.acknowledged < replica.relinkedAt) replica.sent = replica.acknowledged
+    replica.relinkedAt = 0
     if (replica.acknowledged >= replica.sent && replica.sent < this.#length) {
       replica.sent = replica.acknowledged
       this.#ask(replica)

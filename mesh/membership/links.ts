@@ -138,12 +138,18 @@ export class Links {
       const patienceMs =
         this.#linked.get(peer)?.boot === boot ? UNREACHED_MS * health.multiplier : NEVER_REACHED_MS
       // A bad link is closed to make it anew: what it was known for then is not waited for again.
-      if (this.isBad(peer)) unreached.set(peer, now)
+      if (this.isBad(peer)) unreached.set(peer, this.#badFrom(peer))
       else if (!connected) unreached.set(peer, this.#unreached.get(peer) ?? now + patienceMs)
     }
     this.#unreached = unreached
     const peers = [...unreached].flatMap(([peer, at]) => (at <= now ? peer : []))
     this.#owner.unreached(peers.slice(0, MAX_UNREACHED))
+  }
+
+  /** If the link was bad only before the peer's death, it gets a moment to prove itself. */
+  #badFrom(peer: PeerId): number {
+    const { now } = this.#env
+    return this.isShaky(peer) ? now : (this.#unreached.get(peer) ?? now + UNREACHED_MS)
   }
 
   /** Forgets peers that are no members any more. */

@@ -611,3 +611,49 @@ test('a fact about nobody sane as oneself is a mistake of the owner, and said so
     /not a fact about oneself/,
   )
 })
+
+describe('a peer that returns from a cut causes little gossip', () => {
+  test('a probe that began without a link asks over the new one', () => {
+    const bench = connectedTo('b')
+    bench.step({ type: 'disconnected', peer: b, boot: bBoot, refused: false })
+    for (const { message } of sent(bench.step({ type: 'connected', peer: b, boot: bBoot }), 'ping'))
+      if (message.kind === 'ping') bench.message(b, { kind: 'pong', seq: message.seq, facts: [fact('b')] })
+    expect(published(bench.run(3000, ['b'])).filter(({ peer }) => peer === b)).toEqual([])
+  })
+
+  test.each([
+    ['dead', 0],
+    ['alive', 1],
+  ] as const)(
+    'the accusation of a peer that is %s is refuted with %i messages of gossip at once',
+    (liveness, count) => {
+      const bench = connectedTo('b')
+      bench.run(3000, ['b'])
+      bench.hear(fact('c'), fact('c', { liveness, by: b }))
+      const effects = bench.message(b, {
+        kind: 'ping',
+        seq: 1,
+        facts: [fact('a', { liveness: 'suspect', by: c })],
+      })
+      expect(sent(effects, 'pong')[0]?.message).toHaveProperty('facts.0.incarnation', 1)
+      expect(published(effects)).toHaveLength(count)
+      expect(published([...effects, ...bench.run(2500, ['b'])])).toContainEqual(fact('a', { incarnation: 1 }))
+    },
+  )
+
+  test('a link that was bad before a death gets a second before it is reported', () => {
+    const bench = connectedTo('b', 'c')
+    for (const incarnation of [1, 2, 3]) {
+      bench.run(1000, ['c'])
+      bench.hear(fact('b', { incarnation }))
+    }
+    expect(bench.machine.self.unreached).toEqual([b])
+    bench.run(15_000, ['c'])
+    bench.step({ type: 'disconnected', peer: b, boot: bBoot, refused: false })
+    bench.hear(fact('b', { incarnation: 4 }))
+    bench.run(500, ['c'])
+    expect(bench.machine.self.unreached).toBeUndefined()
+    bench.run(1000, ['c'])
+    expect(bench.machine.self.unreached).toEqual([b])
+  })
+})

@@ -227,6 +227,7 @@ export class Membership {
 
   #connected(peer: PeerId, boot: BootId): void {
     const alone = this.#table.connected().length === 0
+    this.#prober.relinked(peer, boot)
     this.#links.connected(peer, boot)
     this.#exchange.forget(peer)
     // The view says what is thought of that peer too, so one that comes back from the dead learns it and refutes.

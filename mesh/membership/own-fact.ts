@@ -3,7 +3,7 @@
 import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
 import { isSane, outrank, renew, sameDescription } from './facts.ts'
-import { SELF_PUBLISH_GAP_MS } from './settings.ts'
+import { REPUBLISH_MS, SELF_PUBLISH_GAP_MS } from './settings.ts'
 import type { Fact, PeerDescription } from './types.ts'
 import type { View } from './view.ts'
 
@@ -61,7 +61,9 @@ export class OwnFact {
     if (answer === undefined) return
     // To be suspected while alive is a sign of being slow oneself.
     if (fact.boot === own.boot && fact.liveness !== 'alive') this.#env.health.worse()
-    this.#change(answer)
+    // A peer that returns from a cut accuses everybody at once. Pongs and views answer it, so gossip need not hurry.
+    const isStale = fact.boot === own.boot && this.#view.table.fact(fact.by)?.liveness === 'dead'
+    this.#change(answer, isStale ? REPUBLISH_MS * (0.5 + this.#env.random()) : 0)
   }
 
   publish(): void {
@@ -82,9 +84,9 @@ export class OwnFact {
     if (this.#publishAt <= this.#env.now) this.publish()
   }
 
-  #change(fact: Fact): void {
+  #change(fact: Fact, delayMs = 0): void {
     this.#view.setSelf(fact)
-    const earliest = this.#publishedAt + SELF_PUBLISH_GAP_MS
+    const earliest = Math.max(this.#publishedAt + SELF_PUBLISH_GAP_MS, this.#env.now + delayMs)
     if (this.#env.now >= earliest) this.publish()
     else this.#publishAt = Math.min(this.#publishAt, earliest)
   }

@@ -115,6 +115,16 @@ export class Prober {
     else this.#askOthers(probe) // without a connection, the direct probe has already failed
   }
 
+  /** There is a new link to that boot. Its open probe begins again, because its ping had no link, or went over the old one. */
+  relinked(target: PeerId, boot: BootId): void {
+    const probe = this.#probes.get(target)
+    const deadline = this.#env.now + this.#timeoutMs()
+    if (probe?.boot !== boot || deadline > probe.limit) return
+    probe.stage = 'direct'
+    probe.deadline = deadline
+    this.ping(target, probe.seq)
+  }
+
   /** `boot`: the sender's boot, if it names one. */
   pong(from: PeerId, seq: number, boot: BootId | undefined): void {
     const probe = this.#probes.get(from)
