@@ -82,9 +82,10 @@ export class ChunkReader {
   }
 
   #begin(): string | undefined {
-    const [first, high, middle, low] = this.#header as unknown as [number, number, number, number]
+    const header = this.#header
+    const first = header[0]!
     const lane = first & ~LAST
-    const length = (high << 16) | (middle << 8) | low
+    const length = (header[1]! << 16) | (header[2]! << 8) | header[3]!
     if (lane >= LANES.length) return `there is no lane ${lane}`
     if (length > CHUNK_BYTES) return `a chunk of ${length} bytes`
     this.#lane = lane as Lane

@@ -39,8 +39,17 @@ export const encodeMessage = (message: MeshMessage): Uint8Array | undefined => e
 export const encodeFacts = (list: readonly Fact[]): Uint8Array | undefined => encode(list)
 export const encodeService = (frame: ServiceFrame): Uint8Array | undefined =>
   isBytes(frame.body) && frame.to === undefined && frame.from === undefined
-    ? Buffer.concat([Uint8Array.of(frame.service.length), Buffer.from(frame.service, 'latin1'), frame.body])
+    ? bytesFrame(frame.service, frame.body)
     : encode(frame, binaryIn)
+
+/** See {@link readBytesFrame}. */
+function bytesFrame(service: string, body: Uint8Array): Uint8Array {
+  const bytes = Buffer.allocUnsafe(1 + service.length + body.length)
+  bytes[0] = service.length
+  for (let at = 0; at < service.length; at++) bytes[1 + at] = service.charCodeAt(at)
+  bytes.set(body, 1 + service.length)
+  return bytes
+}
 
 /** Size of the binary data in objects and lists. */
 function binaryIn(value: unknown): number {
@@ -56,9 +65,10 @@ function binaryIn(value: unknown): number {
  * with such a small byte.
  */
 export function readBytesFrame(payload: Uint8Array): ServiceFrame | undefined {
-  const [length = 0] = payload
+  const length = payload[0] ?? 0
   if (length === 0 || length > MAX_SERVICE_NAME || payload.length <= length) return undefined
-  const service = Buffer.from(payload.buffer, payload.byteOffset + 1, length).toString('latin1')
+  let service = ''
+  for (let at = 1; at <= length; at++) service += String.fromCharCode(payload[at]!)
   return { service, body: payload.subarray(1 + length) }
 }
 

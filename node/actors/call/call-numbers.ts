@@ -13,6 +13,8 @@ export interface CallIdentity {
 export class CallNumbers {
   readonly #mesh: { readonly boot: BootId }
   #next = 1
+  /** The lowest unanswered number, or the next one. An iterator would skip all deleted entries for each call. */
+  #lowest = 1
   /** Unanswered numbers with their actors, ascending. */
   readonly #open = new Map<number, ActorKey>()
   readonly #perActor = new Map<ActorKey, Set<number>>()
@@ -35,6 +37,8 @@ export class CallNumbers {
     const actor = this.#open.get(n)
     if (actor === undefined) return
     this.#open.delete(n)
+    if (n === this.#lowest)
+      this.#lowest = this.#open.has(n + 1) ? n + 1 : (first(this.#open.keys()) ?? this.#next)
     const numbers = this.#perActor.get(actor)
     numbers?.delete(n)
     if (numbers?.size === 0) this.#perActor.delete(actor)
@@ -43,7 +47,7 @@ export class CallNumbers {
   #floors(actor: ActorKey): CallFloors {
     return {
       own: first(this.#perActor.get(actor)) ?? this.#next,
-      all: first(this.#open.keys()) ?? this.#next,
+      all: this.#lowest,
     }
   }
 }

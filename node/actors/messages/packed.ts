@@ -30,7 +30,7 @@ export function pack(body: unknown): Uint8Array | undefined {
     head[end++] = CALL
     for (const text of [token, id.caller, actor, method]) putText(text)
     for (const count of [id.n, floors.own, floors.all, incarnation, epoch, Math.ceil(leftMs)]) putCount(count)
-    return Buffer.concat([head.subarray(0, end), args])
+    return withHead(args)
   }
   if (frame.t !== 'answer' || frame.answer.kind !== 'result') return undefined
   const { result, receipt } = frame.answer
@@ -38,7 +38,14 @@ export function pack(body: unknown): Uint8Array | undefined {
     return undefined
   head[end++] = RESULT
   putText(frame.token)
-  return Buffer.concat([head.subarray(0, end), result])
+  return withHead(result)
+}
+
+function withHead(value: Uint8Array): Uint8Array {
+  const bytes = Buffer.allocUnsafe(end + value.length)
+  for (let at = 0; at < end; at++) bytes[at] = head[at]!
+  bytes.set(value, end)
+  return bytes
 }
 
 const isUsual = ({ id, chain, series, system, durability, receipt, lost, trace }: CallFrame): boolean =>
@@ -58,8 +65,9 @@ function putCount(count: number): void {
   head[end++] = rest
 }
 
-/** A host looks a caller up in several tables. That is faster with the same string as before than with an equal one. */
+/** A host looks callers and methods up in several tables. That is faster with the same string as before than with an equal one. */
 let lastCaller = '' as CallerId
+let lastMethod = ''
 
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new Reader(bytes)
@@ -68,11 +76,11 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     const answer = { kind: 'result', result: reader.rest() } as const
     return reader.isWhole ? { t: 'answer', token, answer } : undefined
   }
-  const named = reader.text() as CallerId
-  if (named !== lastCaller) lastCaller = named
-  const caller = lastCaller
+  const caller = reader.text(lastCaller) as CallerId
   const actor = reader.text() as ActorKey
-  const method = reader.text()
+  const method = reader.text(lastMethod)
+  lastCaller = caller
+  lastMethod = method
   const id = { caller, n: reader.count(), path: '' }
   const floors = { own: reader.count(), all: reader.count() }
   const incarnation = reader.count()
@@ -93,12 +101,14 @@ class Reader {
     this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
   }
 
-  text(): string {
+  /** Returns `likely` itself if that is the text. */
+  text(likely = ''): string {
     const bytes = this.#bytes
     const from = this.#at + 2
     this.#at = from + (((bytes[from - 2] ?? 0) << 8) | (bytes[from - 1] ?? 0))
     if (this.#at > bytes.length) this.isWhole = false
-    return this.isWhole ? bytes.toString('utf8', from, this.#at) : ''
+    const text = this.isWhole ? bytes.toString('utf8', from, this.#at) : ''
+    return text === likely ? likely : text
   }
 
   count(): number {

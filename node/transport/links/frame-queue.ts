@@ -39,7 +39,7 @@ export class FrameQueue {
       const queue = this.#lanes[lane] as Waiting[]
       const head = queue[0] as Waiting
       const end = Math.min(head.payload.length, head.sent + CHUNK_BYTES)
-      const bytes = head.payload.subarray(head.sent, end)
+      const bytes = head.payload.length <= CHUNK_BYTES ? head.payload : head.payload.subarray(head.sent, end)
       const last = end === head.payload.length
       if (size > 0 && size + HEADER_BYTES + bytes.length > maxBytes) break
       head.sent = end
