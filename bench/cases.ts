@@ -4,7 +4,6 @@
 import { calls } from './cases/calls.ts'
 import { durable } from './cases/durable.ts'
 import { idle, memory } from './cases/idle.ts'
-import { metrics } from './cases/metrics.ts'
 import { reads } from './cases/reads.ts'
 import { recovery, restore } from './cases/recovery.ts'
 import { activation, spawn } from './cases/spawn.ts'
@@ -18,7 +17,6 @@ import { peersRecovery } from './peers/recovery.ts'
 export const CASES: readonly Case[] = [
   calls,
   durable,
-  metrics,
   reads,
   spawn,
   activation,

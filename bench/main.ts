@@ -8,6 +8,7 @@
 // --rounds <n> (3)         number of measurements of each subject; the subjects take turns
 // --for-ms <ms> (700)      duration of one measurement of calls in a loop
 // --warm-up-ms <ms> (3000) duration of the calls before a subject is measured
+// --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
 //
 // The tables show the median of the rounds, with their range in brackets. Exits with 1 if a case failed.
 
@@ -36,7 +37,7 @@ const wholeNumber = (name: string, text: string): number => {
 
 async function measure(
   it: Case,
-  options: { rounds: number; forMs: number; warmUpMs: number },
+  options: { rounds: number; forMs: number; warmUpMs: number; metrics: boolean },
 ): Promise<Result> {
   say(`— ${it.name}: ${it.about}`)
   const since = performance.now()
@@ -67,6 +68,7 @@ async function main(): Promise<void> {
       rounds: { type: 'string', default: '3' },
       'for-ms': { type: 'string', default: '700' },
       'warm-up-ms': { type: 'string', default: '3000' },
+      metrics: { type: 'boolean', default: false },
       json: { type: 'boolean', default: false },
       list: { type: 'boolean', default: false },
     },
@@ -82,6 +84,7 @@ async function main(): Promise<void> {
     rounds: wholeNumber('rounds', values.rounds),
     forMs: wholeNumber('for-ms', values['for-ms']),
     warmUpMs: wholeNumber('warm-up-ms', values['warm-up-ms']),
+    metrics: values.metrics,
   }
   const [cpu] = cpus()
   const machine = {

@@ -4,6 +4,7 @@ import { LIBP2P, startLibp2p, startTcp, TCP } from '../floors/start.ts'
 import type { Case, Row } from '../harness/case.ts'
 import { compare } from '../harness/compare.ts'
 import { named, startMesh } from '../mesh/mesh.ts'
+import { orWithMetrics } from '../mesh/metrics.ts'
 
 const KIB_64 = 64 * 1024
 
@@ -37,7 +38,7 @@ export const calls: Case = {
             group: `${inFlight} in flight, ${size}, ${actors} actor${actors === 1 ? '' : 's'}`,
             by: inFlight === 1 ? 'latency' : 'throughput',
             steady: true,
-            subjects: [
+            subjects: orWithMetrics(bench, mesh, [
               tcp(plan),
               { ...libp2p(plan), floors: [TCP] },
               {
@@ -46,7 +47,7 @@ export const calls: Case = {
                 floors: [LIBP2P],
                 watched: mesh.all,
               },
-            ],
+            ]),
           },
           bench,
         )),

@@ -5,6 +5,7 @@ import { APPEND, LIBP2P, SYNC, startDisk, startLibp2p } from '../floors/start.ts
 import type { Case, Row } from '../harness/case.ts'
 import { compare } from '../harness/compare.ts'
 import { named, startMesh } from '../mesh/mesh.ts'
+import { orWithMetrics } from '../mesh/metrics.ts'
 
 const SHAPES = [
   { inFlight: 1, actors: 1 },
@@ -38,13 +39,13 @@ export const durable: Case = {
             group: `${inFlight} in flight, ${BYTES} B, ${actors} actor${actors === 1 ? '' : 's'}`,
             by: inFlight === 1 ? 'latency' : 'throughput',
             steady: true,
-            subjects: [
+            subjects: orWithMetrics(bench, mesh, [
               libp2p(plan),
               disk.append(plan),
               disk.sync(plan),
               subject('replicated', 'Cell', [LIBP2P, APPEND]),
               subject('synced', 'SyncedCell', [LIBP2P, SYNC]),
-            ],
+            ]),
           },
           bench,
         )),

@@ -65,6 +65,8 @@ export interface Bench {
   readonly forMs: number
   /** Subjects that need a warm-up are called for this long before they are measured. */
   readonly warmUpMs: number
+  /** Compares calls with and without metrics, in the cases that can. */
+  readonly metrics?: boolean
   /** Reports progress to people. */
   say(line: string): void
   /** Registers a function for the end of the case. The last one runs first. */
@@ -76,7 +78,7 @@ export interface Bench {
 /** Runs a case, and ends everything that it has started, whether it succeeds or not. */
 export async function runCase(
   it: Case,
-  options: Pick<Bench, 'rounds' | 'forMs' | 'warmUpMs' | 'say'>,
+  options: Pick<Bench, 'rounds' | 'forMs' | 'warmUpMs' | 'metrics' | 'say'>,
 ): Promise<readonly Row[]> {
   const ends: (() => unknown)[] = []
   const bench: Bench = {

@@ -3,9 +3,9 @@
 
 import type { Patches } from 'mutative'
 import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
-import { typeOfActor } from '../../../mesh/ids.ts'
-import { methodRan } from '../../api/channels.ts'
-import { tracing } from '../../tracing.ts'
+import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
+import { type MethodRan, methodRan } from '../../api/channels.ts'
+import { type RunSpan, tracing } from '../../tracing.ts'
 import type { AgendaDraft } from '../agenda/agenda-draft.ts'
 import { isWanted } from '../agenda/alarms.ts'
 import {
@@ -23,7 +23,7 @@ import type { AnsweredCalls } from './answered-calls.ts'
 import { isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
 import type { Job, Jobs } from './jobs.ts'
-import { measured } from './measured.ts'
+import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once, type ReadState } from './output-gate.ts'
 import { runSystemCall } from './system-calls.ts'
 
@@ -52,6 +52,8 @@ export class Execution {
   #running = 0
   #writing = 0
   #spoiled = false
+  /** Made on demand. */
+  #name: string | undefined
 
   constructor(init: ExecutionInit) {
     this.#init = init
@@ -188,7 +190,7 @@ export class Execution {
     gate: () => Promise<void>,
     agenda: AgendaDraft | undefined,
   ): Outcome | Promise<Outcome> {
-    const { entry, jobs, services, executor } = this.#init
+    const { jobs, services, executor } = this.#init
     const { deadline, cancellation } = job
     const { id, floors, method, args, chain: callers, actor } = job.frame
     const chain = [...callers, actor]
@@ -202,7 +204,34 @@ export class Execution {
     const run = (): Outcome | Promise<Outcome> => executor.run({ kind, method, args, base, scope })
     const outcome = this.#busy(run, job, kind === 'write')
     if (!methodRan.hasSubscribers && span === undefined) return outcome
-    return measured(outcome, job, since, { entry, clock: services.clock, span })
+    const measured = (done: Outcome): Outcome => {
+      this.#measure(job, since, span, 'error' in done ? done.error : undefined)
+      return done
+    }
+    if (!(outcome instanceof Promise)) return measured(outcome)
+    return outcome.then(measured, (lost: unknown) => {
+      this.#measure(job, since, span, 'INTERRUPTED')
+      throw lost
+    })
+  }
+
+  /** A method has returned: ends its span, and publishes its run. */
+  #measure({ frame, alarm, deadline }: Job, since: number, span?: RunSpan, error?: Failure): void {
+    span?.end(error && errorType(error))
+    if (!methodRan.hasSubscribers) return
+    const { entry, info, services } = this.#init
+    this.#name ??= nameOfActor(entry.key)
+    // Listeners look the peer and the type up, which is fast if they are the very same strings each time.
+    const run: MethodRan = {
+      peer: services.mesh.self,
+      type: info.name,
+      name: this.#name,
+      method: frame.method,
+      by: alarm === undefined ? 'call' : 'alarm',
+      waitedMs: since - (deadline - frame.leftMs),
+      durationMs: services.clock.now() - since,
+    }
+    publishRun(entry, run, error)
   }
 
   /** Counts the work as running until it has returned. */

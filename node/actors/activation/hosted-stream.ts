@@ -18,7 +18,7 @@ import { type Executor, ExecutorLost, type GeneratorRun, type Version } from '..
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { STREAM_BYTES, STREAM_ITEMS, STREAM_SILENT_MS } from '../messages/stream-limits.ts'
-import { publishRun } from './measured.ts'
+import { actorHere, publishRun } from './measured.ts'
 
 export interface HostedStreamInit {
   readonly entry: ActorEntry
@@ -96,6 +96,7 @@ export class HostedStream {
     }
     if (methodRan.hasSubscribers) {
       const run = {
+        ...actorHere(entry),
         method: frame.method,
         by: 'stream',
         waitedMs: 0,
