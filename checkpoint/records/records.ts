@@ -284,8 +284,19 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
   const lines = (version >= VERSION ? header.slice(1) : header) as readonly HeaderLine[]
   const entries = lines.map((line): AnyEntry => {
     const [actor, incarnation, epoch, sequence, kind, part, parts, length, note] = line
-    const numbers = { actor, incarnation, epoch, sequence, kind: KINDS[kind]!, part, parts }
-    const entry = { ...numbers, offset, length, note, at }
+    const entry = {
+      actor,
+      incarnation,
+      epoch,
+      sequence,
+      kind: KINDS[kind]!,
+      part,
+      parts,
+      offset,
+      length,
+      note,
+      at,
+    }
     offset += length
     return entry
   })

@@ -10,4 +10,8 @@ export function classKey(wanted: JournalClass): string {
   return JSON.stringify([wanted.level, wanted.keepers, labels, peers])
 }
 
-export const sameClass = (a: JournalClass, b: JournalClass): boolean => a === b || classKey(a) === classKey(b)
+/** A recovery asks this for each actor, so usual classes need no key. */
+export function sameClass(a: JournalClass, b: JournalClass): boolean {
+  if (a.level !== b.level || a.keepers !== b.keepers) return false
+  return a === b || (a.labels ?? a.peers ?? b.labels ?? b.peers) === undefined || classKey(a) === classKey(b)
+}

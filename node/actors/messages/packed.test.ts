@@ -20,6 +20,7 @@ const call: fc.Arbitrary<CallFrame> = fc.record({
   args: bytes,
   leftMs: count,
 })
+const again = fc.tuple(call, count).map(([frame, lost]): CallFrame => ({ ...frame, lost }))
 const result: fc.Arbitrary<Frame> = fc.record({
   t: fc.constant('answer' as const),
   token: text,
@@ -29,7 +30,7 @@ const result: fc.Arbitrary<Frame> = fc.record({
 describe('packed frames', () => {
   test('the usual call and its result come back unchanged', () => {
     fc.assert(
-      fc.property(fc.oneof(call, result), (frame) => {
+      fc.property(fc.oneof(call, again, result), (frame) => {
         expect(readBody(pack(frame))).toEqual(frame)
       }),
     )
@@ -42,7 +43,6 @@ describe('packed frames', () => {
       { system: true },
       { durability: 'synced' },
       { receipt: true },
-      { lost: 1 },
       { chain: ['A/a'] },
       { id: { ...usual!.id, path: 'a.0' } },
       { actor: 'x'.repeat(3000) },
@@ -54,7 +54,7 @@ describe('packed frames', () => {
 
   test('incomplete bytes are not a frame', () => {
     fc.assert(
-      fc.property(call, fc.nat(), (frame, at) => {
+      fc.property(fc.oneof(call, again), fc.nat(), (frame, at) => {
         const whole = pack({ ...frame, args: new Uint8Array() })!
         expect(readBody(whole.subarray(0, at % whole.length))).toBeUndefined()
       }),

@@ -7,6 +7,8 @@ import { type CallFrame, type Frame, readFrame } from './frames.ts'
 
 const CALL = 1
 const RESULT = 2
+/** A call whose earlier host was lost. Thousands of them can come at once. */
+const CALL_AGAIN = 3
 /** The limit for all texts of a frame together. Frames with longer ones travel as plain data. */
 const MOST_CHARACTERS = 2000
 /** A character takes three bytes at most. Each text begins with its length, and numbers take at most eight bytes. */
@@ -25,11 +27,12 @@ export function pack(body: unknown): Uint8Array | undefined {
   end = 0
   if (frame.t === 'call') {
     if (!isUsual(frame) || frame.args.length > MOST_BYTES) return undefined
-    const { token, id, floors, actor, incarnation, epoch, method, args, leftMs } = frame
+    const { token, id, floors, actor, incarnation, epoch, method, args, leftMs, lost } = frame
     if (token.length + id.caller.length + actor.length + method.length > MOST_CHARACTERS) return undefined
-    head[end++] = CALL
+    head[end++] = lost === undefined ? CALL : CALL_AGAIN
     for (const text of [token, id.caller, actor, method]) putText(text)
     for (const count of [id.n, floors.own, floors.all, incarnation, epoch, Math.ceil(leftMs)]) putCount(count)
+    if (lost !== undefined) putCount(lost)
     return withHead(args)
   }
   if (frame.t !== 'answer' || frame.answer.kind !== 'result') return undefined
@@ -48,10 +51,8 @@ function withHead(value: Uint8Array): Uint8Array {
   return bytes
 }
 
-const isUsual = ({ id, chain, series, system, durability, receipt, lost, trace }: CallFrame): boolean =>
-  id.path === '' &&
-  chain.length === 0 &&
-  (series ?? system ?? durability ?? receipt ?? lost ?? trace) === undefined
+const isUsual = ({ id, chain, series, system, durability, receipt, trace }: CallFrame): boolean =>
+  id.path === '' && chain.length === 0 && (series ?? system ?? durability ?? receipt ?? trace) === undefined
 
 function putText(text: string): void {
   const length = head.write(text, end + 2)
@@ -86,9 +87,23 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const incarnation = reader.count()
   const epoch = reader.count()
   const leftMs = reader.count()
+  const lost = bytes[0] === CALL_AGAIN ? reader.count() : undefined
   const args = reader.rest()
-  if (bytes[0] !== CALL || !reader.isWhole) return undefined
-  return { t: 'call', token, id, floors, chain: [], actor, incarnation, epoch, method, args, leftMs }
+  if ((bytes[0] !== CALL && lost === undefined) || !reader.isWhole) return undefined
+  const call: CallFrame = {
+    t: 'call',
+    token,
+    id,
+    floors,
+    chain: [],
+    actor,
+    incarnation,
+    epoch,
+    method,
+    args,
+    leftMs,
+  }
+  return lost === undefined ? call : { ...call, lost }
 }
 
 class Reader {
