@@ -3,7 +3,7 @@
 import { importActors } from '../../node/actors-module.ts'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import { createNode } from '../../node/index.ts'
-import { report } from '../../node/metrics/instruments.ts'
+import { makeInstruments } from '../../node/metrics/instruments.ts'
 import { measuredNodes } from '../../node/metrics/offer.ts'
 import { PrometheusMeter } from '../../node/metrics/prometheus.ts'
 import { drive, each, type Plan, payload } from '../harness/drive.ts'
@@ -169,11 +169,13 @@ export const usage = (): {
   return { cpuUs: user + system, rss: process.memoryUsage().rss, ...messages }
 }
 
+/** Made once, as in a real peer. V8 would compile again for new listeners. */
+const startMetrics = makeInstruments(new PrometheusMeter(), () => measuredNodes)
 let endMetrics: (() => void) | undefined
 /** Measures as `mesh node --metrics` does, or stops that. True if this changed anything. */
 export function keepMetrics(isWanted: boolean): boolean {
   if (isWanted === (endMetrics !== undefined)) return false
   endMetrics?.()
-  endMetrics = isWanted ? report(new PrometheusMeter(), () => measuredNodes) : undefined
+  endMetrics = isWanted ? startMetrics() : undefined
   return true
 }

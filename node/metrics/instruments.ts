@@ -1,7 +1,7 @@
 // All metrics of the mesh, with their names and units (docs/observing.md lists them). They follow OpenTelemetry's
 // conventions. An actor's name is never an attribute, because there may be millions.
 
-import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { ChannelMessages } from '../api/channels.ts'
 import { TIME_BOUNDS_MS } from '../api/figures.ts'
 import { ByMethod } from '../measure/by-method.ts'
@@ -145,7 +145,13 @@ export const attributesOfCall = ({ type, method, error }: Called): Attributes =>
 })
 
 /** Reports all metrics of these nodes to the meter, until the returned function is called. */
-export function report(meter: Meter, nodes: () => Iterable<MeasuredNode>): () => void {
+export const report = (meter: Meter, nodes: () => Iterable<MeasuredNode>): Stop =>
+  makeInstruments(meter, nodes)()
+
+type Stop = () => void
+
+/** Returns the function that starts the reports. They can be started again after a stop. */
+export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode>): () => Stop {
   const served = meter.createHistogram('rpc.server.call.duration', {
     ...TIMES,
     description: 'Runs of methods by calls, sends and alarms, without the wait before.',
@@ -183,47 +189,47 @@ export function report(meter: Meter, nodes: () => Iterable<MeasuredNode>): () =>
   /** The same objects for all successful calls of a method, so that a meter recognises them at once. */
   const attributes = (call: Called) =>
     (call.error === undefined && known.at(call.type, call.method)) || attributesOf(call)
+  const isMeasured = (peer: string): boolean => {
+    for (const node of nodes()) if (node.peer === peer) return true
+    return false
+  }
+  // Each listener checks the peer itself: V8 cannot optimise a wrapper that all five share.
   const listeners: Listeners = {
-    'actor-mesh:call': (call) => called.record(call.durationMs / 1000, attributes(call).call),
+    'actor-mesh:call': (call) => {
+      if (isMeasured(call.peer)) called.record(call.durationMs / 1000, attributes(call).call)
+    },
     'actor-mesh:execute': (run) => {
+      if (!isMeasured(run.peer)) return
       const { call, type } = attributes(run)
       if (run.by === 'stream') return streams.add(1, call)
       served.record(run.durationMs / 1000, call)
       waited.record(run.waitedMs / 1000, type)
     },
-    'actor-mesh:append': ({ durationMs }) => appended.record(durationMs / 1000),
-    'actor-mesh:activation': ({ type, durationMs }) =>
-      activated.record(durationMs / 1000, { 'actor_mesh.actor.type': type }),
-    'actor-mesh:recovery': ({ durationMs }) => {
-      if (durationMs !== undefined) recovered.record(durationMs / 1000)
+    'actor-mesh:append': ({ peer, durationMs }) => {
+      if (isMeasured(peer)) appended.record(durationMs / 1000)
+    },
+    'actor-mesh:activation': ({ peer, type, durationMs }) => {
+      if (isMeasured(peer)) activated.record(durationMs / 1000, { 'actor_mesh.actor.type': type })
+    },
+    'actor-mesh:recovery': ({ peer, durationMs }) => {
+      if (isMeasured(peer) && durationMs !== undefined) recovered.record(durationMs / 1000)
     },
   }
-  const isMeasured = (peer: string): boolean => {
-    for (const node of nodes()) if (node.peer === peer) return true
-    return false
-  }
-  const stops = [listenTo(listeners, isMeasured), observeOn(meter, nodes)]
+  const channels = Object.entries(listeners) as [string, ChannelListener][]
+  const { observe, instruments } = makeObserved(meter, nodes)
   return () => {
-    for (const stop of stops) stop()
+    for (const [name, listener] of channels) subscribe(name, listener)
+    meter.addBatchObservableCallback(observe, instruments)
+    return () => {
+      for (const [name, listener] of channels) unsubscribe(name, listener)
+      meter.removeBatchObservableCallback(observe, instruments)
+    }
   }
 }
 
 type Listeners = { readonly [Name in keyof ChannelMessages]: (message: ChannelMessages[Name]) => void }
 
-function listenTo(listeners: Listeners, isMeasured: (peer: string) => boolean): () => void {
-  const heard = Object.entries(listeners).map(([name, listener]) => {
-    const hear = (message: unknown): void => {
-      if (isMeasured((message as { readonly peer: string }).peer)) listener(message as never)
-    }
-    subscribe(name, hear)
-    return () => unsubscribe(name, hear)
-  })
-  return () => {
-    for (const stop of heard) stop()
-  }
-}
-
-function observeOn(meter: Meter, nodes: () => Iterable<MeasuredNode>): () => void {
+function makeObserved(meter: Meter, nodes: () => Iterable<MeasuredNode>) {
   const observed = OBSERVED.map(({ name, isCounter, unit, description, values }) => {
     const options = { unit, description }
     const instrument = isCounter
@@ -244,6 +250,5 @@ function observeOn(meter: Meter, nodes: () => Iterable<MeasuredNode>): () => voi
     }
     await Promise.all(all.map(observeNode))
   }
-  meter.addBatchObservableCallback(observe, instruments)
-  return () => meter.removeBatchObservableCallback(observe, instruments)
+  return { observe, instruments }
 }
