@@ -3,6 +3,7 @@
 
 import type { CallFloors, CallId } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
+import { BusyMap } from './busy-map.ts'
 
 /** Identifies a call, wherever it is sent. `floors` returns the present floors, and is called at each sending. */
 export interface CallIdentity {
@@ -16,8 +17,8 @@ export class CallNumbers {
   /** The lowest unanswered number, or the next one. An iterator would skip all deleted entries for each call. */
   #lowest = 1
   /** Unanswered numbers with their actors, ascending. */
-  readonly #open = new Map<number, ActorKey>()
-  readonly #perActor = new Map<ActorKey, Set<number>>()
+  readonly #open = new BusyMap<number, ActorKey>()
+  readonly #perActor = new BusyMap<ActorKey, Set<number>>()
 
   constructor(mesh: { readonly boot: BootId }) {
     this.#mesh = mesh
@@ -38,7 +39,7 @@ export class CallNumbers {
     if (actor === undefined) return
     this.#open.delete(n)
     if (n === this.#lowest)
-      this.#lowest = this.#open.has(n + 1) ? n + 1 : (first(this.#open.keys()) ?? this.#next)
+      this.#lowest = this.#open.get(n + 1) !== undefined ? n + 1 : (first(this.#open.keys()) ?? this.#next)
     const numbers = this.#perActor.get(actor)
     numbers?.delete(n)
     if (numbers?.size === 0) this.#perActor.delete(actor)

@@ -14,6 +14,7 @@ import { MAX_TIMEOUT_MS } from '../../timing.ts'
 import { tracing } from '../../tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
+import { BusyMap } from './busy-map.ts'
 import { about, cancelled, tooDeep } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
@@ -33,9 +34,9 @@ type Arguments = readonly unknown[] | Uint8Array
 export class Client {
   readonly #services: CallServices
   readonly #limits: RuntimeLimits
-  readonly #calls = new Set<OutgoingCall | OutgoingStream>()
+  readonly #calls = new BusyMap<OutgoingCall | OutgoingStream, true>()
   /** Calls of agendas. Their actors wait for them; nobody else here does. */
-  readonly #deliveries = new Set<OutgoingCall>()
+  readonly #deliveries = new BusyMap<OutgoingCall, true>()
   readonly #unanswered: Unanswered
   /** One timer for all open calls, because most are answered long before it fires. */
   #timer: { readonly at: number; readonly cancel: () => void } | undefined
@@ -156,7 +157,7 @@ export class Client {
       if (scope !== undefined) await pass(scope, common)
       const wait = (call: Waiting): (() => void) => waitFor(call, scope, target)
       stream = new OutgoingStream(this.#services, { ...common, wait })
-      this.#calls.add(stream)
+      this.#calls.set(stream, true)
       for await (const bytes of stream.items()) yield itemOf(bytes)
     } catch (error) {
       throw about(target.key, error)
@@ -243,8 +244,8 @@ export class Client {
   }
 
   *#all(): Iterable<OutgoingCall | OutgoingStream> {
-    yield* this.#calls
-    yield* this.#deliveries
+    yield* this.#calls.keys()
+    yield* this.#deliveries.keys()
   }
 
   #encode(target: Target, method: string, args: Arguments): Uint8Array {
@@ -278,8 +279,8 @@ export class Client {
     })
   }
 
-  #send(call: OutgoingCall, among: Set<OutgoingCall | OutgoingStream>, done: OnCallEnd): void {
-    among.add(call)
+  #send(call: OutgoingCall, among: BusyMap<OutgoingCall | OutgoingStream, true>, done: OnCallEnd): void {
+    among.set(call, true)
     outside(() => {
       call.start((result, error) => {
         among.delete(call)
