@@ -637,7 +637,7 @@ describe('a peer that returns from a cut causes little gossip', () => {
       })
       expect(sent(effects, 'pong')[0]?.message).toHaveProperty('facts.0.incarnation', 1)
       expect(published(effects)).toHaveLength(count)
-      expect(published([...effects, ...bench.run(2500, ['b'])])).toContainEqual(fact('a', { incarnation: 1 }))
+      expect(published([...effects, ...bench.run(900, ['b'])])).toContainEqual(fact('a', { incarnation: 1 }))
     },
   )
 

@@ -1,9 +1,9 @@
-// What this peer says of itself. It publishes each change at once, but not more often than others can bear.
+// What this peer says of itself. It publishes each change soon, but not more often than others can bear.
 
 import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
 import { isSane, outrank, renew, sameDescription } from './facts.ts'
-import { REPUBLISH_MS, SELF_PUBLISH_GAP_MS } from './settings.ts'
+import { SELF_PUBLISH_GAP_MS } from './settings.ts'
 import type { Fact, PeerDescription } from './types.ts'
 import type { View } from './view.ts'
 
@@ -61,9 +61,18 @@ export class OwnFact {
     if (answer === undefined) return
     // To be suspected while alive is a sign of being slow oneself.
     if (fact.boot === own.boot && fact.liveness !== 'alive') this.#env.health.worse()
-    // A peer that returns from a cut accuses everybody at once. Pongs and views answer it, so gossip need not hurry.
-    const isStale = fact.boot === own.boot && this.#view.table.fact(fact.by)?.liveness === 'dead'
-    this.#change(answer, isStale ? REPUBLISH_MS * (0.5 + this.#env.random()) : 0)
+    const { settings, random } = this.#env
+    const isStale = fact.boot === own.boot && this.#isBackFromCut(fact.by)
+    this.#change(answer, isStale ? settings.suspicionMinMs * 0.4 * (1 + random()) : 0)
+  }
+
+  /**
+   * Such a peer accuses everybody at once. Pongs and views answer it, so the gossip of the accused can be spread out, as
+   * long as it comes before a suspicion ends.
+   */
+  #isBackFromCut(accuser: PeerId): boolean {
+    const { table } = this.#view
+    return table.fact(accuser)?.liveness === 'dead' && 2 * table.liveCount > table.members().length
   }
 
   publish(): void {

@@ -61,6 +61,8 @@ interface Probe {
   /** The peers that were asked for help, and how many of them have answered anything. */
   asked: readonly PeerId[]
   answers: number
+  /** It began again over a new link. That happens once, so that a flapping link cannot prolong it. */
+  isRepeated?: true
 }
 
 /** A probe on behalf of another peer. */
@@ -118,10 +120,11 @@ export class Prober {
   /** There is a new link to that boot. Its open probe begins again, because its ping had no link, or went over the old one. */
   relinked(target: PeerId, boot: BootId): void {
     const probe = this.#probes.get(target)
-    const deadline = this.#env.now + this.#timeoutMs()
-    if (probe?.boot !== boot || deadline > probe.limit) return
+    if (probe?.boot !== boot || probe.isRepeated) return
+    probe.isRepeated = true
+    probe.answers = 0
     probe.stage = 'direct'
-    probe.deadline = deadline
+    probe.deadline = this.#env.now + this.#timeoutMs()
     this.ping(target, probe.seq)
   }
 

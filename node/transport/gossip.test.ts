@@ -48,17 +48,20 @@ async function pair() {
     }, 10_000)
   const first = await connect()
   await exchange('first')
-  return { gossip, first, connect, exchange }
+  return { gossip, other, first, connect, exchange }
 }
 
 it('G5 gossip moves to a new connection, and stays there when the old one ends', async () => {
-  const { gossip, first, connect, exchange } = await pair()
+  const { gossip, other, first, connect, exchange } = await pair()
+  // A dead connection does not report that the other side has closed its streams.
+  for (const stream of other.node.getConnections()[0]!.streams) stream.close = async () => {}
   const second = await connect()
   await exchange('second')
   expect(second.streams).toHaveLength(2)
   gossip.dismiss(first)
   first.abort(new Error('it has been dead for a while'))
   await exchange('third')
+  await exchange('fourth')
 })
 
 it.each(['inbound', 'outbound'])('G3 a lost %s stream is made again on the same connection', async (lost) => {

@@ -6,8 +6,8 @@
 //    subscription, and never publish to that peer again.
 // G2 Every message has a MAC under the mesh secret over its sender and content, beside the sender's signature. So a
 //    stranger's message is dropped even if it gets in.
-// G3 For a peer with an open link, there must be a stream to it, and it must be subscribed. Otherwise the streams of
-//    gossip are reset, which makes both sides begin again (`tick`). The connection stays, because calls use it.
+// G3 For a peer with an open link, there must be a stream each way, and it must be subscribed. Otherwise the streams
+//    of gossip are reset, which makes both sides begin again (`tick`). The connection stays, because calls use it.
 // G4 The message listener never throws, because that would stall the peer's whole stream.
 // G5 A peer's new connection replaces its old one, which may still look open. The end of the old one changes nothing.
 
@@ -67,7 +67,8 @@ export class Gossip {
       logger: components.logger,
       registrar: this.#gate(components.registrar),
     })
-    return this.#pubsub
+    // G5: gossipsub would forget a peer when any of its streams fails, even one of an earlier connection.
+    return Object.assign(this.#pubsub, { handlePeerReadStreamError: () => {} })
   }
 
   /** After libp2p has started. */
@@ -107,7 +108,8 @@ export class Gossip {
     for (const [peer, open] of this.#open) {
       const { connection } = open
       const streams = connection.streams.filter((stream) => this.#isOurs(stream))
-      const healthy = subscribed.has(peer) && new Set(streams.map(({ direction }) => direction)).size === 2
+      const working = streams.filter(({ writeStatus }) => writeStatus === 'writable')
+      const healthy = subscribed.has(peer) && new Set(working.map(({ direction }) => direction)).size === 2
       open.missing = healthy ? 0 : open.missing + 1
       if (open.missing % GOSSIP_RETRY_TICKS !== GOSSIP_PATIENT_TICKS) continue
       this.#init.debug(`gossip with ${peer} begins again`)

@@ -1,6 +1,6 @@
 // Addresses that people gave, where a peer of the mesh is or will be. Its ID is known only when it answers.
 //
-// S1 Each address is dialled at least once, and then again as long as a peer is missing.
+// S1 Each address is dialled at least once, and then again as long as a peer is missing, here or by S4.
 // S2 A name stands for all its present addresses, because the whole mesh may be behind one name.
 // S3 An address is not dialled while its peer has a link, and an address that hangs delays no other.
 // S4 Once a peer was met, the addresses that links/redial.ts dials anyway are left to it.
