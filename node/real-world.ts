@@ -1,6 +1,7 @@
 // The only real clock and the only real source of randomness.
 
 import { randomBytes } from 'node:crypto'
+import { performance } from 'node:perf_hooks'
 import type { Random } from '../mesh/env.ts'
 import type { Clock } from './ports.ts'
 

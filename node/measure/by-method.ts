@@ -7,6 +7,10 @@ export class ByMethod<Value> {
   readonly values: Value[] = []
   readonly #types = new Map<string, Map<string, Value>>()
   readonly #make: (type: string, method: string) => Value
+  /** Calls are cheapest, and a look-up counts most, where one method is called again and again. */
+  #lastType: string | undefined
+  #lastMethod: string | undefined
+  #last: Value | undefined
 
   constructor(make: (type: string, method: string) => Value) {
     this.#make = make
@@ -14,6 +18,15 @@ export class ByMethod<Value> {
 
   /** Makes the value if it is missing. Undefined if the table is full. */
   at(type: string, method: string): Value | undefined {
+    if (type !== this.#lastType || method !== this.#lastMethod) {
+      this.#last = this.#find(type, method)
+      this.#lastType = type
+      this.#lastMethod = method
+    }
+    return this.#last
+  }
+
+  #find(type: string, method: string): Value | undefined {
     const methods = this.#types.get(type)
     const known = methods?.get(method)
     if (known !== undefined || this.values.length >= MAX_METHODS) return known

@@ -189,9 +189,12 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
   /** The same objects for all successful calls of a method, so that a meter recognises them at once. */
   const attributes = (call: Called) =>
     (call.error === undefined && known.at(call.type, call.method)) || attributesOf(call)
+  /** Most processes have one node. */
+  let lastMeasured: string | undefined
   const isMeasured = (peer: string): boolean => {
-    for (const node of nodes()) if (node.peer === peer) return true
-    return false
+    if (peer === lastMeasured) return true
+    for (const node of nodes()) if (node.peer === peer) lastMeasured = peer
+    return peer === lastMeasured
   }
   // Each listener checks the peer itself: V8 cannot optimise a wrapper that all five share.
   const listeners: Listeners = {

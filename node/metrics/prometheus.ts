@@ -28,6 +28,8 @@ class Metric {
   readonly #series = new Map<string, Series>()
   /** Most values come with an object of attributes that came before. */
   readonly #known = new WeakMap<Attributes, Series>()
+  #lastAttributes: Attributes | undefined
+  #last: Series | undefined
 
   constructor(kind: Kind, name: string, { unit, description, advice }: InstrumentOptions) {
     this.#name = `${name.replace(/\W/g, '_')}${UNITS[unit] ?? ''}${kind === 'counter' ? '_total' : ''}`
@@ -49,11 +51,14 @@ class Metric {
   }
 
   #at(attributes = NONE): Series {
+    if (attributes === this.#lastAttributes) return this.#last!
     let series = this.#known.get(attributes)
     if (series === undefined) {
       series = this.#find(attributes)
       this.#known.set(attributes, series)
     }
+    this.#lastAttributes = attributes
+    this.#last = series
     return series
   }
 

@@ -40,6 +40,8 @@ function after<T>(value: T | Promise<T>, then: (value: T) => void): Later {
   return undefined
 }
 
+const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
+
 export interface ExecutionInit extends HookParts {
   readonly jobs: Jobs
   readonly answeredCalls: AnsweredCalls
@@ -47,13 +49,22 @@ export interface ExecutionInit extends HookParts {
   readonly returned: () => void
 }
 
+/** What all measured runs of an actor need. Listeners compare the texts, which is fast if they are the very same strings. */
+const measuredOf = ({ entry, info, services }: ExecutionInit) => ({
+  peer: services.mesh.self,
+  type: info.name,
+  name: nameOfActor(entry.key),
+  entry,
+  clock: services.clock,
+})
+
 export class Execution {
   readonly #init: ExecutionInit
   #running = 0
   #writing = 0
   #spoiled = false
   /** Made on demand. */
-  #name: string | undefined
+  #measured: ReturnType<typeof measuredOf> | undefined
 
   constructor(init: ExecutionInit) {
     this.#init = init
@@ -204,32 +215,40 @@ export class Execution {
     const run = (): Outcome | Promise<Outcome> => executor.run({ kind, method, args, base, scope })
     const outcome = this.#busy(run, job, kind === 'write')
     if (!methodRan.hasSubscribers && span === undefined) return outcome
-    const measured = (done: Outcome): Outcome => {
-      this.#measure(job, since, span, 'error' in done ? done.error : undefined)
+    if (outcome instanceof Promise) return this.#measureLater(job, since, span, outcome)
+    this.#measure(job, since, span, failureOf(outcome))
+    return outcome
+  }
+
+  async #measureLater(
+    job: Job,
+    since: number,
+    span: RunSpan | undefined,
+    outcome: Promise<Outcome>,
+  ): Promise<Outcome> {
+    let failure: Failure | undefined = 'INTERRUPTED'
+    try {
+      const done = await outcome
+      failure = failureOf(done)
       return done
+    } finally {
+      this.#measure(job, since, span, failure)
     }
-    if (!(outcome instanceof Promise)) return measured(outcome)
-    return outcome.then(measured, (lost: unknown) => {
-      this.#measure(job, since, span, 'INTERRUPTED')
-      throw lost
-    })
   }
 
   /** A method has returned: ends its span, and publishes its run. */
   #measure({ frame, alarm, deadline }: Job, since: number, span?: RunSpan, error?: Failure): void {
     span?.end(error && errorType(error))
-    if (!methodRan.hasSubscribers) return
-    const { entry, info, services } = this.#init
-    this.#name ??= nameOfActor(entry.key)
-    // Listeners look the peer and the type up, which is fast if they are the very same strings each time.
+    this.#measured ??= measuredOf(this.#init)
+    const { peer, type, name, entry, clock } = this.#measured
     const run: MethodRan = {
-      peer: services.mesh.self,
-      type: info.name,
-      name: this.#name,
+      peer,
+      type,
+      name,
       method: frame.method,
       by: alarm === undefined ? 'call' : 'alarm',
       waitedMs: since - (deadline - frame.leftMs),
-      durationMs: services.clock.now() - since,
+      durationMs: clock.now() - since,
     }
     publishRun(entry, run, error)
   }
