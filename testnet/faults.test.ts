@@ -99,10 +99,12 @@ test('a copy of a frozen peer does not replace it, and the original continues wh
   copy.on('warning', ({ code, text }) => warnings.push(`${code} ${text}`))
   await copy.closed
   expect(warnings.join()).toMatch(/STOPPED .*is still running/)
+  // The others take the actors of the frozen peer over. Its own calls would expire if it woke up in the middle of that.
+  await addToAll(net, 'during', running(net))
   net.thaw(1)
   await net.settled()
   await addToAll(net, 'after', running(net))
-  await expectTokens(net, ['before', 'after'], 1)
+  await expectTokens(net, ['before', 'during', 'after'], 1)
 })
 
 test('the whole mesh is killed at once and started again', async () => {

@@ -33,6 +33,14 @@ test('settled: the running peers see exactly each other and name one of them hea
   expect(isSettled([])).toBe(false)
 })
 
+test('not settled: a peer does not know yet that the others have replaced it', () => {
+  const report = { boot: FAKE_STATUS.boot } as PeerSnapshot['reports'][number]
+  const head = { ...seen(['A', 'B']), reports: [report] }
+  const renewed = (snapshot: PeerSnapshot) => ({ ...snapshot, status: { ...snapshot.status, boot: 'new' } })
+  expect(isSettled([view('A', renewed(head)), view('B', seen(['A', 'B']))])).toBe(false)
+  expect(isSettled([view('A', renewed(head)), view('B', renewed(seen(['A', 'B'])))])).toBe(true)
+})
+
 test('whole: every actor runs on a live peer and has its keepers on live peers', () => {
   const peer = (peerId: string) => ({ peerId, name: peerId })
   const actor = { ...FAKE_ACTORS[0]!, peer: peer('A'), keepers: ['A', 'B', 'C'].map(peer) }

@@ -37,18 +37,25 @@ export const answering = (views: readonly PeerView[]): readonly AnsweringPeer[] 
 export const aliveIn = (seen: PeerSnapshot): readonly string[] =>
   seen.members.filter((member) => member.liveness === 'alive').map((member) => member.peerId)
 
-/** Every running peer answers, is admitted, sees exactly the running peers, and all name one head. */
+/**
+ * Every running peer answers, is admitted, sees exactly the running peers, and all name one head. A peer that the others
+ * have replaced is not admitted, even if it has not heard of that yet.
+ */
 export function isSettled(views: readonly PeerView[]): boolean {
   const up = views.filter((view) => view.process === 'running')
   const heads = new Set(up.map((view) => view.seen?.status.head?.peerId))
   const ids = up.map((view) => view.peerId).sort()
+  const replaced = new Set<string>(answering(up).flatMap(({ seen }) => seen.reports.map(({ boot }) => boot)))
   return (
     up.length > 0 &&
     heads.size === 1 &&
     ids.includes([...heads][0]) &&
     answering(up).length === up.length &&
     answering(up).every(
-      ({ seen }) => seen.status.admitted && String([...aliveIn(seen)].sort()) === String(ids),
+      ({ seen }) =>
+        seen.status.admitted &&
+        !replaced.has(seen.status.boot) &&
+        String([...aliveIn(seen)].sort()) === String(ids),
     )
   )
 }
