@@ -136,3 +136,20 @@ test('keeper K8 oldDiskAfterAnother: an old disk that returns after an empty one
   expect(on.mesh.disks.get(first!)!.storeId).not.toBe(image.facts?.storeId)
   expect(on.oracle.ended.get(journal.key)).toBeGreaterThanOrEqual(acknowledged)
 })
+
+test('a host that starts again before anybody misses it is reported as started again, not as cut off', async () => {
+  const on = await stage(23, 5)
+  const host = on.ids[3]!
+  const { boot } = on.driver(host)
+  // The new boot is seen, but not admitted before the old one is recovered.
+  on.mesh.network.fate = (from, _to, { kind }) => (from === host && kind === 'cmd' ? 'lost' : 0)
+  for (const id of on.ids) if (id !== host) on.mesh.network.cut(host, id, 'unnoticed')
+  on.mesh.kill(host)
+  const started = on.start(host)
+  on.mesh.network.heal()
+  await started
+  const report = () => on.registry.reports.find((each) => each.boot === boot)
+  await on.mesh.until('the old boot is recovered', () => report() !== undefined)
+  expect(report()?.cause).toBe('its peer started again')
+  await on.whole()
+})

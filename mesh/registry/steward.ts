@@ -27,6 +27,7 @@ export interface StewardParts extends Parts {
 const REGISTRY_GROWTH = 2
 
 const CUT_OFF = 'its peer has no working link to most of its keepers'
+const STARTED_AGAIN = 'its peer started again'
 const LOSS_ACCEPTED = 'the loss of its missing copies was accepted'
 
 export class Steward {
@@ -263,7 +264,7 @@ export class Steward {
     const { env, membership, head } = this.#parts
     const peer = peerOfBoot(boot)
     if (lossAccepted) return { cause: LOSS_ACCEPTED, force: 'newer-boot' }
-    if (status === 'superseded') return { cause: 'its peer started again', force: 'newer-boot' }
+    if (status === 'superseded') return { cause: STARTED_AGAIN, force: 'newer-boot' }
     if (boot === env.boot) return undefined
     const member = membership.get(peer)
     if (!member) {
@@ -274,7 +275,7 @@ export class Steward {
     }
     // A boot that the registry has never heard of is newer than all that it knows. An older one is only old news.
     if (member.boot !== boot && !state.boots.has(member.boot))
-      return { cause: 'its peer started again', force: 'newer-boot' }
+      return { cause: STARTED_AGAIN, force: 'newer-boot' }
     if (member.liveness === 'dead') {
       const hasEnded = membership.hasEnded(boot)
       if (!hasEnded && !membership.isSurelyDead(peer)) return undefined
@@ -308,10 +309,11 @@ export class Steward {
     const { follower, membership } = this.#parts
     const entry = follower.state?.boots.get(boot)
     if (entry?.lossAccepted) return LOSS_ACCEPTED
-    if (entry?.status === 'superseded') return 'its peer started again'
-    const liveness = membership.get(peerOfBoot(boot))?.liveness
-    if (liveness === 'left') return 'its peer left'
-    return liveness === 'alive' ? CUT_OFF : 'its peer is dead'
+    if (entry?.status === 'superseded') return STARTED_AGAIN
+    const member = membership.get(peerOfBoot(boot))
+    if (member?.liveness === 'left') return 'its peer left'
+    if (member?.liveness !== 'alive') return 'its peer is dead'
+    return member.boot === boot ? CUT_OFF : STARTED_AGAIN
   }
 
   #assignHomeless(state: RegistryState): void {
