@@ -7,7 +7,8 @@
 //  V2 No boot is fenced that has reached all running peers for SETTLED_MS, including those that ended meanwhile.
 //  V3 A call is answered within UNTOUCHED_MS, whatever happens elsewhere, if the caller is admitted, knows the actor's
 //     home and has reached it for SETTLED_MS, and the home has reached a majority of the actor's keepers for as long.
-//     When an actor moves, the time begins anew.
+//     When an actor moves, the time begins anew. While the founder alone keeps the registry, the home must reach it too:
+//     no other head could answer the command that opens the home's journal.
 //  V4 A call is answered within ANSWERED_MS of the last change of the network, and of each one less than SETTLED_MS
 //     before it, if the caller reaches a peer that can be head and the actor's home, and the home can write. If the home
 //     cannot write, the caller must reach a peer that can be head and write, because the actor moves there. A peer that
@@ -132,9 +133,10 @@ export class Availability {
     const writes = home !== null && this.#mayWrite(driver, entry) && reaches(home) < NEVER
     const { registry: known, admitted } = call.from.driver
     const knows = admitted && known?.actors.get(call.actor)?.epoch === entry.epoch
-    const untouched = writes && knows ? Math.max(contact.direct(from, home), reaches(home)) : NEVER
-    const { key, keepers } = driver.pointer!
+    const { key, keepers, term } = driver.pointer!
     const registry = keepers.map(({ peer }) => peer)
+    const opened = writes && term === 0 ? contact.majority(home, registry) : 0
+    const untouched = writes && knows ? Math.max(contact.direct(from, home), reaches(home), opened) : NEVER
     const informed = [...this.#mesh.peers.values()].filter((peer) => peer.driver.pointer?.key === key)
     const heads = [...this.#mesh.peers.keys()].map((id) => ({
       id,
