@@ -71,3 +71,14 @@ it.each(['inbound', 'outbound'])('G3 a lost %s stream is made again on the same 
   await exchange('second')
   expect(first.status).toBe('open')
 })
+
+it('G3 gossip begins again after a frame that is too long', async () => {
+  const { gossip, other, first } = await pair()
+  const lengthOf2MiB = Uint8Array.of(0x80, 0x80, 0x80, 0x01)
+  first.streams.find(({ direction }) => direction === 'outbound')!.send(lengthOf2MiB)
+  await vi.waitFor(() => {
+    for (const each of [gossip, other.gossip]) each.tick()
+    gossip.publish(Buffer.from('second'))
+    expect(other.heard).toContain('second')
+  }, 10_000)
+})

@@ -68,7 +68,12 @@ export class Gossip {
       registrar: this.#gate(components.registrar),
     })
     // G5: gossipsub would forget a peer when any of its streams fails, even one of an earlier connection.
-    return Object.assign(this.#pubsub, { handlePeerReadStreamError: () => {} })
+    const handlePeerReadStreamError = (error: Error, peer: object): void => {
+      const open = this.#open.get(String(peer))
+      // After a frame that it refuses, gossipsub reads no more, but the stream looks healthy. G3 repairs a forgotten peer.
+      if (open !== undefined && error.name.startsWith('Invalid')) this.#disconnect(open.connection)
+    }
+    return Object.assign(this.#pubsub, { handlePeerReadStreamError })
   }
 
   /** After libp2p has started. */
