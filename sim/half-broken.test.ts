@@ -110,6 +110,33 @@ describe('a peer is cut off for a while and returns', () => {
       expect(taken.longestMs).toBeLessThan(ANSWERED_MS)
       expect(again.longestMs).toBeLessThan(SERVED_AGAIN_MS)
     })
+
+  test.each([1, 2])(
+    'view M7: the verdicts of %i do not count at a head that cannot ask the accused',
+    async (count) => {
+      const at = await populated()
+      const { clock, network } = at.mesh
+      const [accused, ...rest] = at.others(at.head)
+      const returning = rest.slice(0, count)
+      cutPairs(network, between([at.head], [accused!]))
+      await clock.run(CUT_MS)
+      const mend = cutPairs(network, between(returning, at.others(...returning)))
+      await clock.run(CUT_MS)
+      const before = at.live.map(({ events }) => events.length)
+      mend()
+      await clock.run(CUT_MS)
+      const deaths = at.live.flatMap(({ id, events }, n) =>
+        returning.includes(id)
+          ? []
+          : events
+              .slice(before[n])
+              .filter(
+                (each) => each.kind === 'peer' && each.after === 'dead' && !returning.includes(each.peer),
+              ),
+      )
+      expect(deaths).toEqual([])
+    },
+  )
 })
 
 describe('writes among the other peers take no longer than without a fault', () => {

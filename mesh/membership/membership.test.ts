@@ -284,14 +284,14 @@ test('who was wrong about one peer looks for the others again, once, before they
     fact('b'),
     fact('c'),
     fact('b', { liveness: 'dead', by: c }),
-    fact('c', { liveness: 'dead', by: b }),
+    fact('c', { liveness: 'dead', by: a }),
   )
   expect(bench.machine.isSurelyDead(b)).toBe(true)
   bench.now = 1000
   bench.hear(fact('c', { incarnation: 1 }))
   expect(bench.machine.isSurelyDead(b)).toBe(false)
   // Another one that comes and goes changes nothing.
-  bench.hear(fact('c', { incarnation: 1, liveness: 'dead', by: b }))
+  bench.hear(fact('c', { incarnation: 1, liveness: 'dead', by: a }))
   bench.now = 2500
   bench.hear(fact('c', { incarnation: 2 }))
   bench.run(600, ['d'])

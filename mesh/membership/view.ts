@@ -6,6 +6,8 @@
 // M6 If others call a peer dead, that is only an accusation. While the peer answers over its own link, it is at most
 //    suspect, and it is asked. So a peer that was cut off, and returns with the opinion that everybody is dead, changes
 //    nothing.
+// M7 The same holds without a link if the verdict's author is dead, or has only just returned. It was cut off itself, so
+//    its verdict says nothing about the accused.
 // M3 Only the peer itself can revive a dead boot (facts F2). The dead are forgotten only after forgetAfterMs, when no
 //    old message about them can still be on its way. If a peer is unknown, its death or departure is not entered.
 
@@ -51,6 +53,8 @@ export class View {
   readonly #ended = new Map<PeerId, BootId>()
   /** Since when the dead are looked for again: another one that was held dead for its silence turned out to live. */
   readonly #lookedFor = new Map<PeerId, number>()
+  /** When a dead peer was last found alive. */
+  readonly #returnedAt = new Map<PeerId, number>()
 
   constructor(self: Fact, env: MembershipEnv, port: ViewPort, table?: Table) {
     this.#self = self.peer
@@ -85,16 +89,21 @@ export class View {
     else if (order === 0) this.#hearAgain(fact, known, origin)
   }
 
-  /** M6 */
+  /** M6, M7 */
   #believe(fact: Fact, known: Fact, origin: Origin): void {
     const isVerdict = fact.liveness === 'dead' && isLive(known.liveness) && fact.boot === known.boot
-    if (!isVerdict || !this.#port.answers(known)) {
+    if (!isVerdict || !(this.#port.answers(known) || this.#wasAway(fact.by))) {
       this.#adopt(fact, origin)
       return
     }
     const accusation: Fact = { ...fact, liveness: 'suspect' }
     if (compareFacts(accusation, known) > 0) this.#adopt(accusation, origin)
     this.#port.ask(fact)
+  }
+
+  #wasAway(peer: PeerId): boolean {
+    const returnedAt = this.#returnedAt.get(peer) ?? Number.NEGATIVE_INFINITY
+    return this.table.fact(peer)?.liveness === 'dead' || this.#env.now - returnedAt < LOOK_AGAIN_MS
   }
 
   /** A probe of that boot failed: begins a suspicion, or confirms one. */
@@ -186,6 +195,7 @@ export class View {
       this.table.delete(member.peer)
       this.#rumours.forget(member.peer)
       this.#lookedFor.delete(member.peer)
+      this.#returnedAt.delete(member.peer)
     }
     for (const [peer, boot] of this.#ended) if (this.table.fact(peer)?.boot !== boot) this.#ended.delete(peer)
   }
@@ -200,6 +210,7 @@ export class View {
     if (fact.liveness === 'suspect') this.#suspicions.set(peer, this.#suspicionOf(fact))
     if (isLive(fact.liveness) && (before === undefined || !isLive(before.liveness))) {
       this.#lookedFor.delete(peer)
+      if (before?.liveness === 'dead') this.#returnedAt.set(peer, this.#env.now)
       this.#port.appeared(peer)
       if (before?.liveness === 'dead' && before.boot === fact.boot) this.#lookForTheDead()
     }
