@@ -74,6 +74,32 @@ export class Debounce {
   }
 }
 
+/** A sweep rests this many times as long as it worked. */
+const SWEEP_REST = 9
+
+/** A {@link Debounce} for work on a whole table. It takes at most a tenth of the time, however large the table is. */
+export class Sweep {
+  readonly #debounce: Debounce
+  #delayMs: number
+
+  constructor(clock: Clock, leastDelayMs: number, work: () => void) {
+    this.#delayMs = leastDelayMs
+    this.#debounce = new Debounce(clock, leastDelayMs, () => {
+      const since = clock.now()
+      work()
+      this.#delayMs = Math.max(leastDelayMs, (clock.now() - since) * SWEEP_REST)
+    })
+  }
+
+  ask(): void {
+    this.#debounce.ask(this.#delayMs)
+  }
+
+  stop(): void {
+    this.#debounce.stop()
+  }
+}
+
 /** A pause that grows by half each time, from `firstMs` to `mostMs`. */
 export class Backoff {
   readonly #firstMs: number

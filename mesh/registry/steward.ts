@@ -26,6 +26,9 @@ export interface StewardParts extends Parts {
 /** A registry log is compacted when at least half of it is history. */
 const REGISTRY_GROWTH = 2
 
+/** The least time between two checks, for each 1,000 actors. A check visits all of them, in about a tenth of that time. */
+const REST_MS = 5
+
 const CUT_OFF = 'its peer has no working link to most of its keepers'
 const STARTED_AGAIN = 'its peer started again'
 const LOSS_ACCEPTED = 'the loss of its missing copies was accepted'
@@ -199,10 +202,11 @@ export class Steward {
     for (const recovery of this.#recoveries.values()) recovery.tick()
     this.#settleRecoveries()
     // Some work becomes due only because time passes, so check from time to time.
-    if (!this.#dirty && env.now - this.#checkedAt < env.settings.heartbeatMs) return
+    const state = follower.state
+    const restMs = this.#dirty ? REST_MS * Math.floor(state.actors.size / 1000) : env.settings.heartbeatMs
+    if (env.now - this.#checkedAt < Math.min(restMs, env.settings.heartbeatMs)) return
     this.#dirty = false
     this.#checkedAt = env.now
-    const state = follower.state
     this.#recoverLostBoots(state)
     this.#assignHomeless(state)
     this.#moveMisplaced(state)

@@ -10,7 +10,7 @@ import { BadInputError, TooLargeError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../runtime-limits.ts'
-import { MAX_TIMEOUT_MS } from '../../timing.ts'
+import { MAX_TIMEOUT_MS, Sweep } from '../../timing.ts'
 import { tracing } from '../../tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
@@ -28,6 +28,9 @@ import type { Waiting } from './waits.ts'
 
 export const DEFAULT_TIMEOUT_MS = 30_000
 
+/** With more open calls, several changes of the registry share one look at them. */
+const MANY_CALLS = 1000
+
 /** Arguments as values, or encoded. */
 type Arguments = readonly unknown[] | Uint8Array
 
@@ -38,6 +41,7 @@ export class Client {
   /** Calls of agendas. Their actors wait for them; nobody else here does. */
   readonly #deliveries = new BusyMap<OutgoingCall, true>()
   readonly #unanswered: Unanswered
+  readonly #sweep: Sweep
   /** One timer for all open calls, because most are answered long before it fires. */
   #timer: { readonly at: number; readonly cancel: () => void } | undefined
 
@@ -45,6 +49,7 @@ export class Client {
     this.#services = services
     this.#unanswered = new Unanswered(services.mesh)
     this.#limits = limits
+    this.#sweep = new Sweep(services.clock, 0, () => this.#tellOfRegistry())
   }
 
   /** Number of unanswered calls from here. */
@@ -55,9 +60,14 @@ export class Client {
   /** Call it when the node closes or has a new boot. */
   look(): void {
     if (this.#services.closed()) this.#timer?.cancel()
+    this.#sweep.stop()
     for (const call of this.#all()) call.look()
   }
   registryChanged(): void {
+    if (this.#calls.size + this.#deliveries.size > MANY_CALLS) this.#sweep.ask()
+    else this.#tellOfRegistry()
+  }
+  #tellOfRegistry(): void {
     for (const call of this.#all()) call.registryChanged()
   }
   wayChanged(peer: PeerId, way: Way): void {

@@ -7,7 +7,7 @@ import { type ActorKey, type BootId, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError, UnknownTypeError } from '../../api/errors.ts'
-import { Debounce, sleep, within } from '../../timing.ts'
+import { Debounce, Sweep, sleep, within } from '../../timing.ts'
 import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
 import { type Activity, type ActivityDetails, IDLE } from '../activation/activity.ts'
@@ -32,8 +32,6 @@ import { SeenCalls } from './seen-calls.ts'
 const SAVE_MS = 1000
 /** After a change of the registry, the host checks all of it after this delay. Changes in between share one check. */
 const SCAN_DELAY_MS = 10
-/** Checks take at most a tenth of the time, however many actors there are. */
-const SCAN_REST = 9
 
 /**
  * The time for the actors when a peer closes. Together with a leave before it, this is less than the 10 s after which
@@ -65,11 +63,9 @@ export class Host {
   readonly #seen = new SeenCalls()
   readonly #copier: Copier
   readonly #releaser: Releaser
-  readonly #scan: Debounce
+  readonly #scan: Sweep
   readonly #idle: Debounce
   readonly #idleEveryMs: number
-  /** Duration of the last check of the registry. */
-  #scanMs = 0
   /** True while calls from outside have to wait (moment M1). */
   #isQuiet = false
   #over = false
@@ -81,7 +77,7 @@ export class Host {
     const activationOf = (entry: ActorEntry): Activation => this.#activationFor(entry)
     this.#copier = new Copier({ ...init, activationOf })
     this.#releaser = new Releaser({ ...init, activationOf })
-    this.#scan = new Debounce(init.clock, SCAN_DELAY_MS, () => this.#lookThrough())
+    this.#scan = new Sweep(init.clock, SCAN_DELAY_MS, () => this.#lookThrough())
     this.#idleEveryMs = idleEvery(init)
     this.#idle = new Debounce(init.clock, this.#idleEveryMs, () => this.#passivate())
     this.#scan.ask()
@@ -216,11 +212,11 @@ export class Host {
 
   registryChanged(): void {
     this.#early.release((frame, reply) => this.receive(frame, reply))
-    this.#look()
+    this.#scan.ask()
   }
 
   rolled(): void {
-    this.#look()
+    this.#scan.ask()
   }
 
   /**
@@ -350,14 +346,9 @@ export class Host {
     if (this.#activations.size > 0) this.#idle.ask()
   }
 
-  #look(): void {
-    this.#scan.ask(Math.max(SCAN_DELAY_MS, this.#scanMs * SCAN_REST))
-  }
-
   #lookThrough(): void {
     const registry = this.#init.mesh.registry
     if (registry === undefined || this.#over) return
-    const since = this.#init.clock.now()
     this.#seen.forget(registry)
     for (const [key, activation] of this.#activations) {
       const entry = registry.actors.get(key)
@@ -372,7 +363,6 @@ export class Host {
       this.#reportStopped(key, passive.epoch, entry)
     }
     for (const entry of registry.actors.values()) if (this.#isHere(entry)) this.#serve(entry, registry)
-    this.#scanMs = this.#init.clock.now() - since
   }
 
   #isHere(entry: ActorEntry): boolean {

@@ -28,6 +28,7 @@ import {
 } from '../messages/journal-frames.ts'
 import type { BlockCache } from './block-cache.ts'
 import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
+import { runsOf } from './runs.ts'
 
 /** A holder that does not answer within this time is not waited for any more. */
 const ANSWER_TIMEOUT_MS = 3000
@@ -256,11 +257,9 @@ export class JournalReader {
   /** From this peer's own store. */
   async #readBlocks(journal: LogKey, indexes: readonly number[]): Promise<ReadonlyMap<number, Uint8Array>> {
     const brought = new Map<number, Uint8Array>()
-    const read = async (index: number): Promise<void> => {
-      const [block] = await this.#store.read(journal, index, index + 1)
-      if (block !== undefined) brought.set(index, this.#cache.set(journal, index, block))
-    }
-    await Promise.all(indexes.map(read))
+    for (const [from, to] of runsOf(indexes))
+      for (const [n, block] of (await this.#store.read(journal, from, to)).entries())
+        brought.set(from + n, this.#cache.set(journal, from + n, block))
     if (brought.size > 0) return brought
     throw new SourceUnreachable(`block ${indexes[0]} of ${journal} is gone from this store`)
   }

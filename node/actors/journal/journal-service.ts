@@ -16,6 +16,7 @@ import {
   readQuestion,
   type Wanted,
 } from '../messages/journal-frames.ts'
+import { runsOf } from './runs.ts'
 
 /** Size of the proofs in one answer. A large restore needs many answers, and other frames can pass between them. */
 const ANSWER_BYTES = 4 * 1024 * 1024
@@ -93,12 +94,13 @@ async function answer(
   }
   const proofs: Uint8Array[] = []
   let bytes = 0
-  for (const index of question.indexes) {
-    const [proof] = await store.prove(journal, index, index + 1)
-    if (proof === undefined) break
-    proofs.push(proof)
-    bytes += proof.length
-    if (bytes >= ANSWER_BYTES) break
+  for (const [from, to] of runsOf(question.indexes)) {
+    const run = await store.prove(journal, from, to, ANSWER_BYTES - bytes)
+    for (const proof of run) {
+      proofs.push(proof)
+      bytes += proof.length
+    }
+    if (run.length < to - from || bytes >= ANSWER_BYTES) break
   }
   return proofs.length > 0 ? { a: 'blocks', id, proofs } : { a: 'no', id, why: 'does not hold these blocks' }
 }
