@@ -39,7 +39,9 @@ function describe(report: Report, nameOf: NameOf, all: boolean): string {
   const counts = (['recovered', 'waiting', 'stopped', 'dead'] as const)
     .filter((outcome) => by(outcome) > 0)
     .map((outcome) => `${by(outcome)} ${outcome}`)
-  const more = report.more > 0 ? `, and ${report.more} more` : ''
+  // A report names first the actors that need a person.
+  const rest = report.actors.at(-1)?.outcome === 'recovered' ? 'were recovered too' : 'are not listed'
+  const more = report.more > 0 ? `, and ${report.more} more that ${rest}` : ''
   const listed = report.actors.filter((actor) => all || actor.outcome !== 'recovered')
   const when = new Date(report.at).toISOString()
   const line = (text: string, indent = '  '): string => wrap(withNames(text, nameOf), `${indent}  `, indent)

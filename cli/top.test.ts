@@ -65,8 +65,8 @@ ACTOR HOST WAITING WAITED RUNS FOR
 Cart/ada one 59 12.0 s ship 14.0 s
 
 PEER CORES LATE BY AT MOST MEMORY DISK FREE NOTE
-one 0.50 3.0 ms 40 ms 100 MB 5 MB 1024 MB
-two 0.50 3.0 ms 40 ms 100 MB 5 MB 1024 MB
+one 0.50 3.0 ms 40 ms 105 MB 5 MB 1074 MB
+two 0.50 3.0 ms 40 ms 105 MB 5 MB 1074 MB
 gone does not answer
 
 warning: two peers have no majority

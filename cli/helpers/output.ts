@@ -91,7 +91,7 @@ export function duration(ms: number): string {
   return hours < 48 ? `${hours} h ${minutes % 60} min` : `${Math.floor(hours / 24)} d ${hours % 24} h`
 }
 
-export const megabytes = (bytes: number): string => `${Math.round(bytes / 1024 / 1024)} MB`
+export const megabytes = (bytes: number): string => `${Math.round(bytes / 1e6)} MB`
 
 export const count = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`
 

@@ -22,7 +22,7 @@ export class DiskTrend {
   look(): readonly Trouble[] {
     const [first, last] = [this.#samples[0], this.#samples.at(-1)]
     if (first === undefined || last === undefined) return []
-    const free = `${Math.round(last.free / 1024 / 1024)} MB`
+    const free = `${Math.round(last.free / 1e6)} MB`
     const lostPerMs = last.at - first.at < LEAST_MS ? 0 : (first.free - last.free) / (last.at - first.at)
     const leftMs = lostPerMs > 0 ? last.free / lostPerMs : Number.POSITIVE_INFINITY
     if (last.free >= LITTLE_BYTES && leftMs > FULL_WITHIN_MS) return []

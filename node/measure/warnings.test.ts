@@ -227,5 +227,5 @@ test('a disk that will be full is told in time, and one that a backup fills for 
   expect(trend.look()).toMatchObject([{ text: expect.stringMatching(/full in about 7 h/) }])
   const small = new DiskTrend()
   small.measured(GB / 8, 0)
-  expect(small.look()).toMatchObject([{ text: expect.stringContaining('has 128 MB left. ') }])
+  expect(small.look()).toMatchObject([{ text: expect.stringContaining('has 134 MB left. ') }])
 })

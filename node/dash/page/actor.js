@@ -58,7 +58,7 @@ export function Actor({ mesh, type, name }) {
   const names = new Map(mesh.members.map((member) => [member.peerId, member.name]))
   return html`<h1>${type}/${name}</h1>
     <p>
-      <span class=${explained?.answers === false ? 'warn' : statusClass(actor.status)}>${actor.status}</span>
+      <span class=${explained?.answers === false || actor.cause ? 'warn' : statusClass(actor.status)}>${actor.status}</span>
       ${actor.peer && ` on ${actor.peer.name}`}, ${plural(actor.restarts, 'restart')}, kept by${' '}
       ${actor.keepers.map((keeper) => keeper.name).join(', ') || 'nobody yet'}
     </p>
@@ -90,9 +90,15 @@ export function Actor({ mesh, type, name }) {
 }
 
 /** Why it answers or does not, and what to do. */
-function Explained({ answers, sentences, advice, kill }) {
+function Explained({ answers, status, sentences, advice, kill }) {
+  const isWell = answers && !status.cause
+  const title = isWell
+    ? 'It answers'
+    : answers
+      ? 'It answers, but a call is set aside'
+      : 'It does not answer now'
   return html`<section>
-    <h2 class=${answers ? 'good' : 'warn'}>${answers ? 'It answers' : 'It does not answer now'}</h2>
+    <h2 class=${isWell ? 'good' : 'warn'}>${title}</h2>
     <ul class="plain">
       ${sentences.map((text) => html`<li>${text}</li>`)} ${advice.map((text) => html`<li><strong>${text}</strong></li>`)}
     </ul>

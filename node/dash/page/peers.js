@@ -38,6 +38,8 @@ export function Peers({ mesh }) {
           })}
         </tbody>
       </table>
+      <p class="soft">Runs, Keeps: actors that live on the peer, and that have a copy there. Actors on the head have up to five copies.</p>
+      <p class="soft">Cores: processors that the peer uses.</p>
       <p class="soft">Delay: how late the timers of a peer were in the last seconds. A long one means that its process is busy.</p>
     </section>`
 }
