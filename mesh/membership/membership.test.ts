@@ -393,7 +393,10 @@ describe('false suspicions', () => {
   })
 
   test('that all involve one peer slow nobody down', () => {
-    const bench = after(...others.slice(1).flatMap((peer) => [`b${peer}`, `${peer}b`]))
+    const bench = spacedBy(
+      BURST_MS / 4,
+      others.slice(1).flatMap((peer) => [`${peer}b`, `b${peer}`]),
+    )
     expect(bench.machine.doubt).toBe(1)
   })
 
