@@ -7,8 +7,8 @@
 //  V2 No boot is fenced that has reached all running peers for SETTLED_MS, including those that ended meanwhile.
 //  V3 A call is answered within UNTOUCHED_MS, whatever happens elsewhere, if the caller is admitted, knows the actor's
 //     home and has reached it for SETTLED_MS, and the home has reached a majority of the actor's keepers for as long.
-//     When an actor moves, the time begins anew. While the founder alone keeps the registry, the home must reach it too:
-//     no other head could answer the command that opens the home's journal.
+//     When an actor moves, the time begins anew. While one peer alone keeps the registry, the home must reach it too:
+//     no other head could open the home's journal, or admit a keeper that has started again.
 //  V4 A call is answered within ANSWERED_MS of the last change of the network, and of each one less than SETTLED_MS
 //     before it, if the caller reaches a peer that can be head and the actor's home, and the home can write. If the home
 //     cannot write, the caller must reach a peer that can be head and write, because the actor moves there. A peer that
@@ -17,6 +17,7 @@
 //     while two connected peers are further apart, as in a ring of six. A peer that can be head must also reach somebody
 //     who knows that term: the first keepers of a term learn of it once it is chosen, and cannot know it if they were
 //     cut off before. Nothing is promised either in the first half second of a mesh, when one peer keeps the registry.
+//     No actor moves to a peer that is leaving.
 //     For V3 and V4, a home is one boot of a peer. A boot that was fenced, or has ended, cannot write any more, even if
 //     the peer runs again and everybody reaches it: its actors move first, and only the head can decide that.
 //  V5 After a change of the network, the registry begins at most TERMS_PER_CHANGE terms, and then one in TERM_EVERY_MS.
@@ -133,10 +134,10 @@ export class Availability {
     const writes = home !== null && this.#mayWrite(driver, entry) && reaches(home) < NEVER
     const { registry: known, admitted } = call.from.driver
     const knows = admitted && known?.actors.get(call.actor)?.epoch === entry.epoch
-    const { key, keepers, term } = driver.pointer!
+    const { key, keepers } = driver.pointer!
     const registry = keepers.map(({ peer }) => peer)
-    const opened = writes && term === 0 ? contact.majority(home, registry) : 0
-    const untouched = writes && knows ? Math.max(contact.direct(from, home), reaches(home), opened) : NEVER
+    const headed = writes && registry.length === 1 ? contact.majority(home, registry) : 0
+    const untouched = writes && knows ? Math.max(contact.direct(from, home), reaches(home), headed) : NEVER
     const informed = [...this.#mesh.peers.values()].filter((peer) => peer.driver.pointer?.key === key)
     const heads = [...this.#mesh.peers.keys()].map((id) => ({
       id,
@@ -146,9 +147,10 @@ export class Availability {
         Math.min(...informed.map((peer) => contact.direct(id, peer.id))),
       ),
     }))
+    const stays = ({ id }: { id: PeerId }): boolean => driver.registry!.peers.get(id)?.leaving !== true
     const served = writes
       ? Math.max(contact.overOne(from, home), reaches(home), Math.min(...heads.map(({ since }) => since)))
-      : Math.min(...heads.map(({ id, since }) => Math.max(since, reaches(id))))
+      : Math.min(...heads.filter(stays).map(({ id, since }) => Math.max(since, reaches(id))))
     const settled = call.epoch === entry.epoch ? untouched + SETTLED_MS : now
     call.epoch = entry.epoch
     call.untouched = Math.max(call.untouched, Math.min(settled, now))
