@@ -39,6 +39,8 @@ export class LiveLines {
   }
 
   show(progress: LiveState): void {
+    // The next scenario has a new mesh, whose time and counts begin at zero.
+    if (progress.elapsedMs < this.#mark.at) this.#mark = { at: 0, acknowledged: 0 }
     this.#measure(progress)
     if (this.#steer) this.#lines(progress)
     else this.#plain(progress)
