@@ -164,6 +164,23 @@ describe('writes among the other peers take no longer than without a fault', () 
     })
 })
 
+test.each([0.4, 0.5, 0.6, 0.7])(
+  'the head of four is cut off, and another loses %d of its packets: the other two take over',
+  async (loss) => {
+    const at = await meshOf(4)
+    const { clock, network, peers } = at.mesh
+    const keepers = peers.get(at.head)!.driver.pointer!.keepers.map(({ peer }) => peer)
+    const [deaf] = at.others(...keepers)
+    const healthy = at.others(at.head, deaf!)
+    network.grey.set(deaf!, loss)
+    await clock.run(CUT_MS)
+    cutPairs(network, around(at.head, at.ids))
+    const waits = commands(at, healthy)
+    await clock.run(2 * ANSWERED_MS)
+    expect(waits.longestMs).toBeLessThan(ANSWERED_MS)
+  },
+)
+
 test('a head that has lost its majority fences nobody: the other two of three peers continue unchanged', async () => {
   const at = await meshOf(3)
   const { head } = at

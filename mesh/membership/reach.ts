@@ -46,6 +46,11 @@ export class Reach {
     return most > 2 && 2 * reached(peer) <= most
   }
 
+  /** It has no working link to any other live peer. */
+  isIsolated(peer: PeerId): boolean {
+    return this.#apart.get(peer)?.size === this.#live - 1
+  }
+
   #add(peer: PeerId, other: PeerId): void {
     const apart = this.#apart.get(peer)
     if (apart) apart.add(other)

@@ -170,6 +170,9 @@ export class Plan {
   mayKeepAlone(state: RegistryState): boolean {
     const { self } = this.#env
     const reach = this.#membership.reach()
+    // A peer with a bad network reaches nobody either, so it must not conclude anything from that.
+    const isOut = (peer: PeerId): boolean =>
+      reach.isCutOff(peer) || (reach.isIsolated(peer) && !reach.isIsolated(self))
     const there = [...state.peers.values()].filter(
       ({ peer, store, canKeep, leaving }) =>
         canKeep &&
@@ -177,7 +180,7 @@ export class Plan {
         this.#hasStore(peer, store) &&
         this.#membership.get(peer)?.liveness !== 'left' &&
         !this.#membership.isSurelyDead(peer) &&
-        (peer === self || !reach.isCutOff(peer)),
+        (peer === self || !isOut(peer)),
     )
     return there.length < 3
   }
