@@ -149,6 +149,17 @@ describe.skipIf(executable === undefined)('in a browser', () => {
     expect(wrong).toEqual([])
   })
 
+  test('an actor with a call that is set aside does not look healthy', PATIENCE, async () => {
+    await page.route('**/v1/explain*', async (route) => {
+      const explained = await node.explainActor('Note', 'b')
+      await route.fulfill({ json: { ...explained, status: { ...explained.status, cause: 'set aside' } } })
+    })
+    await open('Actors')
+    await page.getByRole('link', { name: 'Note/b' }).click()
+    await see('It answers, but a call is set aside')
+    expect(wrong).toEqual([])
+  })
+
   test('a loss accounts for every actor', PATIENCE, async () => {
     const actors = [
       { actor: 'Note/gone', outcome: 'dead', detail: 'no <b>copy</b> was left' },
