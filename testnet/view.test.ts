@@ -39,6 +39,8 @@ test('not settled: a peer does not know yet that the others have replaced it', (
   const renewed = (snapshot: PeerSnapshot) => ({ ...snapshot, status: { ...snapshot.status, boot: 'new' } })
   expect(isSettled([view('A', renewed(head)), view('B', seen(['A', 'B']))])).toBe(false)
   expect(isSettled([view('A', renewed(head)), view('B', renewed(seen(['A', 'B'])))])).toBe(true)
+  // The report of a rescue names the rescuer, whose boot continues.
+  expect(isSettled([view('A', { ...seen(['A']), reports: [{ ...report, kind: 'rescue' }] })])).toBe(true)
 })
 
 test('whole: every actor runs on a live peer and has its keepers on live peers', () => {

@@ -45,7 +45,8 @@ export function isSettled(views: readonly PeerView[]): boolean {
   const up = views.filter((view) => view.process === 'running')
   const heads = new Set(up.map((view) => view.seen?.status.head?.peerId))
   const ids = up.map((view) => view.peerId).sort()
-  const replaced = new Set<string>(answering(up).flatMap(({ seen }) => seen.reports.map(({ boot }) => boot)))
+  const losses = answering(up).flatMap(({ seen }) => seen.reports.filter(({ kind }) => kind !== 'rescue'))
+  const replaced = new Set<string>(losses.map(({ boot }) => boot))
   return (
     up.length > 0 &&
     heads.size === 1 &&
