@@ -195,7 +195,7 @@ test('create, stop, leave, invite and reports', async () => {
   ]
   expect((await cli(['reports'], { node })).out).toBe(
     '1970-01-01T00:00:00.000Z  shop-2 was lost: its port refuses\n' +
-      '  5 actors: 1 recovered, 1 waiting, and 3 more\n' +
+      '  5 actors: 1 recovered, 1 waiting, and 3 more that are not listed\n' +
       '  Counter/b: waiting, no peer runs Counter\n',
   )
   expect((await cli(['reports', '--all'], { node })).out).toContain('Counter/a: recovered, at record 7')
