@@ -181,6 +181,21 @@ test.each([0.4, 0.5, 0.6, 0.7])(
   },
 )
 
+test('one of three is slow when the registry is due for compaction: the head can still be lost', async () => {
+  const at = await meshOf(3, { settings: { registryMaxBlocks: 200 } })
+  const { clock, network } = at.mesh
+  const { head } = at
+  const [near, slow] = at.others(head)
+  network.chaos = (from, to) => (from === slow || to === slow ? { heldMs: 160 } : undefined)
+  commands(at, [near!, near!])
+  await clock.run(12_000)
+  at.mesh.kill(head)
+  network.chaos = undefined
+  const waits = commands(at, at.others(head))
+  await clock.run(3 * ANSWERED_MS)
+  expect(waits.longestMs).toBeLessThan(2 * ANSWERED_MS)
+})
+
 test('a head that has lost its majority fences nobody: the other two of three peers continue unchanged', async () => {
   const at = await meshOf(3)
   const { head } = at

@@ -12,7 +12,8 @@
 //    keeper with which the head goes on.
 // C6 it keeps the registry alone only if at most one other peer is there that could keep it. A peer with a bad network
 //    considers the others gone, and nobody could take over from it. Such a peer seals nothing either: it would stop the
-//    head, and hold up the candidates that can succeed. A live peer that nobody has a working link to does not count.
+//    head, and hold up the candidates that can succeed. A live peer that nobody has a working link to does not count,
+//    unless the head is at work: a new term that can wait is no reason to give up keepers.
 // C7 a slow step goes on while the peers that it waits for are there and cannot be replaced. A new attempt would only
 //    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals Q1).
 

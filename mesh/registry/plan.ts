@@ -160,10 +160,13 @@ export class Plan {
   /**
    * Whether all keepers of the next term answer at present. The term begins when they have the snapshot, and until then
    * nobody can commit anything. So while somebody is silent for an unknown reason, a head that works does not begin a
-   * new term.
+   * new term. Nor does it give up its keepers for a single one because a live peer is slow (candidate C6).
    */
   isTermPossible(state: RegistryState, current: readonly Keeper[]): boolean {
-    return this.registryKeepers(state, current, new Set()).every(({ peer }) => this.#answers(peer))
+    const next = this.registryKeepers(state, current, new Set())
+    const endsAlone = next.length === 1 && current.length > 1 && this.#possibleKeepers(state).length >= 3
+    if (endsAlone && !this.registryNeedsChange(state, current)) return false
+    return next.every(({ peer }) => this.#answers(peer))
   }
 
   /** At most one other peer is there that could keep the registry, so that more than one keeper would be no better. */
@@ -171,18 +174,24 @@ export class Plan {
     const { self } = this.#env
     const reach = this.#membership.reach()
     // A peer with a bad network reaches nobody either, so it must not conclude anything from that.
-    const isOut = (peer: PeerId): boolean =>
-      reach.isCutOff(peer) || (reach.isIsolated(peer) && !reach.isIsolated(self))
-    const there = [...state.peers.values()].filter(
-      ({ peer, store, canKeep, leaving }) =>
-        canKeep &&
-        !leaving &&
-        this.#hasStore(peer, store) &&
-        this.#membership.get(peer)?.liveness !== 'left' &&
-        !this.#membership.isSurelyDead(peer) &&
-        (peer === self || !isOut(peer)),
-    )
-    return there.length < 3
+    const isOut = (peer: PeerId): boolean => reach.isIsolated(peer) && !reach.isIsolated(self)
+    return this.#possibleKeepers(state).filter((peer) => !isOut(peer)).length < 3
+  }
+
+  /** The peers that could keep the registry, if their links were good. */
+  #possibleKeepers(state: RegistryState): readonly PeerId[] {
+    const reach = this.#membership.reach()
+    return [...state.peers.values()]
+      .filter(
+        ({ peer, store, canKeep, leaving }) =>
+          canKeep &&
+          !leaving &&
+          this.#hasStore(peer, store) &&
+          this.#membership.get(peer)?.liveness !== 'left' &&
+          !this.#membership.isSurelyDead(peer) &&
+          (peer === this.#env.self || !reach.isCutOff(peer)),
+      )
+      .map(({ peer }) => peer)
   }
 
   /** Stores of peers that left the last ping unanswered: who has to begin a term does not wait for them. */
