@@ -23,6 +23,9 @@ const write = (value: unknown, { isExact, bytes }: Checked): Uint8Array =>
 export const encode = (value: unknown, bytes = 0): Uint8Array =>
   write(value, { isExact: isExact(value), bytes })
 
+/** The same for a value that needs no special form (exact.ts), such as a list of counts, IDs and bytes. */
+export const encodeExact = (value: unknown, bytes: number): Uint8Array => encodeWith(encoder, value, bytes)
+
 /** Decodes bytes of {@link encode}. Throws on other bytes, which may come from another peer. */
 export function decode(bytes: Uint8Array): unknown {
   if (!isSound(bytes)) throw new Error('bytes that hold no value')

@@ -13,7 +13,7 @@
 import type { ActorKey, CallerId } from '../mesh-types.ts'
 import type { AgendaChange, AgendaData } from './agenda.ts'
 import type { CallTableData, SettledCall } from './call-table.ts'
-import { decode, encode } from './codec.ts'
+import { decode, encode, encodeExact } from './codec.ts'
 
 /** The headers of formats 1 and 2 have neither a time nor notes. */
 const VERSION = 3
@@ -111,7 +111,9 @@ export function encodeDelta({ patches, calls, agenda }: DeltaBody): Uint8Array {
     call.floors.all,
     call.result,
   ])
-  return encode(agenda.length === 0 ? [patches, lines] : [patches, lines, agenda], patches.length)
+  return agenda.length === 0
+    ? encodeExact([patches, lines], patches.length)
+    : encode([patches, lines, agenda], patches.length)
 }
 
 export function decodeDelta(bytes: Uint8Array): DeltaBody {

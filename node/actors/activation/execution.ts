@@ -257,28 +257,38 @@ export class Execution {
   #busy<T>(work: () => T | Promise<T>, job: Job, writes: boolean): T | Promise<T> {
     this.#running++
     if (writes) this.#writing++
-    const over = (): void => {
-      this.#running--
-      if (writes) this.#writing--
-      this.#init.returned()
-    }
-    const returned = (done: T): T => {
-      job.runsSince = undefined
-      job.endTrial?.()
-      over()
-      return done
-    }
-    const failed = (error: unknown): never => {
-      over()
-      throw error
-    }
     let done: T | Promise<T>
     try {
       done = work()
     } catch (error) {
-      return failed(error)
+      this.#over(undefined, writes)
+      throw error
     }
-    return done instanceof Promise ? done.then(returned, failed) : returned(done)
+    if (done instanceof Promise) return this.#overLater(done, job, writes)
+    this.#over(job, writes)
+    return done
+  }
+
+  #overLater<T>(done: Promise<T>, job: Job, writes: boolean): Promise<T> {
+    return done.then(
+      (value) => {
+        this.#over(job, writes)
+        return value
+      },
+      (error: unknown) => {
+        this.#over(undefined, writes)
+        throw error
+      },
+    )
+  }
+
+  /** `job` is undefined if its executor was lost. */
+  #over(job: Job | undefined, writes: boolean): void {
+    if (job !== undefined) job.runsSince = undefined
+    job?.endTrial?.()
+    this.#running--
+    if (writes) this.#writing--
+    this.#init.returned()
   }
 
   #commit(

@@ -16,8 +16,6 @@ import type { EndTrial } from './trials.ts'
 
 export interface Job {
   readonly frame: CallFrame
-  /** The ID of the call as a text. */
-  readonly key: string
   /** The callers' attempts that wait for its answer, by token. */
   readonly replies: Map<string, Reply>
   readonly cancellation: Cancellation
@@ -38,7 +36,6 @@ export interface Job {
 /** A job for a call that has just arrived. */
 export const jobOf = (frame: CallFrame, reply: Reply, now: number, alarm?: AlarmEntry): Job => ({
   frame,
-  key: idText(frame.id),
   replies: new Map<string, Reply>().set(frame.token, reply),
   cancellation: new Cancellation(),
   deadline: now + frame.leftMs,
@@ -47,11 +44,16 @@ export const jobOf = (frame: CallFrame, reply: Reply, now: number, alarm?: Alarm
   isRecorded: false,
 })
 
+const isSameId = (a: CallId, b: CallId): boolean => a.n === b.n && a.caller === b.caller && a.path === b.path
 const idText = (id: CallId): string => `${id.caller} ${id.n} ${id.path}`
 
 export class Jobs {
-  /** Made on demand: most actors are idle most of the time, and a table needs more memory than all else here. */
-  #jobs: Map<string, Job> | undefined
+  /**
+   * By the number of the call, which is found fast, or by its whole ID if another job has that number. Made on demand:
+   * most actors are idle most of the time, and a table needs more memory than all else here.
+   */
+  #jobs: Map<number | string, Job> | undefined
+  #hasTexts = false
   readonly #queue = new Mailbox<Job>()
   readonly #clock: Clock
   #usedAt: number
@@ -95,7 +97,10 @@ export class Jobs {
 
   add(job: Job): void {
     this.#jobs ??= new Map()
-    this.#jobs.set(job.key, job)
+    const { id } = job.frame
+    const isTaken = this.#jobs.has(id.n)
+    this.#hasTexts ||= isTaken
+    this.#jobs.set(isTaken ? idText(id) : id.n, job)
   }
   queue(job: Job): void {
     this.#queue.push(job.frame.id.caller, job)
@@ -153,14 +158,23 @@ export class Jobs {
   }
 
   /** False if the job was not here. */
-  #drop({ key }: Job): boolean {
-    const isHere = this.#jobs?.delete(key) ?? false
-    if (this.#jobs?.size === 0) this.#jobs = undefined
+  #drop({ frame: { id } }: Job): boolean {
+    const isHere = this.#jobs?.delete(this.#keyOf(id)) ?? false
+    if (this.#jobs?.size !== 0) return isHere
+    this.#jobs = undefined
+    this.#hasTexts = false
     return isHere
   }
 
   find(id: CallId): Job | undefined {
-    return this.#jobs?.get(idText(id))
+    return this.#jobs?.get(this.#keyOf(id))
+  }
+
+  /** A key without a job if the call is not here. */
+  #keyOf(id: CallId): number | string {
+    const first = this.#jobs?.get(id.n)
+    if (first !== undefined && isSameId(first.frame.id, id)) return id.n
+    return this.#hasTexts ? idText(id) : ''
   }
 
   /** Does nothing if it has begun, or is not here. */

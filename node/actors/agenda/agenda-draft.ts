@@ -37,8 +37,8 @@ export class AgendaDraft {
   readonly changes: AgendaChange[] = []
   readonly info: TypeInfo
   readonly #init: AgendaDraftInit
-  /** The alarms that were changed, in their new form. */
-  readonly #alarms = new Map<string, AlarmEntry | undefined>()
+  /** The alarms that were changed, in their new form. Made on demand, because few calls change any. */
+  #changed: Map<string, AlarmEntry | undefined> | undefined
   #sends = 0
   #sendBytes = 0
 
@@ -47,6 +47,11 @@ export class AgendaDraft {
     this.#init = init
     this.info = init.info
     if (first !== undefined) this.#change(first)
+  }
+
+  get #alarms(): Map<string, AlarmEntry | undefined> {
+    this.#changed ??= new Map()
+    return this.#changed
   }
 
   /** Throws AgendaFullError. */

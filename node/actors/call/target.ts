@@ -18,6 +18,7 @@ export interface Target {
 }
 
 const MAX_NAME = 512
+const NO_ARGUMENTS = new Uint8Array()
 
 export function makeTarget(
   type: string,
@@ -41,7 +42,7 @@ export function makeTarget(
     type,
     name,
     info,
-    init: init.length === 0 ? new Uint8Array() : kept(encodeArguments(init, `${type} arguments`)),
+    init: init.length === 0 ? NO_ARGUMENTS : kept(encodeArguments(init, `${type} arguments`)),
   }
 }
 

@@ -26,7 +26,8 @@ export class Waits {
   readonly #run: string
   readonly #clock: Clock
   readonly #look: LookForCycle
-  readonly #calls = new Set<Waiting>()
+  /** Made on demand, because most methods call nobody. */
+  #calls: Set<Waiting> | undefined
   #made = 0
   #leaving = 0
   #timer: { cancel(): void } | undefined
@@ -48,13 +49,13 @@ export class Waits {
   /** Undefined if the run can continue by itself. */
   get calls(): readonly Awaited[] | undefined {
     if (this.#leaving > 0) return undefined
-    const awaited = [...this.#calls].map((call) => call.awaited)
+    const awaited = [...(this.#calls ?? [])].map((call) => call.awaited)
     return awaited.some((each) => each === undefined) ? undefined : (awaited as readonly Awaited[])
   }
 
   /** The actors from which it waits for an answer, each once. */
   get actors(): readonly ActorKey[] {
-    return [...new Set([...this.#calls].map(({ to }) => to))]
+    return [...new Set([...(this.#calls ?? [])].map(({ to }) => to))]
   }
 
   /** Until then, the run waits for this peer's own work. */
@@ -70,12 +71,13 @@ export class Waits {
   /** `isLikely`: the call leads back to an actor that waits for this run. Returns the function that ends the wait. */
   add(call: Waiting, isLikely: boolean): () => void {
     this.#made++
-    this.#calls.add(call)
+    this.#calls ??= new Set()
+    const calls = this.#calls.add(call)
     if (isLikely) this.#arm(0)
     else if (this.#timer === undefined) this.#arm(LOOK_FIRST_MS)
     return () => {
-      this.#calls.delete(call)
-      if (this.#calls.size > 0) return
+      calls.delete(call)
+      if (calls.size > 0) return
       this.#timer?.cancel()
       this.#timer = undefined
       this.#pause = undefined

@@ -9,33 +9,54 @@ import { isPlain } from '../../../checkpoint/records/exact.ts'
 import { applyPatches } from '../../../checkpoint/records/replay.ts'
 import { StateError } from '../../api/errors.ts'
 import type { CallState } from '../call/scope.ts'
+import { Assignments } from './assignments.ts'
 import { MOST_FORGOTTEN } from './circles.ts'
 import { moves } from './key-order.ts'
-import { unviewed, Views } from './views.ts'
+import { type LateDraft, unviewed, Views } from './views.ts'
 
-export class Draft implements CallState {
-  readonly #finalize: () => readonly [object, Patches, Patches]
-  #value: unknown
-  readonly #draft: object
+type Made = readonly [draft: object, finalize: () => readonly [object, Patches, Patches]]
+
+export class Draft implements CallState, LateDraft {
+  assignments: Assignments | undefined
+  readonly #base: object
   readonly #views = new Views()
+  /** The view of a state that began without a draft. */
+  readonly #view: object | undefined
+  #made: Made | undefined
+  /** Set if the method has assigned another value to `this.state`. */
+  #replaced: { readonly by: unknown } | undefined
+  #isOver = false
 
   constructor(base: object) {
-    const [draft, finalize] = create(base, { enablePatches: true })
-    this.#draft = draft as object
-    this.#value = draft
-    this.#finalize = finalize as () => readonly [object, Patches, Patches]
+    this.#base = base
+    if (Object.getPrototypeOf(base) !== Object.prototype) return
+    this.assignments = new Assignments(base)
+    this.#view = this.#views.ofState(this)
+  }
+
+  get draft(): object {
+    if (this.#made !== undefined) return this.#made[0]
+    this.#made = create(this.#base, { enablePatches: true }) as Made
+    const [draft] = this.#made
+    for (const { path, value } of this.assignments?.patches() ?? []) Reflect.set(draft, path[0]!, value)
+    this.assignments = undefined
+    if (this.#view !== undefined) this.#views.remember(draft, this.#view)
+    if (this.#isOver) this.discard()
+    return draft
   }
 
   get state(): unknown {
-    return this.#views.of(this.#value)
+    if (this.#replaced !== undefined) return this.#views.of(this.#replaced.by)
+    return this.#view ?? this.#views.of(this.draft)
   }
   set state(value: unknown) {
-    this.#value = unviewed(value)
+    const by = unviewed(value)
+    this.#replaced = by === this.draft ? undefined : { by }
   }
 
   /** Whether anything was assigned so far. */
   isChanged(base: object): boolean {
-    return this.#value !== this.#draft || current(this.#draft) !== base
+    return this.#replaced !== undefined || current(this.draft) !== base
   }
 
   /** Encodes the method's result, with the real values in place of drafts. Call it before {@link finish}. */
@@ -50,12 +71,17 @@ export class Draft implements CallState {
    */
   finish(base: object): Uint8Array | undefined {
     this.#views.refuseCircles()
-    if (this.#value !== this.#draft) {
-      const whole = undraft(this.#value)
+    if (this.#replaced !== undefined) {
+      const whole = undraft(this.#replaced.by)
       this.discard()
       return wholeState(whole)
     }
-    const [next, patches] = this.#finalize()
+    if (this.#made === undefined) {
+      const assigned = this.assignments?.patches() ?? []
+      this.discard()
+      return assigned.length === 0 ? undefined : encode(assigned, checkedBytes(assigned))
+    }
+    const [next, patches] = this.#made[1]()
     if (this.#views.areBeyondPatches) return wholeState(next)
     for (const { steps } of this.#views.reordered ?? []) {
       if (!canApply(base, [...steps, 0])) return wholeState(next)
@@ -65,9 +91,7 @@ export class Draft implements CallState {
     }
     if (patches.length === 0) return undefined
     if (!patches.every(({ path }) => canApply(base, path as readonly unknown[]))) return wholeState(next)
-    let bytes = 0
-    for (const { path, value } of patches)
-      bytes += checkUser(value, pathText(path as readonly unknown[])).bytes
+    const bytes = checkedBytes(patches)
     if (this.#views.haveMoved && !leadTo(next, base, patches)) return wholeState(next)
     return encode(
       patches.map(({ op, path, value }) =>
@@ -79,12 +103,22 @@ export class Draft implements CallState {
 
   /** Ends the draft. Later uses of any part of it throw. */
   discard(): void {
+    this.#isOver = true
+    this.assignments = undefined
     try {
-      this.#finalize()
+      this.#made?.[1]()
     } catch {
       // It has ended before, or cannot be finished. In both cases nobody uses it.
     }
   }
+}
+
+/** About the size of the patches' values. Throws for values that cannot be stored. */
+function checkedBytes(patches: Patches): number {
+  let bytes = 0
+  for (const { path, value } of patches)
+    if (typeof value !== 'number') bytes += checkUser(value, pathText(path as readonly unknown[])).bytes
+  return bytes
 }
 
 /** If a part of the state is in two places, mutative may report its new items twice. Replacing twice does no harm. */

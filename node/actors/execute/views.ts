@@ -12,6 +12,7 @@ import { isIndex } from '../../../checkpoint/records/checked.ts'
 import { memberPath, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { isPlain, MAX_HOLES } from '../../../checkpoint/records/exact.ts'
 import { StateError } from '../../api/errors.ts'
+import { type Assignments, NEEDS_DRAFT } from './assignments.ts'
 import { CircleSearch } from './circles.ts'
 
 /** The property through which a view returns the object behind it. */
@@ -41,44 +42,63 @@ function printed(this: object): unknown {
 const NOTHING = { [inspect.custom]: printed }
 const NO_LIST: unknown[] = Object.assign([], NOTHING)
 
+/** A state whose draft is made when somebody needs it. */
+export interface LateDraft {
+  /** Undefined once there is a draft. */
+  readonly assignments: Assignments | undefined
+  readonly draft: object
+}
+
 /** The views of one draft. Each object has exactly one, so views can be compared. */
 export class Views {
-  readonly #views = new Map<object, object>()
+  /** Made on demand, like all tables here. */
+  #views: Map<object, object> | undefined
   /** A list was changed in a way that patches cannot express: a hole was made, or filled with undefined. */
   areBeyondPatches = false
   /** A part of the state was put into another place. */
   haveMoved = false
-  /** Containers in which a key was deleted and set again (key-order.ts). Made on demand. */
+  /** Containers in which a key was deleted and set again (key-order.ts). */
   reordered: Set<{ readonly steps: readonly unknown[] }> | undefined
   /** Objects that the method has put into the state, with their paths. */
-  readonly #put = new Map<object, () => string>()
+  #put: Map<object, () => string> | undefined
 
   /** `path` is called only if the object cannot be stored. */
   put(value: unknown, path: () => string): void {
     if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return
+    this.#put ??= new Map()
     this.#put.set(value, path)
     this.haveMoved ||= isDraft(value)
   }
 
   /** Throws if an object contains itself. */
   refuseCircles(): void {
-    if (this.#put.size === 0) return
+    if (this.#put === undefined) return
     const search = new CircleSearch()
     for (const [value, path] of this.#put) {
       const what = search.find(value)
       if (what !== undefined) throw new UnserialisableValue(path(), what)
     }
-    this.#put.clear()
+    this.#put = undefined
   }
 
   of(value: unknown, above?: ViewHandler, step: unknown = 'state'): unknown {
     if (typeof value !== 'object' || value === null) return value
-    const known = this.#views.get(value)
+    const known = this.#views?.get(value)
     if (known !== undefined) return known
     const view = unviewed(value) === value ? this.#make(value, above, step) : undefined
     if (view === undefined) return value
-    this.#views.set(value, view)
+    this.remember(value, view)
     return view
+  }
+
+  remember(value: object, view: object): void {
+    this.#views ??= new Map()
+    this.#views.set(value, view)
+  }
+
+  /** The view of a state that is a plain object, and has no draft yet. */
+  ofState(state: LateDraft): object {
+    return new Proxy(NOTHING, new StateView(state, this))
   }
 
   #make(value: object, above: ViewHandler | undefined, step: unknown): object | undefined {
@@ -93,7 +113,7 @@ type Key = string | symbol
 
 /** The proxy handler of one view, with the object's path for errors. */
 class ViewHandler<Value extends object = object> implements ProxyHandler<object> {
-  protected readonly value: Value
+  readonly #value: Value
   protected readonly views: Views
   readonly #above: ViewHandler | undefined
   readonly #step: unknown
@@ -101,10 +121,14 @@ class ViewHandler<Value extends object = object> implements ProxyHandler<object>
   #deleted: Set<unknown> | undefined
 
   constructor(value: Value, views: Views, above: ViewHandler | undefined, step: unknown) {
-    this.value = value
+    this.#value = value
     this.views = views
     this.#above = above
     this.#step = step
+  }
+
+  protected get value(): Value {
+    return this.#value
   }
 
   get path(): string {
@@ -203,6 +227,27 @@ class RecordView extends ViewHandler {
   override deleteProperty(target: object, key: Key): boolean {
     this.deleting(key)
     return super.deleteProperty(target, key)
+  }
+}
+
+class StateView extends RecordView {
+  readonly #state: LateDraft
+
+  constructor(state: LateDraft, views: Views) {
+    super(NOTHING, views, undefined, 'state')
+    this.#state = state
+  }
+
+  protected override get value(): object {
+    return this.#state.draft
+  }
+  override get(target: object, key: Key): unknown {
+    const { assignments } = this.#state
+    const value = assignments === undefined ? NEEDS_DRAFT : assignments.get(key)
+    return value === NEEDS_DRAFT ? super.get(target, key) : value
+  }
+  override set(target: object, key: Key, value: unknown): boolean {
+    return this.#state.assignments?.set(key, value) === true || super.set(target, key, value)
   }
 }
 

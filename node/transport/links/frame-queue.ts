@@ -72,7 +72,7 @@ export class FrameQueue {
   }
 
   #served(lane: Lane): void {
-    for (const other of LANES) {
+    for (let other = 0; other < LANES.length; other++) {
       if (other === lane || (this.#lanes[other] as Waiting[]).length === 0) this.#waited[other] = 0
       else this.#waited[other] = (this.#waited[other] ?? 0) + 1
     }
