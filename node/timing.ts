@@ -11,15 +11,13 @@ export const sleep = (clock: Clock, ms: number): Promise<void> =>
   })
 
 /** Resolves like `work`, or with `late` after `ms`. A rejection after that is ignored. */
-export async function within<T, L>(clock: Clock, work: Promise<T>, ms: number, late: L): Promise<T | L> {
-  const { promise, resolve } = Promise.withResolvers<L>()
-  const timer = clock.setTimer(ms, () => resolve(late))
-  work.catch(() => {})
-  try {
-    return await Promise.race([work, promise])
-  } finally {
-    timer.cancel()
-  }
+export function within<T, L>(clock: Clock, work: Promise<T>, ms: number, late: L): Promise<T | L> {
+  return new Promise((resolve, reject) => {
+    const timer = clock.setTimer(ms, () => resolve(late))
+    const cancel = (): void => timer.cancel()
+    work.then(cancel, cancel)
+    work.then(resolve, reject)
+  })
 }
 
 /** Wakes everybody who waits, at the next {@link Signal.raise} or after `ms`. */
@@ -75,9 +73,9 @@ export class Debounce {
 }
 
 /** A sweep rests this many times as long as it worked. */
-const SWEEP_REST = 9
+const SWEEP_REST = 29
 
-/** A {@link Debounce} for work on a whole table. It takes at most a tenth of the time, however large the table is. */
+/** A {@link Debounce} for work on a whole table. It takes at most a thirtieth of the time, however large the table is. */
 export class Sweep {
   readonly #debounce: Debounce
   #delayMs: number
@@ -97,6 +95,29 @@ export class Sweep {
 
   stop(): void {
     this.#debounce.stop()
+  }
+}
+
+/** Spreads a crowd over several turns of the event loop. Otherwise the peer would be silent for long, and seem lost. */
+export class Pace {
+  readonly #perTurn: number
+  readonly #pause: () => Promise<void>
+  /** The turn that newcomers join, and how many have joined it. */
+  #last = Promise.resolve()
+  #joined = 0
+
+  constructor(perTurn: number, pause: () => Promise<void>) {
+    this.#perTurn = perTurn
+    this.#pause = pause
+  }
+
+  /** Resolves when the caller may go on. */
+  turn(): Promise<void> {
+    if (++this.#joined > this.#perTurn) {
+      this.#last = this.#last.then(this.#pause)
+      this.#joined = 1
+    }
+    return this.#last
   }
 }
 

@@ -2,6 +2,7 @@
 // state after the last of these records, value for value, because a live actor applies its own decoded patches too.
 
 import { apply, type Patches } from 'mutative'
+import type { ActorKey } from '../mesh-types.ts'
 import { Agenda } from './agenda.ts'
 import { CallTable } from './call-table.ts'
 import { type Cipher, isEncryptedPart } from './cipher.ts'
@@ -36,12 +37,18 @@ export function applyPatches(state: object, patches: Patches): object {
   const [first] = patches
   if (first === undefined) return state
   if (first.path.length === 0) return first.value as object
-  if (Object.getPrototypeOf(state) !== Object.prototype || !patches.every(setsMember))
-    return apply(state, patches, LINEAR) as object
-  // Most changes are of these: they need no draft.
-  const next: Record<string, unknown> = { ...state }
-  for (const { path, value } of patches) next[path[0]!] = value
-  return next
+  return isShallow(state, patches)
+    ? assigned({ ...state }, patches)
+    : (apply(state, patches, LINEAR) as object)
+}
+
+/** Most changes only set members of the state itself. They need no draft. */
+const isShallow = (state: object, patches: Patches): boolean =>
+  Object.getPrototypeOf(state) === Object.prototype && patches.every(setsMember)
+
+function assigned(state: object, patches: Patches): object {
+  for (const { path, value } of patches) (state as Record<string, unknown>)[path[0]!] = value
+  return state
 }
 
 const setsMember = ({ op, path }: Patches[number]): boolean =>
@@ -52,6 +59,7 @@ function applyInPlace(state: object, patches: Patches): object {
   const [first] = patches
   if (first === undefined) return state
   if (first.path.length === 0) return first.value as object
+  if (isShallow(state, patches)) return assigned(state, patches)
   apply(state, patches, { mutable: true })
   return state
 }
@@ -150,21 +158,24 @@ const joined = (parts: readonly Uint8Array[]): Uint8Array =>
   parts.length === 1 ? parts[0]! : Buffer.concat(parts)
 
 /** Of the blocks in memory. When a host is lost, many actors are restored from the same ones. */
-const headers = new WeakMap<Uint8Array, readonly BlockEntry[]>()
+const headers = new WeakMap<Uint8Array, ReadonlyMap<ActorKey, readonly BlockEntry[]>>()
 
-function headerOf(block: Uint8Array): readonly BlockEntry[] {
-  const header = headers.get(block) ?? readHeader(block)
-  headers.set(block, header)
-  return header
+function entriesOf(actor: ActorKey, block: Uint8Array): readonly BlockEntry[] {
+  let header = headers.get(block)
+  if (header === undefined) {
+    header = Map.groupBy(readHeader(block), (entry) => entry.actor)
+    headers.set(block, header)
+  }
+  return header.get(actor) ?? []
 }
 
 function wholeRecords(life: ActorLife, blocks: readonly Uint8Array[]): readonly Whole[] {
   const whole: Whole[] = []
   let parts: Uint8Array[] = []
   for (const block of blocks) {
-    for (const entry of headerOf(block)) {
-      const { actor, incarnation, epoch } = entry
-      if (actor !== life.actor || incarnation !== life.incarnation || epoch !== life.epoch) continue
+    for (const entry of entriesOf(life.actor, block)) {
+      const { incarnation, epoch } = entry
+      if (incarnation !== life.incarnation || epoch !== life.epoch) continue
       if (entry.part === 0) parts = []
       parts.push(block.subarray(entry.offset, entry.offset + entry.length))
       // The blocks may begin in the middle of a record that is older than the snapshot, and stays incomplete.

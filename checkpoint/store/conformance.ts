@@ -158,18 +158,18 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
       ]
       for (const proof of junk) {
         await expect(replica.ingest(log, [proof])).rejects.toMatchObject({ code: 'INVALID_PROOF' })
-        await expect(replica.verify(log, proof)).rejects.toMatchObject({ code: 'INVALID_PROOF' })
+        await expect(replica.verify(log, [proof])).rejects.toMatchObject({ code: 'INVALID_PROOF' })
       }
       for (const noProof of [null, 'text', 7, {}, [1]]) {
         const code = { code: 'INVALID_PROOF' }
-        await expect(replica.verify(log, noProof as never)).rejects.toMatchObject(code)
+        await expect(replica.verify(log, [noProof as never])).rejects.toMatchObject(code)
         await expect(replica.ingest(log, [noProof as never])).rejects.toMatchObject(code)
         if (noProof !== null) await expect(replica.ingest(log, noProof as never)).rejects.toMatchObject(code)
       }
       await expect(replica.ingest(logKey('nonsense'), proofs)).rejects.toMatchObject({
         code: 'INVALID_PROOF',
       })
-      await expect(replica.verify(logKey(''), proofs[0] ?? bytes(''))).rejects.toMatchObject({
+      await expect(replica.verify(logKey(''), proofs)).rejects.toMatchObject({
         code: 'INVALID_PROOF',
       })
       expect(await replica.length(log)).toBe(0)
@@ -187,16 +187,37 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
   })
 
   describe(`${name}: reading`, () => {
+    it('verifies runs with gaps between them, and refuses all if any block was changed', async () => {
+      const { store, log, proofs } = await writerWith(12)
+      const indexes = [0, 1, 2, 5, 7, 8, 3]
+      const some = indexes.map((index) => proofs[index]!)
+      const verified = await store.verify(log, some)
+      expect(verified.map(({ block }) => Buffer.from(block).toString())).toEqual(
+        indexes.map((n) => `block ${n}`),
+      )
+      for (const [at, proof] of some.entries()) {
+        const changed = Buffer.from(proof)
+        changed[changed.indexOf('block ')] = 0
+        await expect(store.verify(log, some.with(at, changed))).rejects.toMatchObject({
+          code: 'INVALID_PROOF',
+        })
+      }
+      await store.close()
+    })
+
     it('verifies a proof alone, with nothing of the log at hand', async () => {
       const { store, log, proofs } = await writerWith(12)
       const stranger = await empty()
       for (const index of [0, 1, 6, 11]) {
         for (const proof of [proofs[index] ?? bytes(''), ...(await store.prove(log, index, index + 1))]) {
-          const verified = await stranger.verify(log, proof)
-          expect([verified.index, Buffer.from(verified.block).toString()]).toEqual([index, `block ${index}`])
+          const [verified] = await stranger.verify(log, [proof])
+          expect([verified?.index, Buffer.from(verified?.block ?? []).toString()]).toEqual([
+            index,
+            `block ${index}`,
+          ])
         }
       }
-      await expect(stranger.verify(NO_LOG, proofs[0] ?? bytes(''))).rejects.toMatchObject({
+      await expect(stranger.verify(NO_LOG, proofs)).rejects.toMatchObject({
         code: 'INVALID_PROOF',
       })
       expect(await stranger.length(log)).toBe(0)

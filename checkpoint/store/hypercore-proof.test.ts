@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import fc from 'fast-check'
 import { expect, it } from 'vitest'
-import { blockOf, decodeProof, encodeProof, treeOf, verifyProof } from './hypercore-proof.ts'
+import { blockOf, decodeProof, encodeProof, treeOf, verifyProofs } from './hypercore-proof.ts'
 import { openHypercoreStore } from './hypercore-store.ts'
 import { temporaryDirectory } from './test-support/temporary-directory.ts'
 
@@ -17,7 +17,7 @@ it('decodes what it encoded, for every shape of tree', async () => {
     const decoded = decodeProof(proof)
     expect(Buffer.compare(encodeProof(decoded), proof)).toBe(0)
     expect([decoded.index, blockOf(i, decoded.stored).byteLength]).toEqual([i, i])
-    verifyProof(Buffer.from(log, 'hex'), decoded)
+    verifyProofs(Buffer.from(log, 'hex'), [decoded])
     const tree = treeOf(decoded.roots, i)
     tree.append(decoded.stored)
     // The hash of the proof equals the hash that hypercore reports.
@@ -42,7 +42,7 @@ it('rejects any bytes that are no proof with InvalidProof, and nothing else', ()
     fc.property(anything, (bytes) => {
       let code = 'none'
       try {
-        verifyProof(key, decodeProof(bytes))
+        verifyProofs(key, [decodeProof(bytes)])
       } catch (error) {
         code = (error as { code: string }).code
       }

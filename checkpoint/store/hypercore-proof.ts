@@ -79,13 +79,19 @@ export function decodeProof(input: Uint8Array): Proof {
   return { publicKey: bytes.subarray(1, 1 + KEY_BYTES), index, signature, roots, stored }
 }
 
-/** Verifies one proof. Needs only the key of its log. */
-export function verifyProof(key: Buffer, proof: Proof): void {
-  if (!isWriterOf(key, proof.publicKey)) throw new InvalidProofError("its writer is not the log's")
-  const tree = treeOf(proof.roots, proof.index)
-  tree.append(proof.stored)
-  if (!Verifier.fromManifest(manifestOf(proof.publicKey)).verify(tree, proof.signature)) {
-    throw new InvalidProofError('the signature is not of this block')
+/**
+ * Verifies the blocks of these proofs. Needs only the key of their log. A block needs no signature of its own if the next
+ * proof begins with the tree that it ends, so a run costs one verification.
+ */
+export function verifyProofs(key: Buffer, proofs: readonly Proof[]): void {
+  for (const [at, { publicKey, roots, index, stored, signature }] of proofs.entries()) {
+    const tree = treeOf(roots, index)
+    tree.append(stored)
+    const next = proofs[at + 1]
+    if (next?.index === index + 1 && sameRoots(tree.roots, next.roots)) continue
+    if (!isWriterOf(key, publicKey)) throw new InvalidProofError("its writer is not the log's")
+    if (!Verifier.fromManifest(manifestOf(publicKey)).verify(tree, signature))
+      throw new InvalidProofError('the signature is not of this block')
   }
 }
 

@@ -31,9 +31,9 @@ import {
 } from './errors.ts'
 import { FactsJournal } from './facts-journal.ts'
 import { HypercoreLogs, type NewLog, newLog, type OpenLog } from './hypercore-logs.ts'
-import { blockOf, decodeProof, type Proof, verifyProof } from './hypercore-proof.ts'
+import { blockOf, decodeProof, type Proof, verifyProofs } from './hypercore-proof.ts'
 import { judgeCopy, writePlace } from './place.ts'
-import { type LogStore, MAX_BLOCK_BYTES } from './port.ts'
+import { type LogStore, MAX_BLOCK_BYTES, type VerifiedBlock } from './port.ts'
 import { replay } from './replay.ts'
 import { SharedRun } from './shared-run.ts'
 import { systemBoot } from './system-boot.ts'
@@ -232,11 +232,11 @@ class HypercoreStore implements LogStore {
     )
   }
 
-  async verify(log: LogKey, proof: Uint8Array): Promise<{ index: number; block: Uint8Array }> {
+  async verify(log: LogKey, proofs: readonly Uint8Array[]): Promise<readonly VerifiedBlock[]> {
     this.#assertOpen()
-    const decoded = decodeProof(proof)
-    verifyProof(keyOf(log), decoded)
-    return { index: decoded.index, block: blockOf(decoded.index, decoded.stored) }
+    const decoded = proofs.map((proof) => decodeProof(proof))
+    verifyProofs(keyOf(log), decoded)
+    return decoded.map(({ index, stored }) => ({ index, block: blockOf(index, stored) }))
   }
 
   async sync(): Promise<void> {
@@ -361,7 +361,7 @@ class HypercoreStore implements LogStore {
     const last = run.at(-1)
     // This check comes first, or a peer could fill the disk with logs that do not exist.
     if (last === undefined) throw new Error('no proofs to adopt a log from')
-    verifyProof(key, last)
+    verifyProofs(key, [last])
     return this.#remember(log, await this.#logs.adopt(key, last.publicKey))
   }
 

@@ -16,7 +16,7 @@ import {
 } from './errors.ts'
 import type { MemoryBlock, MemoryDisk, MemoryWrite } from './memory-disk.ts'
 import { chain, encodeMemoryProof, verifyMemoryProof } from './memory-proof.ts'
-import { type LogStore, MAX_BLOCK_BYTES } from './port.ts'
+import { type LogStore, MAX_BLOCK_BYTES, type VerifiedBlock } from './port.ts'
 import { SharedRun } from './shared-run.ts'
 import { Turns } from './turns.ts'
 
@@ -166,10 +166,9 @@ class MemoryStore implements LogStore {
     })
   }
 
-  async verify(log: LogKey, proof: Uint8Array): Promise<{ index: number; block: Uint8Array }> {
+  async verify(log: LogKey, proofs: readonly Uint8Array[]): Promise<readonly VerifiedBlock[]> {
     this.#assertOpen()
-    const { index, block } = verifyMemoryProof(log, proof)
-    return { index, block }
+    return proofs.map((proof) => verifyMemoryProof(log, proof))
   }
 
   async sync(): Promise<void> {

@@ -17,6 +17,11 @@
 
 import type { FactsPatch, LogKey, StoreFacts } from '../mesh-types.ts'
 
+export interface VerifiedBlock {
+  readonly index: number
+  readonly block: Uint8Array
+}
+
 export interface LogStore {
   /** The facts at the opening. The owner keeps its own copy up to date with what it persists. */
   readonly facts: StoreFacts
@@ -39,8 +44,8 @@ export interface LogStore {
   read(log: LogKey, from: number, to: number, maxBytes?: number): Promise<readonly Uint8Array[]>
   /** The same blocks as proofs, for the `ingest` of a store that has exactly `from` blocks. */
   prove(log: LogKey, from: number, to: number, maxBytes?: number): Promise<readonly Uint8Array[]>
-  /** Verifies the proof of a single block with the log's key. Stores nothing. */
-  verify(log: LogKey, proof: Uint8Array): Promise<{ readonly index: number; readonly block: Uint8Array }>
+  /** Verifies proofs of any blocks with the log's key, all or none. Stores nothing. */
+  verify(log: LogKey, proofs: readonly Uint8Array[]): Promise<readonly VerifiedBlock[]>
 
   sync(): Promise<void>
   /** Changes the facts atomically and syncs. */

@@ -3,7 +3,7 @@
 import type { LogKey } from '../mesh-types.ts'
 import { InvalidProofError, reasonOf, StoreDamagedError } from './errors.ts'
 import type { HypercoreLogs } from './hypercore-logs.ts'
-import { decodeProof, verifyProof } from './hypercore-proof.ts'
+import { decodeProof, verifyProofs } from './hypercore-proof.ts'
 import type { Ahead } from './write-ahead-file.ts'
 
 export async function replay(logs: HypercoreLogs, ahead: readonly Ahead[]): Promise<void> {
@@ -33,7 +33,7 @@ async function replayLog(logs: HypercoreLogs, log: LogKey, proofs: readonly Buff
     const run = proofs.map(decodeProof)
     const [first] = run
     if (first === undefined || (found === undefined && first.index > 0)) return
-    if (found === undefined) verifyProof(key, first)
+    if (found === undefined) verifyProofs(key, [first])
     const open = found ?? (await logs.adopt(key, first.publicKey))
     const newer = run.filter(({ index }) => index >= open.length)
     // A power failure can take a large block, which is not in the file. The blocks after it were not synced either.

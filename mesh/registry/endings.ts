@@ -129,8 +129,7 @@ export function started(table: RegistryTable, { boot, steady, actors }: Of<'star
   for (const { actor: key, epoch } of actors) {
     const actor = table.actors.get(key)
     if (!actor?.failures || actor.home !== boot || actor.epoch !== epoch) continue
-    const { failures, ...rest } = actor
-    table.actors.set(key, steady ? rest : { ...rest, failures: { ...failures, cause: '' } })
+    table.actors.set(key, { ...actor, failures: steady ? undefined : { ...actor.failures, cause: '' } })
   }
   return done
 }

@@ -8,7 +8,7 @@ import { type ActorKey, type BootId, peerOfBoot } from '../ids.ts'
 import { sameClass } from './class.ts'
 import { end, failedOnce } from './endings.ts'
 import { movedIn } from './homes.ts'
-import { addReport } from './reports.ts'
+import { addReport, type Outcome } from './reports.ts'
 import type { RegistryTable } from './state.ts'
 import { blamed } from './trials.ts'
 import type {
@@ -37,15 +37,15 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   // This comes before its actors get homes, because the head may have chosen this very boot as their home.
   const { lossAccepted, ...ended } = boot
   table.boots.set(command.boot, { ...ended, status: 'dead' })
-  const reports: ActorReport[] = []
+  const reports: Outcome[] = []
   const journals = journalsOf(table, command.boot).sort((a, b) => b.order - a.order)
+  const lostAt = command.hostLives ? undefined : command.at
   for (const actor of table.actors.values()) {
-    const loss = lossOf(actor, journals, cut.get(actor.key) ?? [])
-    if (actor.home === command.boot) {
-      const home = command.homes[actor.key]
-      const next = withoutHome(table, actor, journals, home, command.hostLives ? undefined : command.at)
-      reports.push(describe(next, loss))
-    } else if (cut.has(actor.key)) reports.push(describe(actor, loss))
+    const isLost = actor.home === command.boot
+    if (!isLost && !cut.has(actor.key)) continue
+    const next = isLost ? withoutHome(table, actor, journals, command.homes[actor.key], lostAt) : actor
+    const detail = (): string => describe(next, lossOf(actor, journals, cut.get(actor.key) ?? []))
+    reports.push({ actor: actor.key, outcome: outcomeOf(next), detail })
   }
   table.issued.delete(command.boot)
   forgetOldBoots(table, command.boot)
@@ -109,13 +109,13 @@ function cutSources(table: RegistryTable): ReadonlyMap<ActorKey, readonly Journa
 
 function withoutHome(
   table: RegistryTable,
-  { key }: ActorEntry,
+  actor: ActorEntry,
   journals: readonly JournalEntry[],
   home: BootId | undefined,
   /** When its host was lost, together with the work that was running there. */
   lostAt: number | undefined,
 ): ActorEntry {
-  const actor = table.actors.get(key)!
+  const { key } = actor
   if (actor.status.kind === 'stopping') return end(table, actor)
   const restarts = actor.restarts + 1
   const counted = failedOnce(
@@ -138,17 +138,13 @@ export function leftBehind(
   actor: ActorEntry,
   journals: readonly JournalEntry[],
 ): Pick<ActorEntry, 'home' | 'epoch' | 'base' | 'sources' | 'status'> {
-  const sources: Source[] = journals
-    .filter((journal) => mayHold(journal, actor))
-    .filter(
-      (journal) =>
-        !actor.sources.some((source) => source.journal === journal.key && source.epoch === actor.epoch),
-    )
-    .flatMap((journal) =>
-      journal.status.kind === 'open' || journal.status.length === 0
-        ? []
-        : [{ journal: journal.key, length: journal.status.length, epoch: actor.epoch, order: journal.order }],
-    )
+  const sources: Source[] = []
+  for (const journal of journals) {
+    const { key, status, order } = journal
+    if (status.kind === 'open' || status.length === 0 || !mayHold(journal, actor)) continue
+    if (!actor.sources.some((source) => source.journal === key && source.epoch === actor.epoch))
+      sources.push({ journal: key, length: status.length, epoch: actor.epoch, order })
+  }
   return {
     home: null,
     epoch: actor.epoch + 1,
@@ -174,25 +170,22 @@ function lossOf(actor: ActorEntry, own: readonly JournalEntry[], cut: readonly J
     .join('')
 }
 
-function describe(next: ActorEntry, loss: string): ActorReport {
-  const { key: actor } = next
-  const newest = next.sources[0]
+function outcomeOf({ status, home }: ActorEntry): ActorReport['outcome'] {
+  if (status.kind === 'stopped' || status.kind === 'dead') return status.kind
+  return home === null ? 'waiting' : 'recovered'
+}
+
+function describe({ status, sources, home, options }: ActorEntry, loss: string): string {
+  if (status.kind === 'stopped') return 'it was about to stop'
+  if (status.kind === 'dead') return status.cause
+  const newest = sources[0]
   const state = newest
     ? `from journal ${newest.journal.slice(0, 8)} up to record ${newest.length}`
     : 'from its initial arguments, because it had no record yet'
   const from = loss && !newest ? `from its initial arguments${loss}` : `${state}${loss}`
-  switch (next.status.kind) {
-    case 'stopped':
-      return { actor, outcome: 'stopped', detail: 'it was about to stop' }
-    case 'dead':
-      return { actor, outcome: 'dead', detail: next.status.cause }
-    default:
-      if (next.home === null) {
-        const who = next.options.placement?.peer === undefined ? 'a peer that can host it' : 'its peer'
-        return { actor, outcome: 'waiting', detail: `for ${who}; it will start ${from}` }
-      }
-      return { actor, outcome: 'recovered', detail: `${from}, on ${peerOfBoot(next.home)}` }
-  }
+  if (home !== null) return `${from}, on ${peerOfBoot(home)}`
+  const who = options.placement?.peer === undefined ? 'a peer that can host it' : 'its peer'
+  return `for ${who}; it will start ${from}`
 }
 
 /** Dead boots are remembered because late messages of theirs may still arrive. The newest few are enough. */

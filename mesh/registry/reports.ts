@@ -8,18 +8,21 @@ const MAX_REPORTED_ACTORS = 200
 /** Incident reports kept. */
 const MAX_REPORTS = 50
 
+/** The outcome for an actor. Its text is made only if the report names the actor. */
+export type Outcome = Omit<ActorReport, 'detail'> & { readonly detail: () => string }
+
 export function addReport(
   table: RegistryTable,
   what: Pick<Report, 'kind' | 'at' | 'boot' | 'cause'>,
-  actors: readonly ActorReport[],
+  actors: readonly Outcome[],
 ): void {
-  const rank = ({ outcome }: ActorReport): number => (outcome === 'recovered' ? 1 : 0)
+  const rank = ({ outcome }: Outcome): number => (outcome === 'recovered' ? 1 : 0)
   // If not all fit, those that need a person are named first.
   const listed = actors.length > MAX_REPORTED_ACTORS ? actors.toSorted((a, b) => rank(a) - rank(b)) : actors
   table.reports.push({
     id: table.nextReport++,
     ...what,
-    actors: listed.slice(0, MAX_REPORTED_ACTORS),
+    actors: listed.slice(0, MAX_REPORTED_ACTORS).map((each) => ({ ...each, detail: each.detail() })),
     more: Math.max(0, actors.length - MAX_REPORTED_ACTORS),
   })
   if (table.reports.length > MAX_REPORTS) table.reports.splice(0, table.reports.length - MAX_REPORTS)

@@ -26,8 +26,8 @@ export interface StewardParts extends Parts {
 /** A registry log is compacted when at least half of it is history. */
 const REGISTRY_GROWTH = 2
 
-/** The least time between two checks, for each 1,000 actors. A check visits all of them, in about a tenth of that time. */
-const REST_MS = 5
+/** The least time between two checks, for each 1,000 actors. A check visits all of them, in about a twentieth of that time. */
+const REST_MS = 10
 
 const CUT_OFF = 'its peer has no working link to most of its keepers'
 const STARTED_AGAIN = 'its peer started again'
@@ -336,11 +336,12 @@ export class Steward {
   /** Moves all of them at once: they cannot work where they are. */
   #moveMisplaced(state: RegistryState): void {
     const reach = this.#parts.membership.reach()
+    const cutOff = [...state.boots.keys()].filter((boot) => reach.isCutOff(peerOfBoot(boot)))
     const misplaced = [...state.actors.values()].filter(
       (actor) =>
         actor.status.kind === 'running' &&
         actor.home !== null &&
-        (isMisplaced(state, actor) || reach.isCutOff(peerOfBoot(actor.home))),
+        (isMisplaced(state, actor) || cutOff.includes(actor.home)),
     )
     if (misplaced.length === 0) return
     const homes = this.#parts.plan.homes(state)

@@ -25,18 +25,18 @@ const done: CommandResult = { ok: true }
 export const isSetAside = ({ lost }: Pick<Trial, 'lost'>): boolean => lost >= MOST_LOST
 export const isSame = (a: Work, b: Work): boolean => a.method === b.method && a.args === b.args
 
-const withTrials = ({ trials: _before, ...actor }: ActorEntry, trials: readonly Trial[]): ActorEntry =>
-  trials.length === 0 ? actor : { ...actor, trials }
+const withTrials = (actor: ActorEntry, trials: readonly Trial[]): ActorEntry =>
+  trials.length > 0 ? { ...actor, trials } : actor.trials ? { ...actor, trials: undefined } : actor
 
 /** The work is about to run at its home. */
 export function trying(table: RegistryTable, { boot, works }: Command & { kind: 'trying' }): CommandResult {
-  for (const { actor: key, epoch, ...work } of works) {
+  for (const work of works) {
+    const { actor: key, epoch, method, args } = work
     const actor = table.actors.get(key)
     if (!actor || actor.home !== boot || actor.epoch !== epoch) continue
     const trials = actor.trials ?? []
     const known = trials.find((trial) => isSame(trial, work))
     const others = trials.filter((trial) => trial !== known)
-    const { method, args } = work
     const trial: Trial = { method, args, lost: known?.lost ?? 0, lostAt: known?.lostAt ?? 0, epoch }
     table.actors.set(key, withTrials(actor, newest([...others, trial])))
   }
@@ -56,13 +56,16 @@ export function tried(
   table: RegistryTable,
   { boot, lostAt, works }: Command & { kind: 'tried' },
 ): CommandResult {
-  for (const { actor: key, epoch, ...work } of works) {
+  for (const work of works) {
+    const { actor: key, epoch } = work
     const actor = table.actors.get(key)
     if (!actor?.trials || actor.home !== boot || actor.epoch !== epoch) continue
-    const trials = actor.trials.flatMap((trial) => {
-      if (!isSame(trial, work)) return trial
-      return lostAt === undefined ? [] : { ...blamedOnce(trial, lostAt), epoch: 0 }
-    })
+    const trials =
+      lostAt === undefined
+        ? actor.trials.filter((trial) => !isSame(trial, work))
+        : actor.trials.map((trial) =>
+            isSame(trial, work) ? { ...blamedOnce(trial, lostAt), epoch: 0 } : trial,
+          )
     table.actors.set(key, withTrials(actor, trials))
   }
   return done

@@ -109,9 +109,9 @@ export interface ActorEntry {
   /** Boots whose class could not start it with its state. It lives elsewhere if possible. */
   readonly unfit?: readonly BootId[]
   /** Failed starts in a row, because of an error or the loss of the host. Removed after a steady run. */
-  readonly failures?: Failures
+  readonly failures?: Failures | undefined
   /** Work that is retried because a host was lost with it, or that is set aside: trials.ts. */
-  readonly trials?: readonly Trial[]
+  readonly trials?: readonly Trial[] | undefined
   readonly status:
     | { readonly kind: 'running' }
     /** Its host drains it (or drops it, if it was killed), appends its release record, and reports it. Then it gets a new home. */

@@ -112,10 +112,8 @@ export class Backups {
         for (const { journal } of entry?.sources ?? []) blocks.set(journal, [])
       },
       piece: async ({ log, proofs }) => {
-        for (const proof of blocks.has(log) ? proofs : []) {
-          const { block } = await store.verify(log, proof)
+        for (const { block } of await store.verify(log, blocks.has(log) ? proofs : []))
           if (readHeader(block).some((each) => each.actor === actor)) blocks.get(log)?.push(block)
-        }
       },
     }).catch((cause: unknown) => {
       throw new BadInputError(cause instanceof BackupUnreadable ? cause.message : textOf(cause), { cause })

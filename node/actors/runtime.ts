@@ -332,9 +332,7 @@ export class Runtime {
 
   /** Number of actors that the registry gives to this boot, for placement. */
   load(): number {
-    let load = 0
-    for (const entry of this.#mesh.registry?.actors.values() ?? []) if (entry.home === this.#mesh.boot) load++
-    return load
+    return this.#mesh.registry?.actors.at(this.#mesh.boot).load ?? 0
   }
 
   /** The actors here that have calls, and what these are doing. */

@@ -8,7 +8,7 @@ import type { ActorEntry, ActorWork, Trial, Work } from '../../../mesh/registry/
 import { SetAsideError } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
-import { Backoff, sleep, within } from '../../timing.ts'
+import { Backoff, Debounce, sleep, within } from '../../timing.ts'
 import { digestOf } from '../call/unanswered.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { isReserved } from '../type/reserved.ts'
@@ -49,8 +49,8 @@ function itemOf(
   { key: actor, epoch }: ActorEntry,
   work: Work,
 ): { readonly item: ActorWork; readonly name: string } {
-  const item = { actor, epoch, ...work }
-  return { item, name: JSON.stringify(item) }
+  const { method, args } = work
+  return { item: { actor, epoch, method, args }, name: `${epoch} ${args} ${method.length} ${method}${actor}` }
 }
 
 /** The work has ended, and its host is still there. `isLost`: its thread is not. Can be called again without effect. */
@@ -67,10 +67,12 @@ export interface TrialsInit {
 /** One for all equal work that runs at the same time. */
 interface OpenTrial {
   readonly item: ActorWork
-  readonly recorded: Promise<false>
-  readonly timer: { cancel(): void }
-  /** Resolves when the registry no longer has it on record. */
-  readonly over: PromiseWithResolvers<void>
+  /** Shared by all work of one command. */
+  readonly recorded: Promise<void>
+  /** When it ends by itself. */
+  readonly until: number
+  /** Resolves when the registry no longer has it on record. Only work that runs alone has it. */
+  over?: PromiseWithResolvers<void>
   users: number
 }
 
@@ -78,7 +80,11 @@ export class Trials {
   readonly #init: TrialsInit
   readonly #batches: Batches<Stage, ActorWork>
   readonly #open = new Map<string, OpenTrial>()
-  /** Work that has ended, but is still on record. */
+  /** One timer for all open trials, because thousands begin when a host is lost. */
+  readonly #expiry: Debounce
+  /** For each command: resolves with false when it is committed, or with true after {@link PATIENCE_MS}. */
+  readonly #patience = new WeakMap<Promise<void>, Promise<boolean>>()
+  /** Commands with work that has ended, but is still on record. */
   readonly #ending = new Set<Promise<void>>()
   /** Work that was set aside, and since when this peer knows it, because clocks differ. */
   readonly #aside = new Map<string, number>()
@@ -91,6 +97,7 @@ export class Trials {
   constructor(init: TrialsInit) {
     this.#init = init
     this.#batches = new Batches(init.clock, (stage, works) => this.#report(stage, works), GATHER_MS)
+    this.#expiry = new Debounce(init.clock, TRIAL_MS, () => this.#expire())
   }
 
   /** How many hosts were lost with this work on record; nearly always 0. */
@@ -126,23 +133,23 @@ export class Trials {
   /** Resolves when the work may begin, or with undefined if it is set aside. Rejects if this boot is over. */
   async begin(entry: ActorEntry, work: Work): Promise<EndTrial | undefined> {
     const lost = (): number => this.lostWith(entry, () => work)
-    const leave = lost() > 0 ? await this.#takeTurn() : () => {}
+    const leave = lost() > 0 ? await this.#takeTurn() : undefined
     const { item, name } = itemOf(entry, work)
     if (this.#waits(entry, work, name)) {
-      leave()
+      leave?.()
       return undefined
     }
     const open = this.#open.get(name) ?? this.#start(name, item)
     open.users++
+    if (leave !== undefined) open.over ??= Promise.withResolvers()
     try {
       if (lost() > 0) await open.recorded
-      else if (!this.#isHeadless)
-        this.#isHeadless = await within(this.#init.clock, open.recorded, PATIENCE_MS, true)
+      else if (!this.#isHeadless) this.#isHeadless = await this.#isLate(open.recorded)
     } catch (error) {
-      leave()
+      leave?.()
       throw error
     }
-    void open.over.promise.then(leave)
+    if (leave !== undefined) void open.over?.promise.then(leave)
     let isOver = false
     return (isLost = false) => {
       if (isOver) return
@@ -158,13 +165,13 @@ export class Trials {
    */
   async close(): Promise<void> {
     for (const [name, open] of this.#open) this.#end(name, open, false)
-    await Promise.all(this.#ending)
+    await Promise.allSettled(this.#ending)
   }
 
   stop(): void {
     this.#stopped = true
     this.#batches.stop()
-    for (const { timer } of this.#open.values()) timer.cancel()
+    this.#expiry.stop()
   }
 
   #waits(entry: ActorEntry, work: Work, name: string): boolean {
@@ -180,27 +187,45 @@ export class Trials {
   }
 
   #start(name: string, item: ActorWork): OpenTrial {
-    const timer = this.#init.clock.setTimer(TRIAL_MS, () => this.#end(name, open, false))
-    const over = Promise.withResolvers<void>()
-    const open: OpenTrial = { item, recorded: this.#record(item), timer, over, users: 0 }
-    open.recorded.catch(() => {}) // who waits for it hears of it
+    const recorded = this.#batches.add('trying', item)
+    const open: OpenTrial = { item, recorded, until: this.#init.clock.now() + TRIAL_MS, users: 0 }
+    void this.#isLate(recorded)
     this.#open.set(name, open)
+    if (!this.#stopped) this.#expiry.ask()
     return open
+  }
+
+  #isLate(recorded: Promise<void>): Promise<boolean> {
+    let isLate = this.#patience.get(recorded)
+    if (isLate !== undefined) return isLate
+    isLate = within(
+      this.#init.clock,
+      recorded.then(() => false),
+      PATIENCE_MS,
+      true,
+    )
+    isLate.catch(() => {}) // who waits for it hears of it
+    this.#patience.set(recorded, isLate)
+    return isLate
+  }
+
+  #expire(): void {
+    const now = this.#init.clock.now()
+    for (const [name, open] of this.#open) {
+      if (open.until > now) return this.#expiry.ask(open.until - now)
+      this.#end(name, open, false)
+    }
   }
 
   #end(name: string, open: OpenTrial, isLost: boolean): void {
     if (this.#open.get(name) !== open) return
-    open.timer.cancel()
     this.#open.delete(name)
     // If it stays on record and this host is lost, the work just has one more trial.
-    const ended = this.#batches
-      .add(isLost ? 'lost' : 'tried', open.item)
-      .catch(() => {})
-      .finally(() => {
-        this.#ending.delete(ended)
-        open.over.resolve()
-      })
+    const ended = this.#batches.add(isLost ? 'lost' : 'tried', open.item)
+    if (open.over !== undefined) ended.then(open.over.resolve, () => open.over?.resolve())
+    if (this.#ending.has(ended)) return
     this.#ending.add(ended)
+    void ended.catch(() => {}).then(() => this.#ending.delete(ended))
   }
 
   async #takeTurn(): Promise<() => void> {
@@ -211,26 +236,27 @@ export class Trials {
     return resolve
   }
 
-  /** Resolves with false once the work is on record. */
-  async #record(item: ActorWork): Promise<false> {
+  /** Resolves once the work is on record. Rejects if this boot is over. */
+  async #record(works: readonly ActorWork[]): Promise<void> {
+    const { mesh, boot, clock } = this.#init
     const pause = new Backoff(AGAIN_FIRST_MS, AGAIN_MOST_MS)
     for (;;) {
       try {
-        await this.#batches.add('trying', item)
+        await mesh.command({ kind: 'trying', boot, works })
         this.#isHeadless = false
-        return false
+        return
       } catch (error) {
         if (this.#stopped) throw error
-        await sleep(this.#init.clock, pause.next())
+        await sleep(clock, pause.next())
       }
     }
   }
 
   async #report(stage: Stage, works: readonly ActorWork[]): Promise<void> {
+    if (stage === 'trying') return this.#record(works)
     const { mesh, boot, clock } = this.#init
     const lostAt = stage === 'lost' ? { lostAt: clock.wall() } : {}
-    if (stage === 'trying') await mesh.command({ kind: 'trying', boot, works })
-    else await mesh.command({ kind: 'tried', boot, ...lostAt, works })
+    await mesh.command({ kind: 'tried', boot, ...lostAt, works })
   }
 }
 

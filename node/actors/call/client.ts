@@ -31,6 +31,9 @@ export const DEFAULT_TIMEOUT_MS = 30_000
 /** With more open calls, several changes of the registry share one look at them. */
 const MANY_CALLS = 1000
 
+/** Calls that are due within this time get timers of their own. Otherwise each would cause a look at all the others. */
+const DUE_SOON_MS = 100
+
 /** Arguments as values, or encoded. */
 type Arguments = readonly unknown[] | Uint8Array
 
@@ -295,19 +298,18 @@ export class Client {
       call.start((result, error) => {
         among.delete(call)
         done(result, error)
-      })
-      this.#watch(call.dueAt)
+      }, this.#watch)
     })
   }
 
-  #watch(dueAt: number): void {
+  readonly #watch = (dueAt: number): void => {
     if (dueAt >= (this.#timer?.at ?? Number.POSITIVE_INFINITY)) return
     this.#timer?.cancel()
     const { clock } = this.#services
     const timer = clock.setTimer(Math.max(0, dueAt - clock.now()), () => {
       this.#timer = undefined
       for (const call of this.#all()) {
-        if (call.dueAt <= clock.now()) call.look()
+        if (call.dueAt <= clock.now() + DUE_SOON_MS) call.look()
         this.#watch(call.dueAt)
       }
     })

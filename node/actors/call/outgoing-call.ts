@@ -1,6 +1,6 @@
 // One call from this peer, from its first look at the registry to its answer, over as many hosts as necessary. Nearly
 // always this is one frame to the actor's home and one back, which needs neither a timer nor a promise here. Anything
-// unusual starts the loop of `#run`, which continues until the answer.
+// unusual starts the loop of `#run`, which continues until the call is answered, or on its way again.
 //
 //  C1 The ID of a call never changes once it was sent. So the call takes effect once, whoever executes it.
 //  C2 Only the answer to the latest attempt counts, except for results. A result is durable wherever it comes from, but
@@ -86,12 +86,16 @@ interface Sent {
   delivered: boolean
 }
 
+const noWatch = (): void => {}
+
 export class OutgoingCall implements Waiting, Listener {
   readonly #services: CallServices
   readonly #init: OutgoingCallInit
   readonly #deadline: number
   #done: OnCallEnd | undefined
-  /** Wakes the loop. Undefined until something unusual happens. */
+  /** Gets {@link dueAt} when the loop has ended. */
+  #watch: (dueAt: number) => void = noWatch
+  /** Wakes the loop. Undefined while there is none. */
   #signal: Signal | undefined
   /** Undefined until it is needed, so that an ordinary call does not pay for it. */
   #knownOutage: Outage | undefined
@@ -148,12 +152,15 @@ export class OutgoingCall implements Waiting, Listener {
     return Math.min(this.#deadline, this.#sent.at + this.#resendMs)
   }
 
-  start(done: OnCallEnd): void {
+  /** `watch` has to call {@link look} at the time that it gets, or a little earlier. */
+  start(done: OnCallEnd, watch: (dueAt: number) => void): void {
     this.#done = done
+    this.#watch = watch
     const { signal } = this.#init
     if (signal?.aborted) return this.handleEvent()
     signal?.addEventListener('abort', this)
-    if (!this.#sendAtOnce()) this.look()
+    if (this.#sendAtOnce()) watch(this.dueAt)
+    else this.look()
   }
 
   #sendAtOnce(): boolean {
@@ -191,8 +198,9 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   async #run(): Promise<void> {
+    const signal = this.#signal
     await Promise.resolve() // a host in this peer may answer while the call is being sent
-    while (!this.#isOver) await this.#step()
+    while (!this.#isOver && this.#signal === signal) await this.#step()
   }
 
   #end(result: Result | undefined, error?: unknown): void {
@@ -258,8 +266,10 @@ export class OutgoingCall implements Waiting, Listener {
     const due = isNew || now >= sent.at + this.#resendMs
     if (due && !this.#send(entry, home, isNew))
       return this.#unavailable(notConnected(this.#services.mesh, home), PAUSE_MOST_MS)
-    const resendAt = (due ? now : sent.at) + this.#resendMs
-    if (this.#answer === undefined) await this.#wait(Math.min(this.#deadline, resendAt) - now)
+    if (this.#answer !== undefined) return
+    if (!due) return this.#wait(Math.min(this.#deadline, sent.at + this.#resendMs) - now)
+    this.#signal = undefined
+    this.#watch(this.dueAt)
   }
 
   /** Waits until something happens to the call, but no longer than `ms`. */

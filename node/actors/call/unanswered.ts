@@ -2,7 +2,7 @@
 // again, it could end the next host. So the next equal call reports the lost host, and is on record before it begins
 // (activation/trials.ts).
 
-import { createHash } from 'node:crypto'
+import { hash } from 'node:crypto'
 import type { BootId } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { Recent } from './cancellation.ts'
@@ -48,5 +48,4 @@ export class Unanswered {
   }
 }
 
-export const digestOf = (args: Uint8Array): string =>
-  createHash('sha256').update(args).digest('hex').slice(0, 16)
+export const digestOf = (args: Uint8Array): string => hash('sha256', args).slice(0, 16)

@@ -16,7 +16,7 @@ import type { Source } from '../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { Questions } from '../../questions.ts'
-import { sleep } from '../../timing.ts'
+import { Pace, sleep } from '../../timing.ts'
 import {
   type Found,
   RESTORE_SERVICE,
@@ -37,6 +37,8 @@ const SILENT_MS = 1000
 const ASK_BLOCKS = 64
 /** The answer has up to some thousand numbers for each of them. */
 const ASK_ACTORS = 500
+/** Actors that get their blocks in one turn of the event loop. Each then takes some tenths of a millisecond to start. */
+const READS_PER_TURN = 100
 const COPY_BYTES = 4 * 1024 * 1024
 
 /** No reachable peer could read the journal. `message` names the peers that were asked, with their answers. */
@@ -67,6 +69,7 @@ export class JournalReader {
   /** Running questions for the places of actors' records, by peer, journal, length and kind. */
   readonly #finds: Fetches<Wanted, Found> = new Map()
   readonly #moment = (): Promise<void> => sleep(this.#clock, 0)
+  readonly #pace = new Pace(READS_PER_TURN, this.#moment)
 
   constructor(parts: {
     mesh: MeshHandle
@@ -92,8 +95,11 @@ export class JournalReader {
   /** Resolves with the blocks that the actor's state needs, in order; none if the source has no record of it. */
   async read(source: Source, life: ActorLife): Promise<readonly Uint8Array[]> {
     const own = await this.#indexes.of(source.journal).find(life, source.length)
-    if (own !== undefined) return this.#fetch(this.#mesh.self, source.journal, own)
-    return this.fromHolder(source.journal, (peer) => this.#readFrom(peer, source, life))
+    const blocks = await (own === undefined
+      ? this.fromHolder(source.journal, (peer) => this.#readFrom(peer, source, life))
+      : this.#fetch(this.#mesh.self, source.journal, own))
+    await this.#pace.turn()
+    return blocks
   }
 
   /**
@@ -271,10 +277,11 @@ export class JournalReader {
   ): Promise<ReadonlyMap<number, Uint8Array>> {
     const answer = await this.ask(peer, { q: 'blocks', journal, indexes })
     const brought = new Map<number, Uint8Array>()
-    for (const proof of answer.a === 'blocks' ? answer.proofs : []) {
-      const { index, block } = await this.#store.verify(journal, proof)
+    for (const { index, block } of await this.#store.verify(
+      journal,
+      answer.a === 'blocks' ? answer.proofs : [],
+    ))
       brought.set(index, this.#cache.set(journal, index, block))
-    }
     return brought
   }
 
