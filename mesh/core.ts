@@ -313,6 +313,7 @@ export class MeshCore {
     // This comes first, so that peers of different meshes find out before they exchange anything else.
     this.#parts.pointers.sendTo(peer)
     this.#member({ type: 'connected', peer, boot })
+    this.#env.large.reconnected(peer)
     this.#parts.follower.reconnected(peer)
     this.#journals.reconnected(peer)
     this.#leadership.reconnected(peer)

@@ -4,6 +4,7 @@
 
 import type { Effect, MeshEvent, StoreEffect, StoreResults } from './effect.ts'
 import type { BootId, LogKey, PeerId, StoreId } from './ids.ts'
+import { LargeMessages } from './large-messages.ts'
 import type { Copied, FactsPatch } from './log-types.ts'
 import type { MeshMessage } from './messages.ts'
 import { type PeerOpinions, Relays } from './relays.ts'
@@ -39,6 +40,7 @@ export class Env {
   /** Peers with an open stream, and the boot at its other end. */
   readonly connected = new Map<PeerId, BootId>()
   readonly relays: Relays
+  readonly large = new LargeMessages(this)
   #effects: Effect[] = []
   /** Messages to this very peer: handled in the same step, after the handler that sent them. */
   #local: MeshMessage[] = []

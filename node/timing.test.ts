@@ -24,18 +24,22 @@ test('a sweep waits 29 times as long as its last run took, and runs once for all
   expect(timers.map(([ms]) => ms)).toEqual([10, 10, 870, 10])
 })
 
-test('a pace lets some go on at once, and the others in order, some after each pause', async () => {
-  const pauses: (() => void)[] = []
-  const pace = new Pace(2, () => new Promise((resolve) => pauses.push(resolve)))
+test('a pace lets some go on at once, and the others in order, no more of them after a late timer', () => {
+  let now = 0
+  const timers: (() => void)[] = []
+  const setTimer: Clock['setTimer'] = (_ms, run) => {
+    timers.push(run)
+    return { cancel: () => {} }
+  }
+  const pace = new Pace({ now: () => now, wall: () => now, setTimer }, 2, 10)
   const gone: number[] = []
-  const ask = (n: number): void => void pace.turn().then(() => gone.push(n))
-  const next = async (): Promise<readonly number[]> => {
-    await new Promise(setImmediate)
-    pauses.shift()?.()
+  const ask = (n: number): boolean => pace.ask(() => n !== 4 && gone.push(n) > 0)
+  const after = (ms: number): readonly number[] => {
+    now += ms
+    timers.shift()?.()
     return gone.splice(0)
   }
-  for (const n of [1, 2, 3, 4, 5]) ask(n)
-  expect([await next(), await next(), await next(), await next()]).toEqual([[1, 2], [3, 4], [5], []])
-  ask(6)
-  expect(await next()).toEqual([6])
+  expect([1, 2, 3, 4, 5, 6, 7, 8].filter(ask)).toEqual([1, 2])
+  expect([after(10), after(1000), after(10), after(10)]).toEqual([[3, 5], [6, 7], [8], []])
+  expect([9, 10, 11].filter(ask)).toEqual([9, 10])
 })

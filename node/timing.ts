@@ -98,26 +98,64 @@ export class Sweep {
   }
 }
 
-/** Spreads a crowd over several turns of the event loop. Otherwise the peer would be silent for long, and seem lost. */
+/** Lets a crowd go on in turns of a limited size, with a pause after each. A late turn is no larger than others. */
 export class Pace {
+  readonly #clock: Clock
   readonly #perTurn: number
-  readonly #pause: () => Promise<void>
-  /** The turn that newcomers join, and how many have joined it. */
-  #last = Promise.resolve()
-  #joined = 0
+  readonly #pauseMs: number
+  readonly #next: Debounce
+  readonly #waiting = new Set<() => boolean>()
+  /** The places that are left in the present turn, and when it ends. */
+  #left = 0
+  #until = Number.NEGATIVE_INFINITY
 
-  constructor(perTurn: number, pause: () => Promise<void>) {
+  constructor(clock: Clock, perTurn: number, pauseMs: number) {
+    this.#clock = clock
     this.#perTurn = perTurn
-    this.#pause = pause
+    this.#pauseMs = pauseMs
+    this.#next = new Debounce(clock, pauseMs, () => this.#turn())
+  }
+
+  get isIdle(): boolean {
+    return this.#waiting.size === 0 && this.#clock.now() >= this.#until
+  }
+
+  /** True if the caller may go on at once. Otherwise `go` is called in its turn, and returns false to give its place away. */
+  ask(go: () => boolean): boolean {
+    if (this.isIdle) this.#turn()
+    if (this.#left > 0) {
+      this.#left--
+      return true
+    }
+    this.#waiting.add(go)
+    this.#next.ask()
+    return false
   }
 
   /** Resolves when the caller may go on. */
-  turn(): Promise<void> {
-    if (++this.#joined > this.#perTurn) {
-      this.#last = this.#last.then(this.#pause)
-      this.#joined = 1
+  wait(): Promise<void> {
+    return new Promise((resolve) => {
+      const go = (): boolean => {
+        resolve()
+        return true
+      }
+      if (this.ask(go)) resolve()
+    })
+  }
+
+  stop(): void {
+    this.#next.stop()
+    this.#waiting.clear()
+  }
+
+  #turn(): void {
+    this.#left = this.#perTurn
+    this.#until = this.#clock.now() + this.#pauseMs
+    for (const go of this.#waiting) {
+      if (this.#left === 0) return this.#next.ask()
+      this.#waiting.delete(go)
+      if (go()) this.#left--
     }
-    return this.#last
   }
 }
 

@@ -214,5 +214,7 @@ test('a lost call is repeated after three seconds, whatever wakes it meanwhile',
     network.chaos = undefined
     network.reset(caller, other)
   })
+  void at.send(caller, 'a', 'size') // its repetition wakes the next one, a moment too early
+  await clock.run(50)
   expect(await took(at, () => at.call(caller, 'a', 'size'))).toBeLessThan(3200)
 })

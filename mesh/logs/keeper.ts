@@ -24,6 +24,7 @@
 
 import type { Env } from '../env.ts'
 import type { PeerId } from '../ids.ts'
+import { areLarge } from '../large-messages.ts'
 import type { LogMessage } from '../messages.ts'
 import type { PointerStore } from '../pointer.ts'
 import { drain, type KeptLog, type KeptLogs } from './kept-logs.ts'
@@ -188,8 +189,11 @@ export class LogKeeper {
   #fetch(from: PeerId, message: LogMessage & { kind: 'fetch' }): void {
     const log = this.#logs.get(message.log)
     if (!log || log.facts.retired === true || log.length <= message.from) return
-    this.#env.prove(message.log, message.from, Math.min(message.upTo, log.length), (proofs) =>
-      this.#env.send(from, { kind: 'fetched', log: message.log, from: message.from, id: message.id, proofs }),
-    )
+    const name = `${message.log} ${message.from} ${message.id}`
+    if (this.#env.large.isUnderWay(from, name)) return
+    this.#env.prove(message.log, message.from, Math.min(message.upTo, log.length), (proofs) => {
+      if (areLarge(proofs)) this.#env.large.sent(from, name)
+      this.#env.send(from, { kind: 'fetched', log: message.log, from: message.from, id: message.id, proofs })
+    })
   }
 }

@@ -12,6 +12,7 @@
 
 import type { Env } from '../env.ts'
 import type { LogKey, StoreId } from '../ids.ts'
+import { areLarge } from '../large-messages.ts'
 import type { Keeper, LogClass, Pointer } from '../log-types.ts'
 import type { LogMessage } from '../messages.ts'
 import { decides, majorityLength } from '../quorum.ts'
@@ -216,6 +217,7 @@ export class LogWriter {
     for (const replica of this.#replicas) {
       const behind = replica.acknowledged < this.#length || !replica.informed || this.#wantsSync(replica)
       if (!behind || replica.lost || now - replica.askedAt < settings.resendMs) continue
+      if (this.#env.large.isUnderWay(replica.keeper.peer, this.key)) continue
       replica.sent = Math.max(0, replica.acknowledged)
       this.#ask(replica)
     }
@@ -242,6 +244,7 @@ export class LogWriter {
     this.#env.prove(this.key, from, this.#length, (proofs) => {
       replica.proving = false
       if (this.#done || replica.sent !== from || proofs.length === 0) return
+      if (areLarge(proofs)) this.#env.large.sent(replica.keeper.peer, this.key)
       this.#send(replica, from, proofs)
     })
   }

@@ -14,6 +14,7 @@
 import type { Env } from '../env.ts'
 import type { BootId, LogKey, PeerId } from '../ids.ts'
 import { peerOfBoot } from '../ids.ts'
+import { areLarge } from '../large-messages.ts'
 import type { Pointer } from '../log-types.ts'
 import type { RegistryMessage } from '../messages.ts'
 import { applyIssued } from './apply.ts'
@@ -189,6 +190,8 @@ export class Follower {
     }
     // A peer that begins may know the log but not its keepers and term, because the pointer that it got on connecting was lost.
     if (message.from === 0) this.#env.send(to, { kind: 'pointer', pointer: this.#pointer })
+    const name = `${message.log} ${message.from}`
+    if (this.#env.large.isUnderWay(to, name)) return
     const blocks: Uint8Array[] = []
     let bytes = 0
     for (const block of this.#blocks.slice(message.from)) {
@@ -196,6 +199,7 @@ export class Follower {
       blocks.push(block)
       bytes += block.byteLength
     }
+    if (areLarge(blocks)) this.#env.large.sent(to, name)
     this.#env.send(to, {
       kind: 'records',
       log: message.log,

@@ -22,6 +22,12 @@ interface Waiting {
   answer?: { result: CommandResult; log: LogKey; term: number; position: number }
 }
 
+/** A command about so many actors counts as a large message. */
+const MANY_ACTORS = 50
+
+const actorsIn = (command: Command): number =>
+  'works' in command ? command.works.length : 'actors' in command ? command.actors.length : 1
+
 export class Issuer {
   readonly #env: Env
   readonly #pointers: PointerStore
@@ -107,6 +113,8 @@ export class Issuer {
     const pointer = this.#pointers.current
     if (!pointer) return
     const to = peerOfBoot(pointer.writer)
+    const name = actorsIn(waiting.command) >= MANY_ACTORS && `${pointer.key} ${this.#env.boot} ${waiting.n}`
+    if (name && this.#env.large.isUnderWay(to, name)) return
     // Insertion order is number order, so the first key is the lowest number without an answer.
     const floor = this.#waiting.keys().next().value ?? waiting.n
     const sent = this.#env.trySend(to, {
@@ -114,6 +122,7 @@ export class Issuer {
       issued: { boot: this.#env.boot, n: waiting.n, floor, command: waiting.command },
     })
     if (!sent) return
+    if (name) this.#env.large.sent(to, name)
     waiting.sentAt = this.#env.now
     waiting.sentTo = to
     waiting.sentFor = pointer.key

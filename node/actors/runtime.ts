@@ -34,6 +34,7 @@ import { Creation, optionsFor } from './call/creation.ts'
 import { Cycles } from './call/cycles.ts'
 import { Exchange } from './call/exchange.ts'
 import { makeRef } from './call/ref.ts'
+import { Repeats } from './call/repeats.ts'
 import type { Target } from './call/target.ts'
 import { makeTarget } from './call/target.ts'
 import { Daemons, daemonsIn } from './daemons.ts'
@@ -158,6 +159,7 @@ export class Runtime {
         exchange,
         creation: this.#creation,
         numbers: new CallNumbers(mesh),
+        repeats: new Repeats(clock),
         makeRef: this.#makeRef,
         closed: () => this.#closed,
         checkOpen: () => this.#checkOpen(),

@@ -8,6 +8,7 @@ import type { SendFailed } from '../../runtime-events.ts'
 import type { CallNumbers } from './call-numbers.ts'
 import type { Creation } from './creation.ts'
 import type { Exchange } from './exchange.ts'
+import type { Repeats } from './repeats.ts'
 
 export interface CallServices {
   readonly mesh: MeshHandle
@@ -15,6 +16,7 @@ export interface CallServices {
   readonly exchange: Exchange
   readonly creation: Creation
   readonly numbers: CallNumbers
+  readonly repeats: Repeats
   /** Makes references in results and errors usable. */
   readonly makeRef: MakeRef
   readonly closed: () => boolean

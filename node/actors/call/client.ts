@@ -62,7 +62,10 @@ export class Client {
 
   /** Call it when the node closes or has a new boot. */
   look(): void {
-    if (this.#services.closed()) this.#timer?.cancel()
+    if (this.#services.closed()) {
+      this.#timer?.cancel()
+      this.#services.repeats.stop()
+    }
     this.#sweep.stop()
     for (const call of this.#all()) call.look()
   }

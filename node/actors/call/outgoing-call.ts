@@ -13,6 +13,8 @@
 //  C6 A waiting call looks again at once when the registry says something new about its actor, or a peer gets a link.
 //     Changes of other actors do not wake it, and it does not ask again and again: after a loss, thousands of calls wait
 //     while thousands of changes arrive.
+//  C7 A call that was sent before waits for its turn before it is sent again (repeats.ts). So does a new call to an
+//     actor whose earlier calls wait there.
 
 import { type ActorKey, type BootId, type CallerId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { nextLife } from '../../../mesh/registry/life-numbers.ts'
@@ -109,6 +111,8 @@ export class OutgoingCall implements Waiting, Listener {
   #sent: Sent | undefined
   /** What the registry said about a living actor at the last look. */
   #seen: ActorEntry | undefined
+  /** Its place in the queue of calls that are sent again (C7). */
+  #turn: { readonly home: BootId; readonly isLate: boolean; hasCome: boolean } | undefined
   #attempts = 0
   /** Number of hosts that were lost while they had the call, which may be the reason. */
   #lost: number
@@ -164,11 +168,12 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   #sendAtOnce(): boolean {
-    const { closed, mesh } = this.#services
+    const { closed, mesh, repeats } = this.#services
     const { target, incarnation, timeoutMs } = this.#init
     if (closed() || incarnation !== undefined || timeoutMs <= 0) return false
     const located = locate(mesh, target.key)
-    return located.kind === 'home' && this.#send(located.entry, located.home, true)
+    if (located.kind !== 'home' || repeats.holds(located.home, target.key)) return false // C7
+    return this.#send(located.entry, located.home, true)
   }
 
   /** Something unusual may have happened. */
@@ -190,11 +195,12 @@ export class OutgoingCall implements Waiting, Listener {
   /** Frames to that peer may be lost, so the call is sent again as soon as the peer can be reached. */
   wayChanged(peer: PeerId, way: Way): void {
     const sent = this.#sent
-    if (sent !== undefined && peerOfBoot(sent.boot) === peer) {
+    const isItsHost = sent !== undefined && peerOfBoot(sent.boot) === peer
+    if (isItsHost) {
       const isUnderWay = way === 'detour' && this.#services.clock.now() - sent.at < this.#transferMs
       if (!isUnderWay) sent.at = Number.NEGATIVE_INFINITY
     }
-    if (way !== 'none') this.look()
+    if (way !== 'none' && (isItsHost || this.#signal !== undefined)) this.look()
   }
 
   async #run(): Promise<void> {
@@ -259,17 +265,38 @@ export class OutgoingCall implements Waiting, Listener {
     const sent = this.#sent
     const now = this.#services.clock.now()
     const isNew = sent === undefined || sent.boot !== home || sent.epoch !== entry.epoch
+    const due = isNew || now >= sent.at + this.#resendMs
+    if (due && !this.#hasTurn(home, !isNew && Number.isFinite(sent.at)))
+      return this.#wait(this.#deadline - now)
     if (isNew && sent?.delivered) {
       if (this.#services.mesh.registry?.boots.get(sent.boot)?.status !== 'live') this.#lost++
       this.#countRetry('its host was lost')
     }
-    const due = isNew || now >= sent.at + this.#resendMs
     if (due && !this.#send(entry, home, isNew))
       return this.#unavailable(notConnected(this.#services.mesh, home), PAUSE_MOST_MS)
     if (this.#answer !== undefined) return
     if (!due) return this.#wait(Math.min(this.#deadline, sent.at + this.#resendMs) - now)
     this.#signal = undefined
     this.#watch(this.dueAt)
+  }
+
+  /** C7. If it has to wait, it is woken in its turn. */
+  #hasTurn(home: BootId, isLate: boolean): boolean {
+    const { repeats } = this.#services
+    if ((this.#sent ?? this.#turn) === undefined && !repeats.holds(home, this.to)) return true
+    if (this.#turn?.home !== home || this.#turn.isLate !== isLate) {
+      const turn = { home, isLate, hasCome: false }
+      this.#turn = turn
+      turn.hasCome = repeats.ask(home, this.to, isLate, () => {
+        if (this.#isOver || this.#turn !== turn) return false
+        turn.hasCome = true
+        this.look()
+        return true
+      })
+    }
+    if (!this.#turn.hasCome) return false
+    this.#turn = undefined
+    return true
   }
 
   /** Waits until something happens to the call, but no longer than `ms`. */

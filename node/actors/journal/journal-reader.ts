@@ -39,6 +39,7 @@ const ASK_BLOCKS = 64
 const ASK_ACTORS = 500
 /** Actors that get their blocks in one turn of the event loop. Each then takes some tenths of a millisecond to start. */
 const READS_PER_TURN = 100
+const READS_PAUSE_MS = 10
 const COPY_BYTES = 4 * 1024 * 1024
 
 /** No reachable peer could read the journal. `message` names the peers that were asked, with their answers. */
@@ -69,7 +70,7 @@ export class JournalReader {
   /** Running questions for the places of actors' records, by peer, journal, length and kind. */
   readonly #finds: Fetches<Wanted, Found> = new Map()
   readonly #moment = (): Promise<void> => sleep(this.#clock, 0)
-  readonly #pace = new Pace(READS_PER_TURN, this.#moment)
+  readonly #pace: Pace
 
   constructor(parts: {
     mesh: MeshHandle
@@ -84,6 +85,7 @@ export class JournalReader {
     this.#indexes = parts.indexes
     this.#cache = parts.cache
     const { mesh, clock } = parts
+    this.#pace = new Pace(clock, READS_PER_TURN, READS_PAUSE_MS)
     this.#questions = new Questions({ mesh, clock, service: RESTORE_SERVICE, timeoutMs: ANSWER_TIMEOUT_MS })
     this.#mesh.onService(RESTORED_SERVICE, (_from, _boot, body) => {
       const answer = readAnswer(body)
@@ -98,7 +100,7 @@ export class JournalReader {
     const blocks = await (own === undefined
       ? this.fromHolder(source.journal, (peer) => this.#readFrom(peer, source, life))
       : this.#fetch(this.#mesh.self, source.journal, own))
-    await this.#pace.turn()
+    await this.#pace.wait()
     return blocks
   }
 

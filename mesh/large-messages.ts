@@ -1,0 +1,53 @@
+// Slows down the repeats of large messages. The protocol repeats what has no answer after `resendMs`. A busy peer needs
+// longer than that for megabytes, and each copy would put it further behind, until it seems lost.
+//
+// L1 The pause before the next copy of a large message doubles each time, up to a limit. Small messages never wait.
+// L2 A new link ends all pauses, because the copies on the old one may be lost.
+
+import type { PeerId } from './ids.ts'
+
+const LARGE_BYTES = 64 * 1024
+/** As a multiple of `resendMs`. */
+const LONGEST_PAUSE = 16
+
+export const areLarge = (blocks: readonly Uint8Array[]): boolean =>
+  blocks.reduce((sum, { byteLength }) => sum + byteLength, 0) >= LARGE_BYTES
+
+interface Time {
+  readonly now: number
+  readonly settings: { readonly resendMs: number }
+}
+
+export class LargeMessages {
+  readonly #time: Time
+  /** By receiver and name, oldest first. */
+  readonly #sent = new Map<string, { readonly at: number; readonly pauseMs: number }>()
+
+  constructor(time: Time) {
+    this.#time = time
+  }
+
+  /** True if it is too early for another copy. */
+  isUnderWay(to: PeerId, name: string): boolean {
+    const sent = this.#sent.size === 0 ? undefined : this.#sent.get(`${to} ${name}`)
+    return sent !== undefined && this.#time.now - sent.at < sent.pauseMs
+  }
+
+  sent(to: PeerId, name: string): void {
+    const { now, settings } = this.#time
+    const longestMs = LONGEST_PAUSE * settings.resendMs
+    for (const [key, { at }] of this.#sent) {
+      if (now - at < 2 * longestMs) break
+      this.#sent.delete(key)
+    }
+    const key = `${to} ${name}`
+    const pauseMs = Math.min(longestMs, 2 * (this.#sent.get(key)?.pauseMs ?? settings.resendMs)) // L1
+    this.#sent.delete(key)
+    this.#sent.set(key, { at: now, pauseMs })
+  }
+
+  /** L2 */
+  reconnected(peer: PeerId): void {
+    for (const key of this.#sent.keys()) if (key.startsWith(`${peer} `)) this.#sent.delete(key)
+  }
+}

@@ -1,0 +1,67 @@
+// Limits how fast this peer sends calls again. After the loss of a host, thousands of calls go to a few new homes. If
+// these are slow, each call is late, and is sent again and again. Without a limit, the copies take the time in which the
+// calls would have been answered, and peers fall so far behind that they seem lost.
+
+import type { ActorKey, BootId } from '../../../mesh/ids.ts'
+import type { Clock } from '../../ports.ts'
+import { Pace } from '../../timing.ts'
+
+const PER_TURN = 100
+/** For calls that their host does not have: those of 2,000 actors a second. */
+const MISSING_PAUSE_MS = 50
+/** For calls that are only late, and nearly always there: 100 a second. */
+const LATE_PAUSE_MS = 1000
+
+/** Called in the turn of a call. False if the call does not need it any more. */
+type Go = () => boolean
+
+/** Each host has its own, so that a slow one holds up no others. */
+interface Queues {
+  readonly late: Pace
+  readonly missing: Pace
+  /** Missing calls of one actor share a turn, so they keep their order. */
+  readonly actors: Map<ActorKey, Go[]>
+}
+
+export class Repeats {
+  readonly #clock: Clock
+  readonly #hosts = new Map<BootId, Queues>()
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** True if calls to that actor wait here. A new one must not overtake them. */
+  holds(host: BootId, actor: ActorKey): boolean {
+    return this.#hosts.get(host)?.actors.has(actor) === true
+  }
+
+  /** True if the call may be sent at once. Otherwise `go` is called in its turn. */
+  ask(host: BootId, actor: ActorKey, isLate: boolean, go: Go): boolean {
+    const { late, missing, actors } = this.#queuesOf(host)
+    if (isLate) return late.ask(go)
+    if (actors.get(actor)?.push(go) !== undefined) return false
+    const calls = [go]
+    const isNow = missing.ask(() => {
+      actors.delete(actor)
+      return calls.filter((each) => each()).length > 0
+    })
+    if (!isNow) actors.set(actor, calls)
+    return isNow
+  }
+
+  stop(): void {
+    for (const { late, missing } of this.#hosts.values()) for (const pace of [late, missing]) pace.stop()
+  }
+
+  #queuesOf(host: BootId): Queues {
+    const known = this.#hosts.get(host)
+    if (known !== undefined) return known
+    for (const [boot, { late, missing }] of this.#hosts)
+      if (late.isIdle && missing.isIdle) this.#hosts.delete(boot)
+    const pace = (pauseMs: number): Pace => new Pace(this.#clock, PER_TURN, pauseMs)
+    const queues: Queues = { late: pace(LATE_PAUSE_MS), missing: pace(MISSING_PAUSE_MS), actors: new Map() }
+    this.#hosts.set(host, queues)
+    return queues
+  }
+}
