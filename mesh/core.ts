@@ -269,7 +269,8 @@ export class MeshCore {
         if (this.#journals.handle(message)) return
         return this.#leadership.handle(from, boot, message)
       case 'records':
-        if (from === env.self) return
+        // A newcomer would ask for blocks that it cannot use yet, and then wait for their next copy (large-messages L1).
+        if (from === env.self || this.#parts.pointers.isFirstUnderWay) return
         if (this.#parts.follower.records(from, message).length > 0 || message.blocks.length > 0)
           this.#registryMoved()
         return

@@ -46,6 +46,11 @@ export class LargeMessages {
     this.#sent.set(key, { at: now, pauseMs })
   }
 
+  /** The next message with that name is no copy. */
+  arrived(to: PeerId, name: string): void {
+    if (this.#sent.size > 0) this.#sent.delete(`${to} ${name}`)
+  }
+
   /** L2 */
   reconnected(peer: PeerId): void {
     for (const key of this.#sent.keys()) if (key.startsWith(`${peer} `)) this.#sent.delete(key)

@@ -57,6 +57,11 @@ export class PointerStore {
     return known === undefined || ofOneLine(pointer, known)
   }
 
+  /** The first pointer has arrived, and is not on disk yet. */
+  get isFirstUnderWay(): boolean {
+    return this.#current === undefined && this.#writing !== undefined
+  }
+
   /** Stores a chosen pointer if it is newer; `then` runs when this or a newer one is on disk. */
   adopt(pointer: Pointer, then: () => void = () => {}): void {
     if (!this.accepts(pointer)) return

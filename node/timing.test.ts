@@ -24,7 +24,7 @@ test('a sweep waits 29 times as long as its last run took, and runs once for all
   expect(timers.map(([ms]) => ms)).toEqual([10, 10, 870, 10])
 })
 
-test('a pace lets some go on at once, and the others in order, no more of them after a late timer', () => {
+test('a pace lets a crowd go on in order, some in each turn, and no more after a late timer', () => {
   let now = 0
   const timers: (() => void)[] = []
   const setTimer: Clock['setTimer'] = (_ms, run) => {
@@ -33,13 +33,14 @@ test('a pace lets some go on at once, and the others in order, no more of them a
   }
   const pace = new Pace({ now: () => now, wall: () => now, setTimer }, 2, 10)
   const gone: number[] = []
-  const ask = (n: number): boolean => pace.ask(() => n !== 4 && gone.push(n) > 0)
+  const ask = (n: number): void => pace.add(() => n !== 4 && gone.push(n) > 0)
   const after = (ms: number): readonly number[] => {
     now += ms
     timers.shift()?.()
     return gone.splice(0)
   }
-  expect([1, 2, 3, 4, 5, 6, 7, 8].filter(ask)).toEqual([1, 2])
-  expect([after(10), after(1000), after(10), after(10)]).toEqual([[3, 5], [6, 7], [8], []])
-  expect([9, 10, 11].filter(ask)).toEqual([9, 10])
+  for (const n of [1, 2, 3, 4, 5, 6, 7, 8]) ask(n)
+  expect([after(0), after(10), after(1000), after(10)]).toEqual([[1, 2], [3, 5], [6, 7], [8]])
+  for (const n of [9, 10]) ask(n)
+  expect([after(0), after(10)]).toEqual([[9], [10]])
 })

@@ -120,27 +120,20 @@ export class Pace {
     return this.#waiting.size === 0 && this.#clock.now() >= this.#until
   }
 
-  /** True if the caller may go on at once. Otherwise `go` is called in its turn, and returns false to give its place away. */
-  ask(go: () => boolean): boolean {
-    if (this.isIdle) this.#turn()
-    if (this.#left > 0) {
-      this.#left--
-      return true
-    }
+  /** Calls `go` in its turn, never at once. It returns false to give its place away. */
+  add(go: () => boolean): void {
     this.#waiting.add(go)
-    this.#next.ask()
-    return false
+    this.#ask()
   }
 
-  /** Resolves when the caller may go on. */
+  /** Resolves in the caller's turn. */
   wait(): Promise<void> {
-    return new Promise((resolve) => {
-      const go = (): boolean => {
+    return new Promise((resolve) =>
+      this.add(() => {
         resolve()
         return true
-      }
-      if (this.ask(go)) resolve()
-    })
+      }),
+    )
   }
 
   stop(): void {
@@ -148,11 +141,18 @@ export class Pace {
     this.#waiting.clear()
   }
 
+  #ask(): void {
+    this.#next.ask(this.#left > 0 ? 0 : Math.max(0, Math.ceil(this.#until - this.#clock.now())))
+  }
+
   #turn(): void {
-    this.#left = this.#perTurn
-    this.#until = this.#clock.now() + this.#pauseMs
+    const now = this.#clock.now()
+    if (now >= this.#until) {
+      this.#left = this.#perTurn
+      this.#until = now + this.#pauseMs
+    }
     for (const go of this.#waiting) {
-      if (this.#left === 0) return this.#next.ask()
+      if (this.#left === 0) return this.#ask()
       this.#waiting.delete(go)
       if (go()) this.#left--
     }

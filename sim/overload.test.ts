@@ -3,8 +3,10 @@
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
+import { START, Trials } from '../node/actors/activation/trials.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
+import { PeerClock, VirtualClock } from './clock.ts'
 
 const LARGE = 'x'.repeat(100_000)
 /** Long enough for 32 repeats at the usual interval. */
@@ -53,14 +55,74 @@ describe('outgoing-call C7: 1,000 calls wait for one host', () => {
     const arrived: number[] = []
     at.mesh.kill(host)
     at.onFrame = ({ from, to, frame }) => {
-      if (from !== caller || to === host || frame.t !== 'call') return true
-      if (arrived.push(frame.id.n) === 1) at.mesh.clock.set(1, () => void at.send(caller, 'busy', 'size'))
+      if (from === caller && to !== host && frame.t === 'call') arrived.push(frame.id.n)
       return true
     }
+    at.mesh.peers.get(caller)!.driver.onRegistry(() => {
+      if (at.home('busy', caller) !== host) at.mesh.clock.set(0, () => void at.send(caller, 'busy', 'size'))
+    })
     await at.mesh.await(calls, 2500)
     expect(arrived.length).toBeGreaterThan(1000)
     expect([...new Set(arrived)]).toEqual([...new Set(arrived)].toSorted((a, b) => a - b))
   })
+})
+
+describe('outgoing-call C7', () => {
+  async function placed() {
+    const at = await meshOf(4)
+    const [caller, host] = at.others(at.head) as [PeerId, PeerId]
+    await at.place('a', host, 'first')
+    return { at, caller, host }
+  }
+
+  test.each([
+    ['host', 1],
+    ['host', 20],
+    ['link', 10],
+    ['link', 30],
+  ] as const)('300 calls keep their order around a lost %s, %d ms', async (lost, ms) => {
+    const { at, caller, host } = await placed()
+    const tokens = Array.from({ length: 300 }, (_, n) => `${n}`)
+    if (lost === 'host') at.mesh.kill(host)
+    else {
+      at.split([caller], [host])
+      at.mesh.network.reset(caller, host)
+    }
+    await at.mesh.clock.run(lost === 'host' ? ms : 1)
+    const calls = Promise.all(tokens.map((token) => at.send(caller, 'a', 'add', [token])))
+    await at.mesh.clock.run(ms)
+    at.mesh.network.heal()
+    await at.mesh.await(calls)
+    expect(await at.tokens(caller, 'a')).toEqual(['first', ...tokens])
+  })
+
+  test('a lost frame is repeated in time, however many late calls are before it', async () => {
+    const { at, caller } = await placed()
+    let copies = 0
+    at.onFrame = ({ frame }) => frame.t !== 'call' || (frame.method === 'add' && ++copies > 1)
+    for (let n = 0; n < 1000; n++) void at.send(caller, 'a', 'size')
+    await at.mesh.clock.run(200)
+    await at.mesh.await(at.send(caller, 'a', 'add', ['second'], 8000))
+  })
+})
+
+test('trials B1: a record that was late, but is committed, lets no later work begin without its own', async () => {
+  const time = new VirtualClock()
+  const entry = { key: 'T/a', epoch: 2, failures: { count: 1 } } as never
+  let [takesMs, committed] = [1500, 0]
+  const command = async ({ kind }: { readonly kind: string }): Promise<void> => {
+    await new Promise<void>((resolve) => time.set(takesMs, resolve))
+    if (kind === 'trying') committed++
+  }
+  const mesh = { command, registry: { actors: new Map([['T/a', entry]]) } }
+  const trials = new Trials({ clock: new PeerClock(time, (run) => run(), 0), boot: 'p/1', mesh } as never)
+  trials.expectStart(entry)
+  await time.run(2000)
+  takesMs = 10
+  await trials.begin(entry, START)
+  const call = watch(trials.begin(entry, { method: 'poison', args: '' }))
+  await time.run(100, () => call.settled)
+  expect(committed).toBe(2)
 })
 
 describe('large-messages L1: a large message without an answer is repeated only a few times', () => {
@@ -95,6 +157,33 @@ describe('large-messages L1: a large message without an answer is repeated only 
     at.mesh.network.reset(host, keeper)
     await at.mesh.clock.run(1500)
     expect(lost.copies).toBeGreaterThanOrEqual(2)
+  })
+
+  test('a small block does not wait for the pauses of a catch-up that is over', async () => {
+    const at = await meshOf(3)
+    const [host, keeper] = at.others(at.head) as [PeerId, PeerId]
+    await at.place('a', host, 'first')
+    at.split([host], [keeper])
+    at.mesh.network.reset(host, keeper)
+    for (let n = 0; n < 4; n++) await at.call(host, 'a', 'add', `${n}`.repeat(700_000))
+    at.mesh.network.heal()
+    await at.mesh.clock.run(200)
+    const { key } = at.journals('a').at(-1)!
+    let copies = 0
+    losing(at, (sent, to) => sent.kind === 'app' && sent.log === key && (to !== keeper || ++copies === 1))
+    await at.mesh.await(at.send(host, 'a', 'add', ['small']), 1000)
+  })
+
+  test('a newcomer gets a large registry with its first question', async () => {
+    const at = await meshOf(3)
+    const init = [LARGE.repeat(5)]
+    for (let n = 0; n < 6; n++)
+      await at.mesh.await(at.runtimes.get(at.head)!.create('Ledger', `${n}`, { init }))
+    for (const n of [3, 4]) {
+      await at.mesh.start(at.mesh.name(n), false)
+      await at.mesh.clock.run(300)
+      expect(at.live.every(({ driver }) => driver.admitted)).toBe(true)
+    }
   })
 
   test.each([

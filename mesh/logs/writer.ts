@@ -276,6 +276,7 @@ export class LogWriter {
     replica.acknowledged = Math.max(replica.acknowledged, Math.min(length, this.#length))
     if (replica.acknowledged < replica.relinkedAt) replica.sent = replica.acknowledged
     replica.relinkedAt = 0
+    if (replica.acknowledged >= replica.sent) this.#env.large.arrived(replica.keeper.peer, this.key)
     if (replica.acknowledged >= replica.sent && replica.sent < this.#length) {
       replica.sent = replica.acknowledged
       this.#ask(replica)

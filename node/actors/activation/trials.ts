@@ -196,14 +196,13 @@ export class Trials {
   }
 
   #isLate(recorded: Promise<void>): Promise<boolean> {
-    let isLate = this.#patience.get(recorded)
-    if (isLate !== undefined) return isLate
-    isLate = within(
-      this.#init.clock,
-      recorded.then(() => false),
-      PATIENCE_MS,
-      true,
-    )
+    const known = this.#patience.get(recorded)
+    if (known !== undefined) return known
+    const committed: Promise<boolean> = recorded.then(() => {
+      this.#patience.set(recorded, committed) // it may have been late, but holds up nobody any more
+      return false
+    })
+    const isLate = within(this.#init.clock, committed, PATIENCE_MS, true)
     isLate.catch(() => {}) // who waits for it hears of it
     this.#patience.set(recorded, isLate)
     return isLate

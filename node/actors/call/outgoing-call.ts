@@ -88,6 +88,14 @@ interface Sent {
   delivered: boolean
 }
 
+/** A place in the queue of calls that are sent again. */
+interface Turn {
+  readonly home: BootId
+  readonly isLate: boolean
+  /** When the call is sent at the latest; -∞ once its turn has come. */
+  at: number
+}
+
 const noWatch = (): void => {}
 
 export class OutgoingCall implements Waiting, Listener {
@@ -111,8 +119,9 @@ export class OutgoingCall implements Waiting, Listener {
   #sent: Sent | undefined
   /** What the registry said about a living actor at the last look. */
   #seen: ActorEntry | undefined
-  /** Its place in the queue of calls that are sent again (C7). */
-  #turn: { readonly home: BootId; readonly isLate: boolean; hasCome: boolean } | undefined
+  /** C7 */
+  readonly #order: number
+  #turn: Turn | undefined
   #attempts = 0
   /** Number of hosts that were lost while they had the call, which may be the reason. */
   #lost: number
@@ -127,6 +136,7 @@ export class OutgoingCall implements Waiting, Listener {
     this.#init = init
     this.#deadline = services.clock.now() + init.timeoutMs
     this.#lost = init.lost ?? 0
+    this.#order = services.repeats.number()
   }
 
   /** True if the actor itself has answered, or has ended. Another attempt would change nothing. */
@@ -266,8 +276,9 @@ export class OutgoingCall implements Waiting, Listener {
     const now = this.#services.clock.now()
     const isNew = sent === undefined || sent.boot !== home || sent.epoch !== entry.epoch
     const due = isNew || now >= sent.at + this.#resendMs
-    if (due && !this.#hasTurn(home, !isNew && Number.isFinite(sent.at)))
-      return this.#wait(this.#deadline - now)
+    const turnAt = due ? this.#turnAt(home, !isNew && Number.isFinite(sent.at), now) : now
+    if (turnAt > now) return this.#wait(turnAt - now)
+    this.#turn = undefined
     if (isNew && sent?.delivered) {
       if (this.#services.mesh.registry?.boots.get(sent.boot)?.status !== 'live') this.#lost++
       this.#countRetry('its host was lost')
@@ -280,23 +291,22 @@ export class OutgoingCall implements Waiting, Listener {
     this.#watch(this.dueAt)
   }
 
-  /** C7. If it has to wait, it is woken in its turn. */
-  #hasTurn(home: BootId, isLate: boolean): boolean {
+  /** When the call may be sent at the latest (C7). It is woken if its turn comes earlier. */
+  #turnAt(home: BootId, isLate: boolean, now: number): number {
     const { repeats } = this.#services
-    if ((this.#sent ?? this.#turn) === undefined && !repeats.holds(home, this.to)) return true
-    if (this.#turn?.home !== home || this.#turn.isLate !== isLate) {
-      const turn = { home, isLate, hasCome: false }
-      this.#turn = turn
-      turn.hasCome = repeats.ask(home, this.to, isLate, () => {
-        if (this.#isOver || this.#turn !== turn) return false
-        turn.hasCome = true
-        this.look()
-        return true
-      })
+    if ((this.#sent ?? this.#turn) === undefined && !repeats.holds(home, this.to)) return now
+    if (this.#turn?.home === home && this.#turn.isLate === isLate) return this.#turn.at
+    // The queue of late calls can be longer than the time that a call has, and its frame may really be lost.
+    const turn: Turn = { home, isLate, at: isLate ? (now + this.#deadline) / 2 : this.#deadline }
+    this.#turn = turn
+    const go = (): boolean => {
+      if (this.#isOver || this.#turn !== turn) return false
+      turn.at = Number.NEGATIVE_INFINITY
+      this.look()
+      return true
     }
-    if (!this.#turn.hasCome) return false
-    this.#turn = undefined
-    return true
+    repeats.add(home, this.to, isLate, { order: this.#order, go })
+    return turn.at
   }
 
   /** Waits until something happens to the call, but no longer than `ms`. */

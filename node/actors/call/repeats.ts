@@ -12,23 +12,34 @@ const MISSING_PAUSE_MS = 50
 /** For calls that are only late, and nearly always there: 100 a second. */
 const LATE_PAUSE_MS = 1000
 
-/** Called in the turn of a call. False if the call does not need it any more. */
-type Go = () => boolean
+/** A call that waits for its turn. */
+interface Waiting {
+  /** See {@link Repeats.number}. */
+  readonly order: number
+  /** Called in its turn. False if the call does not need it any more. */
+  readonly go: () => boolean
+}
 
 /** Each host has its own, so that a slow one holds up no others. */
 interface Queues {
   readonly late: Pace
   readonly missing: Pace
   /** Missing calls of one actor share a turn, so they keep their order. */
-  readonly actors: Map<ActorKey, Go[]>
+  readonly actors: Map<ActorKey, Waiting[]>
 }
 
 export class Repeats {
   readonly #clock: Clock
   readonly #hosts = new Map<BootId, Queues>()
+  #calls = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
+  }
+
+  /** For a new call: its place among the calls of this peer. */
+  number(): number {
+    return this.#calls++
   }
 
   /** True if calls to that actor wait here. A new one must not overtake them. */
@@ -36,18 +47,17 @@ export class Repeats {
     return this.#hosts.get(host)?.actors.has(actor) === true
   }
 
-  /** True if the call may be sent at once. Otherwise `go` is called in its turn. */
-  ask(host: BootId, actor: ActorKey, isLate: boolean, go: Go): boolean {
+  add(host: BootId, actor: ActorKey, isLate: boolean, call: Waiting): void {
     const { late, missing, actors } = this.#queuesOf(host)
-    if (isLate) return late.ask(go)
-    if (actors.get(actor)?.push(go) !== undefined) return false
-    const calls = [go]
-    const isNow = missing.ask(() => {
+    if (isLate) return late.add(call.go)
+    if (actors.get(actor)?.push(call) !== undefined) return
+    const calls = [call]
+    actors.set(actor, calls)
+    missing.add(() => {
       actors.delete(actor)
-      return calls.filter((each) => each()).length > 0
+      // Calls that wake for the same reason arrive here in any order.
+      return calls.sort((a, b) => a.order - b.order).filter(({ go }) => go()).length > 0
     })
-    if (!isNow) actors.set(actor, calls)
-    return isNow
   }
 
   stop(): void {
