@@ -1,7 +1,7 @@
 // Changes of the registry log. Meanwhile nothing is committed, and every lost actor waits. So no step waits for a dead
 // peer, and no running step is ended because it is slow.
 
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
 import { ANSWERED_MS } from '../testnet/bounds.ts'
@@ -56,6 +56,34 @@ test('successive candidates do not interrupt each other if every step is slow', 
   expect([on.head, ...proposed]).toEqual([first, first])
   await on.whole()
 })
+
+describe.each([1, 3, 4, 6])(
+  'candidate C8, seed %d: the head is lost, and slow links are all there is',
+  (seed) => {
+    async function takeOver(on: Stage): Promise<void> {
+      on.mesh.kill(on.head)
+      const head = () => [...on.mesh.peers.values()].find(({ driver }) => driver.isHead)
+      await on.mesh.until('a new head', () => head() !== undefined, 3 * ANSWERED_MS)
+      await on.mesh.clock.run(2 * ANSWERED_MS) // it may have begun alone
+    expect(head()!.driver.pointer!.keepers).toHaveLength(3)
+      on.sound()
+    }
+
+    test('every link is slow', async () => {
+      const on = await stage(seed, 5)
+      on.mesh.network.fate = () => 350
+      await takeOver(on)
+    })
+
+    test('two pairs are left, far from each other', async () => {
+      const on = await stage(seed, 5)
+      const far = on.ids.filter((id) => id !== on.head).slice(0, 2)
+      on.mesh.network.fate = (from, to) => (far.includes(from) === far.includes(to) ? 0 : 170)
+      await on.mesh.clock.run(8000)
+      await takeOver(on)
+    })
+  },
+)
 
 /** Slows a simulated disk down to about a second for each sync. */
 const SLOW_DISK = 330

@@ -74,6 +74,12 @@ export class Links {
     return this.#doubtful.get(peer)?.isBad === true
   }
 
+  /** Its answers come too late, but they come. */
+  isSlow(peer: PeerId): boolean {
+    const quality = this.#doubtful.get(peer)
+    return this.has(peer) && quality?.isBad === true && !quality.isSilent
+  }
+
   /** It was bad a moment ago. A lossy link often works well for a few pings. */
   isShaky(peer: PeerId): boolean {
     return this.#env.now - (this.#badAt.get(peer) ?? Number.NEGATIVE_INFINITY) < SHAKY_MS

@@ -129,6 +129,11 @@ export class Membership {
     return true
   }
 
+  /** The link to it is slow, but the mesh has too few better ones to have a head without it (candidate C8). */
+  isSlowButNeeded(peer: PeerId): boolean {
+    return this.#links.isSlow(peer) && this.reach().lacksLinks
+  }
+
   /** This peer's link to it was bad a moment ago. */
   isShaky(peer: PeerId): boolean {
     return this.#links.isShaky(peer)

@@ -51,6 +51,16 @@ export class Reach {
     return this.#apart.get(peer)?.size === this.#live - 1
   }
 
+  /**
+   * Nobody has working links to two others, as three keepers would need. Nor is there one pair, which could go on without
+   * the rest (candidate C6).
+   */
+  get lacksLinks(): boolean {
+    if (this.#live < 3 || this.#apart.size < this.#live) return false
+    const links = [...this.#apart.values()].map(({ size }) => this.#live - 1 - size)
+    return links.every((count) => count < 2) && links.filter((count) => count > 0).length !== 2
+  }
+
   #add(peer: PeerId, other: PeerId): void {
     const apart = this.#apart.get(peer)
     if (apart) apart.add(other)

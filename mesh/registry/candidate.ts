@@ -16,6 +16,7 @@
 //    unless the head is at work: a new term that can wait is no reason to give up keepers.
 // C7 a slow step goes on while the peers that it waits for are there and cannot be replaced. A new attempt would only
 //    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals Q1).
+// C8 if nobody has enough good links to become head, slow ones count: on distant or overloaded machines, all links are slow.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'

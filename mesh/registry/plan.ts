@@ -92,12 +92,17 @@ export class Plan {
    * If no other keeper is left, all stay: it is better that writes wait than that they are on one disk only.
    */
   #reachedBy(host: PeerId, candidates: readonly KeeperCandidate[]): readonly KeeperCandidate[] {
-    const reach = this.#membership.reach()
-    if (!reach.isAnybodyApart) return candidates
+    if (!this.#membership.reach().isAnybodyApart) return candidates
     const isLive = ({ peer, live, store }: KeeperCandidate): boolean =>
-      peer === host ? this.#hasStore(peer, store) : live && !reach.areApart(host, peer)
+      peer === host ? this.#hasStore(peer, store) : live && this.canUseLink(host, peer)
     const reached = candidates.map((candidate) => ({ ...candidate, live: isLive(candidate) }))
     return reached.some(({ live, peer }) => live && peer !== host) ? reached : candidates
+  }
+
+  /** Whether the link works, or is one of this peer's that has to do (candidate C8). */
+  canUseLink(from: PeerId, to: PeerId): boolean {
+    if (!this.#membership.reach().areApart(from, to)) return true
+    return from === this.#env.self && this.#membership.isSlowButNeeded(to)
   }
 
   /** For each journal: why it should continue in a new one with other keepers, or false. */
@@ -201,7 +206,8 @@ export class Plan {
 
   #answers(peer: PeerId): boolean {
     const boot = this.#env.connected.get(peer)
-    return peer === this.#env.self || (boot !== undefined && this.#membership.asks(boot))
+    if (peer === this.#env.self || this.#membership.isSlowButNeeded(peer)) return true
+    return boot !== undefined && this.#membership.asks(boot)
   }
 
   /**
