@@ -65,7 +65,7 @@ describe.each([1, 3, 4, 6])(
       const head = () => [...on.mesh.peers.values()].find(({ driver }) => driver.isHead)
       await on.mesh.until('a new head', () => head() !== undefined, 3 * ANSWERED_MS)
       await on.mesh.clock.run(2 * ANSWERED_MS) // it may have begun alone
-    expect(head()!.driver.pointer!.keepers).toHaveLength(3)
+      expect(head()!.driver.pointer!.keepers).toHaveLength(3)
       on.sound()
     }
 
