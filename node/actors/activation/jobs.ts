@@ -53,6 +53,7 @@ export class Jobs {
    * most actors are idle most of the time, and a table needs more memory than all else here.
    */
   #jobs: Map<number | string, Job> | undefined
+  /** Some job is, or was, kept under its whole ID. */
   #hasTexts = false
   readonly #queue = new Mailbox<Job>()
   readonly #clock: Clock

@@ -119,7 +119,7 @@ export class OutgoingCall implements Waiting, Listener {
   #sent: Sent | undefined
   /** What the registry said about a living actor at the last look. */
   #seen: ActorEntry | undefined
-  /** C7 */
+  /** Its place among the calls of this peer, which it keeps when it is sent again (C7). */
   readonly #order: number
   #turn: Turn | undefined
   #attempts = 0

@@ -279,10 +279,8 @@ export class JournalReader {
   ): Promise<ReadonlyMap<number, Uint8Array>> {
     const answer = await this.ask(peer, { q: 'blocks', journal, indexes })
     const brought = new Map<number, Uint8Array>()
-    for (const { index, block } of await this.#store.verify(
-      journal,
-      answer.a === 'blocks' ? answer.proofs : [],
-    ))
+    const proofs = answer.a === 'blocks' ? answer.proofs : []
+    for (const { index, block } of await this.#store.verify(journal, proofs))
       brought.set(index, this.#cache.set(journal, index, block))
     return brought
   }
