@@ -254,7 +254,7 @@ describe('actor log', () => {
 
   test('A7 no record follows a release: a request for a snapshot gets the release', async () => {
     const log = makeLog(initial())
-    const released = log.writeSnapshot('release')
+    const released = log.release()
     const last = log.sequence
     const asked = log.writeSnapshot()
     expect(log.sequence).toBe(last)
@@ -263,6 +263,18 @@ describe('actor log', () => {
     await Promise.all([released, asked])
     void log.writeSnapshot()
     expect(log.sequence).toBe(last)
+  })
+
+  test('A7 a release that is written again ends with its last copy', async () => {
+    const log = makeLog(initial())
+    const released = log.release()
+    const [first] = log.take(J)
+    log.rewrite()
+    const [again] = log.take(J)
+    log.acknowledged(first!.head.sequence, J, 0)
+    await new Promise(setImmediate)
+    log.acknowledged(again!.head.sequence, J, 1)
+    expect(await released).toEqual({ journal: J, index: 1 })
   })
 
   test('the first state has its own record, even if calls came before it was written', () => {

@@ -11,6 +11,7 @@
 //  A6 A snapshot that is made in slices also shows one moment: changes that come meanwhile follow it as deltas.
 //  A7 A release is the last record, from which the next home continues. If somebody asks for a snapshot after it, that
 //     is the release: a record with a higher number would get a number that the next home gives again.
+//     A release that is written again ends only with its last copy, for the same reason.
 
 import type { Patches } from 'mutative'
 import type { CallerId, LogKey } from '../mesh-types.ts'
@@ -263,12 +264,19 @@ export class ActorLog implements RecordSource {
   }
 
   /** Writes everything into the present journal. Resolves when that is durable, like {@link whenDurable}. */
-  writeSnapshot(kind: 'snapshot' | 'release' = 'snapshot'): Promise<void> {
-    if (!this.#released || kind === 'release') this.#push({ sequence: this.#sequence + 1, kind }) // A7
+  writeSnapshot(): Promise<void> {
+    if (!this.#released) this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' }) // A7
     return this.whenDurable(this.#sequence)
   }
 
-  /** The same, with all answers of calls, so that a restore from this record lacks nothing (A4). */
+  /** Writes the last record of this life. Resolves with its place once no copy of it is on its way (A7). */
+  async release(): Promise<Position> {
+    this.#push({ sequence: this.#sequence + 1, kind: 'release' })
+    while (this.#durable < this.#sequence) await this.whenDurable(this.#sequence)
+    return this.#position!
+  }
+
+  /** A snapshot with all answers of calls, so that a restore from this record lacks nothing (A4). */
   writeWhole(): Promise<void> {
     this.unrecorded?.forget(this.#options.isGone)
     this.#withUnrecorded = true

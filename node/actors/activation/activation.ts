@@ -295,8 +295,7 @@ export class Activation implements ActivatorOwner {
     const log = keepState ? await this.log.load() : this.log.now
     if (log === undefined) return undefined
     if (keepState) this.#downgrade(log)
-    await log.writeSnapshot('release')
-    return log.position
+    return await log.release()
   }
 
   /** Converts the state for an older class, if only peers with that can be the next home. */
