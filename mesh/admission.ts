@@ -8,6 +8,7 @@
 //    lasts. An address that refuses connections does. If nothing answers at all, a person who knows has to say so.
 
 import type { Abilities } from './abilities.ts'
+import { FEATURES } from './features.ts'
 import { type BootId, bootId, storeId } from './ids.ts'
 import type { ProbeResult } from './input.ts'
 import type { PeerDescription } from './membership/types.ts'
@@ -97,6 +98,7 @@ export class Admission {
       labels,
       types,
       abilities,
+      features: FEATURES,
       ...(resources && { resources }),
       ...(keyId !== undefined && { keyId }),
       canHost,

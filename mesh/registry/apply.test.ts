@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest'
+import { FEATURES } from '../features.ts'
 import { type ActorKey, actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import type { JournalClass } from '../log-types.ts'
 import type { Placement } from '../placement/occupancy.ts'
@@ -37,6 +38,7 @@ class Table {
       addresses: [],
       labels: {},
       types: ['Counter'],
+      features: FEATURES,
       ...(resources && { resources }),
       canHost: true,
       canKeep: true,

@@ -17,7 +17,10 @@
 // A7 a name never has the same incarnation or epoch twice, not even after it was deleted.
 // A9 an actor's home has a version of its class that can read its state. The registry knows a version before any record
 //    has it.
+// A10 a command that needs a feature is applied only if every member has that feature. After it, no peer without the
+//    feature is admitted.
 
+import { featureOf, whoLacks, whyTooOld } from '../features.ts'
 import { type ActorKey, type BootId, nameOfActor, type StoreId, typeOfActor } from '../ids.ts'
 import { sameClass } from './class.ts'
 import { deleteActor, end, failed, kill, restartedByKill, started, stop } from './endings.ts'
@@ -48,7 +51,7 @@ export function applyIssued(table: RegistryTable, { boot, n, floor, command }: I
   const before = issued.results.get(n)
   if (before) return before
   if (n < issued.floor) return reject('expired', `command ${n} was answered long ago`)
-  const result = applyCommand(table, boot, command)
+  const result = applyIfAllCan(table, boot, command)
   issued.floor = Math.max(issued.floor, floor)
   for (const old of issued.results.keys()) if (old < issued.floor) issued.results.delete(old)
   issued.results.set(n, result)
@@ -68,6 +71,17 @@ function forgetStrangers({ issued, boots }: RegistryTable): void {
     if (issued.size <= boots.size + MAX_STRANGERS) return
     if (!boots.has(boot)) issued.delete(boot)
   }
+}
+
+function applyIfAllCan(table: RegistryTable, issuer: BootId, command: Command): CommandResult {
+  const feature = featureOf(command)
+  if (feature === undefined) return applyCommand(table, issuer, command)
+  const lacking = whoLacks(table.peers.values(), feature) // A10
+  if (lacking !== undefined) return reject('needs-upgrade', lacking)
+  const result = applyCommand(table, issuer, command)
+  if (result.ok && !table.usedFeatures.includes(feature))
+    table.usedFeatures = [...table.usedFeatures, feature]
+  return result
 }
 
 function applyCommand(table: RegistryTable, issuer: BootId, command: Command): CommandResult {
@@ -126,6 +140,8 @@ function admit(table: RegistryTable, { entry, previous }: Command & { kind: 'adm
     'this data directory is a copy of, or older than, the one this mesh knows',
   )
   if (isElsewhere(table, entry)) return foreign
+  const tooOld = whyTooOld(entry, table.usedFeatures) // A10
+  if (tooOld !== undefined) return reject('needs-upgrade', tooOld)
   const wrongKey = keyProblem(table, entry) // A8
   if (wrongKey) return wrongKey
   const own = table.boots.get(entry.boot)

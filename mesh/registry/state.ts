@@ -22,6 +22,7 @@ export interface Issued {
 export interface RegistryTable extends RegistryState {
   meshId: LogKey
   keyId: string | undefined
+  usedFeatures: readonly string[]
   peers: Map<PeerId, PeerEntry>
   boots: Map<BootId, BootEntry>
   journals: Map<LogKey, JournalEntry>
@@ -46,6 +47,7 @@ export function emptyRegistry(meshId: LogKey): RegistryTable {
   return {
     meshId,
     keyId: undefined,
+    usedFeatures: [],
     peers: new Map(),
     boots: new Map(),
     journals: new Map(),
@@ -65,6 +67,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
   return {
     meshId: table.meshId,
     ...(table.keyId === undefined ? {} : { keyId: table.keyId }),
+    ...(table.usedFeatures.length === 0 ? {} : { usedFeatures: table.usedFeatures }),
     peers: [...table.peers.values()],
     boots: [...table.boots.values()],
     journals: [...table.journals.values()],
@@ -86,6 +89,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
 type Encoded = {
   meshId: LogKey
   keyId?: string
+  usedFeatures?: string[]
   peers: PeerEntry[]
   boots: BootEntry[]
   journals: JournalEntry[]
@@ -105,6 +109,7 @@ export function decodeRegistry(value: unknown): RegistryTable {
   return {
     meshId: encoded.meshId,
     keyId: encoded.keyId,
+    usedFeatures: encoded.usedFeatures ?? [],
     peers: new Map(encoded.peers.map((entry) => [entry.peer, entry])),
     boots: new Map(encoded.boots.map((entry) => [entry.boot, entry])),
     journals: new Map(encoded.journals.map((entry) => [entry.key, entry])),

@@ -18,6 +18,8 @@ export interface PeerEntry {
   readonly types: readonly string[]
   /** The abilities of its classes, which stay the same for a boot's whole life. */
   readonly abilities?: Abilities
+  /** What its release can do: features.ts. Left out by 0.1.0. It may name features that this release does not know. */
+  readonly features?: readonly string[]
   /** The resources that its actors share; left out if there are none. They stay the same for a boot's whole life. */
   readonly resources?: Resources
   /** ID of its encryption key. */
@@ -199,6 +201,8 @@ export interface RegistryState {
   readonly meshId: LogKey
   /** ID of the key that encrypts every actor's data; undefined if nothing is encrypted (apply A8). */
   readonly keyId: string | undefined
+  /** Features that commands have used. A peer that lacks one is not admitted (apply A10). */
+  readonly usedFeatures: readonly string[]
   readonly peers: ReadonlyMap<PeerId, PeerEntry>
   readonly boots: ReadonlyMap<BootId, BootEntry>
   readonly journals: ReadonlyMap<LogKey, JournalEntry>
@@ -369,5 +373,6 @@ export type RejectReason =
   | 'not-home'
   | 'not-leaving'
   | 'no-keepers'
+  | 'needs-upgrade'
 
 export type MoveCommand = Command & { readonly kind: 'move' }

@@ -145,6 +145,7 @@ export const commands: Variants<Command, 'kind'> = {
       labels,
       types,
       abilities: optional(record(name, object<Ability>({ version: count, methods: types }))),
+      features: optional(list(name, 1_000)),
       resources,
       keyId,
       canHost: flag,
@@ -239,6 +240,7 @@ const notDone = object<CommandResult & { ok: false }>({
     'not-home',
     'not-leaving',
     'no-keepers',
+    'needs-upgrade',
   ),
   detail: longText,
 })
