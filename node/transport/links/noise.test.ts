@@ -1,55 +1,16 @@
 import { randomBytes } from 'node:crypto'
-import type { ConnectionEncrypter, Logger, MessageStream } from '@libp2p/interface'
-import { type NoiseComponents, noise } from '@libp2p/noise'
-import { tcp } from '@libp2p/tcp'
-import { multiaddr } from '@multiformats/multiaddr'
+import type { MessageStream } from '@libp2p/interface'
 import { afterEach, expect, it, vi } from 'vitest'
-import { createIdentity } from '../identity.ts'
-import { cheaperNoise } from './noise.ts'
+import { type Kind, secure } from '../test-support/noise-pair.ts'
 
 /** Sizes of packets, including 1200 bytes, from which on noise uses another cipher. */
 const SIZES = [0, 1, 15, 16, 1199, 1200, 12_000, 65_519, 65_520, 200_000]
 
-const log = Object.assign(() => {}, { error() {}, trace() {}, newScope: () => log }) as unknown as Logger
-const logger = { forComponent: () => log }
 const ends: (() => unknown)[] = []
 afterEach(async () => {
   vi.restoreAllMocks()
   for (const end of ends.splice(0)) await end()
 })
-
-/** Both ends of a connection over TCP. */
-async function connect(): Promise<readonly [dialling: MessageStream, listening: MessageStream]> {
-  const transport = tcp()({ logger })
-  const accepted = Promise.withResolvers<MessageStream>()
-  const upgrader = {
-    upgradeInbound: async (raw: MessageStream) => accepted.resolve(raw),
-    upgradeOutbound: async (raw: MessageStream) => raw,
-  } as unknown as Parameters<typeof transport.createListener>[0]['upgrader']
-  const listener = transport.createListener({ upgrader })
-  await listener.listen(multiaddr('/ip4/127.0.0.1/tcp/0'))
-  ends.push(() => listener.close())
-  const [address] = listener.getAddrs()
-  const raw = await transport.dial(address!, { upgrader, signal: AbortSignal.timeout(5_000) })
-  return [raw as unknown as MessageStream, await accepted.promise]
-}
-
-type Kind = 'as libp2p has it' | 'cheaper'
-
-async function encrypter(kind: Kind): Promise<ConnectionEncrypter> {
-  const upgrader = { getStreamMuxers: () => new Map() }
-  const components = { logger, privateKey: await createIdentity(), upgrader } as unknown as NoiseComponents
-  return kind === 'cheaper' ? cheaperNoise(components) : noise()(components)
-}
-
-async function secure(dialling: Kind, listening: Kind) {
-  const [near, far] = await connect()
-  const [outbound, inbound] = await Promise.all([
-    (await encrypter(dialling)).secureOutbound(near),
-    (await encrypter(listening)).secureInbound(far),
-  ])
-  return { raw: near, near: outbound.connection, far: inbound.connection }
-}
 
 async function arrived(at: MessageStream, bytes: number): Promise<Buffer> {
   const parts: Uint8Array[] = []
@@ -74,7 +35,7 @@ const PAIRS: readonly (readonly [Kind, Kind])[] = [
 it.each(PAIRS)(
   'E1 a peer with noise %s understands one with noise %s, and is understood',
   async (one, other) => {
-    const { near, far } = await secure(one, other)
+    const { near, far } = await secure(ends, one, other)
     for (const [from, to] of [
       [near, far],
       [far, near],
@@ -107,7 +68,7 @@ it.each(Object.keys(FORGERIES).flatMap((how) => [100, 2_000].map((size) => [how,
   'E1 a packet with %s, of %i bytes, ends the connection',
   async (how, size) => {
     for (const kind of ['as libp2p has it', 'cheaper'] as const) {
-      const { raw, near, far } = await secure('cheaper', kind)
+      const { raw, near, far } = await secure(ends, 'cheaper', kind)
       const { send } = raw
       raw.send = (data) => send.call(raw, packet(FORGERIES[how]!(data.subarray(2))))
       const received = arrived(far, 1)
@@ -119,7 +80,7 @@ it.each(Object.keys(FORGERIES).flatMap((how) => [100, 2_000].map((size) => [how,
 )
 
 it('E2 reading a packet throws no error', async () => {
-  const { near, far } = await secure('cheaper', 'cheaper')
+  const { near, far } = await secure(ends, 'cheaper', 'cheaper')
   const thrown = vi.spyOn(globalThis, 'RangeError')
   const received = arrived(far, 100)
   near.send(randomBytes(100))
@@ -128,7 +89,7 @@ it('E2 reading a packet throws no error', async () => {
 })
 
 it('E2 a length can arrive byte by byte', async () => {
-  const { raw, near, far } = await secure('cheaper', 'cheaper')
+  const { raw, near, far } = await secure(ends, 'cheaper', 'cheaper')
   const { send } = raw
   raw.send = (data) => [...data.subarray()].every((byte) => send.call(raw, Uint8Array.of(byte)))
   const received = arrived(far, 3)
