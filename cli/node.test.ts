@@ -225,9 +225,14 @@ test('an encryption key is taken from a file that only its owner can read', asyn
   const key = join(cwd, 'key')
   writeFileSync(key, `${'5e'.repeat(32)}\n`, { mode: 0o600 })
   const { run, options } = await started(['--encryption-key-file', 'key'], { cwd })
-  expect(options.encryption).toEqual({ key: '5e'.repeat(32) })
+  expect(options.encryption).toEqual({ key: '5e'.repeat(32), previous: [] })
   run.signal()
   await run.exit
+  writeFileSync(key, 'new\r\nold\n\nolder\n')
+  const changing = await started(['--encryption-key-file', 'key'], { cwd })
+  expect(changing.options.encryption).toEqual({ key: 'new', previous: ['old', 'older'] })
+  changing.run.signal()
+  await changing.run.exit
   for (const mode of [0o640, 0o604, 0o644]) {
     chmodSync(key, mode)
     const refused = await cli(['node', '--encryption-key-file', 'key'], { cwd })

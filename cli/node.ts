@@ -78,7 +78,7 @@ Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the las
       .option('--secret-file <file>', 'a file with the secret of the mesh')
       .option(
         '--encryption-key-file <file>',
-        'a file with the key that encrypts the data of actors; only its owner may be able to read it',
+        'a file with the key that encrypts the data of actors, and previous keys on further lines; only its owner may be able to read it',
       )
       .option(
         '--moved',
@@ -138,7 +138,7 @@ function nodeOptions(options: Options, actors: ActorClasses, log: NodeLog, cwd: 
       secret: readSecret('--secret-file', resolve(cwd, options.secretFile), log),
     }),
     ...(options.encryptionKeyFile !== undefined && {
-      encryption: { key: readKey(resolve(cwd, options.encryptionKeyFile)) },
+      encryption: readKeys(resolve(cwd, options.encryptionKeyFile)),
     }),
     ...(listen !== undefined && { listen }),
     ...(announce !== undefined && { announce }),
@@ -171,13 +171,13 @@ async function inviteOf({ invite, inviteFile }: Options, io: Io, log: NodeLog): 
 }
 
 /** Refuses a key that other users can read, because it protects nothing. Other users may read the secret if they are members. */
-function readKey(file: string): string {
-  const key = readTextFile('--encryption-key-file', file)
+function readKeys(file: string): { key: string; previous: string[] } {
+  const [key = '', ...previous] = readTextFile('--encryption-key-file', file).trim().split(/\s+/)
   if ((statSync(file).mode & 0o077) !== 0 && process.platform !== 'win32')
     throw new UsageError(
       `--encryption-key-file: others on this machine can read ${file}: run "chmod 600 ${file}"`,
     )
-  return key
+  return { key, previous }
 }
 
 function readTextFile(flag: string, file: string): string {

@@ -27,6 +27,7 @@ export const statusCommand: CommandSpec = {
 function describe(status: NodeStatus, nameOf: NameOf): string {
   const head = status.head === null ? 'none yet' : status.isHead ? 'this peer' : nameOf(status.head.peerId)
   const missing = status.missingLinks.filter(({ lost }) => !lost).length
+  const { encryption } = status
   const lines = facts([
     ['peer', nameOf(status.peerId)],
     ['mesh', status.meshId || 'not reached yet'],
@@ -44,6 +45,7 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
       'registry',
       `${count(status.registryKeepers, 'copy', 'copies')}${status.registrySafe ? '' : ', fewer than there could be'}`,
     ],
+    ...(encryption ? ([['key', `id ${encryption.keyId}, ${encryption.stage}`]] as const) : []),
     ...(missing > 0 ? ([['links', `${missing} missing: "mesh doctor" says which, and why`]] as const) : []),
     ['up', duration(status.uptimeMs)],
     ['memory', `${megabytes(status.memory.rss)}, heap ${megabytes(status.memory.heapUsed)}`],
@@ -51,6 +53,7 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
   ])
   return (
     lines +
+    (encryption?.detail ? wrap(`key: ${encryption.detail}`, '  ', '') : '') +
     status.warnings.map((warning) => wrap(`warning: ${withNames(warning, nameOf)}`, '  ', '')).join('')
   )
 }

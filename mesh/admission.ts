@@ -13,6 +13,7 @@ import { type BootId, bootId, storeId } from './ids.ts'
 import type { ProbeResult } from './input.ts'
 import type { PeerDescription } from './membership/types.ts'
 import type { Parts } from './parts.ts'
+import { keyIdsOf } from './placement/candidates.ts'
 import type { PeerEntry } from './registry/types.ts'
 
 export interface AdmissionParts extends Parts {
@@ -88,7 +89,7 @@ export class Admission {
     if (this.#isDoubtful && known && !isKnown) this.#rival ??= { boot: known.boot, isNewer: false }
     if (this.#rival && !this.#isOver(this.#rival, known)) return
     if (isKnown && described === this.#admittedFor) return
-    const { name, store, addresses, labels, types, resources, keyId, canHost, canKeep } = described
+    const { name, store, addresses, labels, types, resources, canHost, canKeep } = described
     const entry = {
       peer: env.self,
       name,
@@ -100,7 +101,7 @@ export class Admission {
       abilities,
       features: FEATURES,
       ...(resources && { resources }),
-      ...(keyId !== undefined && { keyId }),
+      ...keyIdsOf(described),
       canHost,
       canKeep,
     }

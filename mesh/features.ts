@@ -6,6 +6,7 @@ import type { Command, PeerEntry } from './registry/types.ts'
 /** The features of this release, each with what people call it. A name is never removed or used for something else. */
 const TITLES = {
   'protocol-2': 'the protocol of the releases after 0.1.0',
+  'key-change': 'changes of the encryption key',
 } as const
 
 export type Feature = keyof typeof TITLES
@@ -15,7 +16,7 @@ export const FEATURES = Object.keys(TITLES) as readonly Feature[]
  * The feature that every member needs before a command of this kind is applied. Once one was applied, the table has
  * something that older peers cannot read, so the mesh admits none of them any more (apply A10).
  */
-const NEEDED: Partial<Record<Command['kind'], Feature>> = {}
+const NEEDED: Partial<Record<Command['kind'], Feature>> = { useKey: 'key-change' }
 
 export const featureOf = (command: Command): Feature | undefined => NEEDED[command.kind]
 

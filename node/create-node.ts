@@ -14,7 +14,7 @@ import { serveDash } from './dash/serve-dash.ts'
 import { openDataDirectory } from './data-directory.ts'
 import { defaultLog } from './default-log.ts'
 import { MeshDriver } from './driver/driver.ts'
-import { checkKeyOf, cipherOf, rememberKey } from './encryption-key.ts'
+import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from './encryption-key.ts'
 import { type Joining, join, planJoining } from './joining.ts'
 import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
 import { ActorView } from './measure/actor-view.ts'
@@ -44,13 +44,13 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   const settings = settingsOf(options.settings)
   if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
   if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')
-  const cipher = cipherOf(options.encryption)
+  const ciphers = ciphersOf(options.encryption)
   const logger = options.logger ?? defaultLog()
   const directory = await openDataDirectory(resolve(options.dataDir), options.moved)
   const undo: (() => unknown)[] = [() => directory.store.close()]
   try {
     const { store } = directory
-    await checkKeyOf(directory.keyId, cipher?.keyId)
+    await checkKeyOf(directory.keyId, ciphers)
     const warnFile = (text: string) => logger.warn(text)
     const joining: Joining = await planJoining(options, directory, warnFile)
     const identity = await loadIdentity(directory.identity, warnFile)
@@ -125,7 +125,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       clock: realClock,
       pause: realPause,
       types: options.actors ?? {},
-      ...(cipher && { cipher }),
+      ciphers,
       logger,
       events: events.ofActors,
       statusOf: (actor) => actorStatusOf(driver, runtime, actor),
@@ -139,10 +139,9 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       const text = typesWithoutClass(state, self, runtime.types)
       if (text !== undefined) warn('TYPE_WITHOUT_CLASS', text)
     })
-    if (cipher)
-      rememberKey(directory.keyId, cipher.keyId, driver, (err) =>
-        logger.warn({ err }, `cannot write ${directory.keyId}`),
-      )
+    rememberKeys(directory.keyId, ciphers, driver, (err) =>
+      logger.warn({ err }, `cannot write ${directory.keyId}`),
+    )
     const description = {
       name,
       store: store.facts.storeId,
@@ -150,7 +149,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       labels: options.labels ?? {},
       types: runtime.types,
       ...(options.resources && { resources: options.resources }),
-      ...(cipher && { keyId: cipher.keyId }),
+      ...describeKeys(ciphers),
       canHost: options.host !== false,
       canKeep: options.keep !== false,
     }

@@ -14,7 +14,7 @@ export interface DataDirectory {
   readonly path: string
   readonly identity: string
   readonly secret: string
-  /** The file with the ID of the encryption key with which the peer was last admitted. */
+  /** The file with the IDs of the encryption keys with which the peer was last admitted. */
   readonly keyId: string
   readonly store: LogStore
   /** The last ports, by the configured listen address. */

@@ -4,8 +4,14 @@ import { createReadStream, mkdtempSync, readdirSync, readFileSync, rmSync } from
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
+import { Cipher, type CipherPlace } from '../checkpoint/records/cipher.ts'
+import { decode, encode } from '../checkpoint/records/codec.ts'
+import { piecesOf, readHeader } from '../checkpoint/records/records.ts'
+import { openHypercoreStore } from '../checkpoint/store/hypercore-store.ts'
+import { BlockReader } from '../mesh/registry/blocks.ts'
 import type { MeshNode, NodeOptions } from './api/node.ts'
-import { Actor, createNode, type MeshError } from './index.ts'
+import { Actor, createNode, type MeshError, restoreBackup } from './index.ts'
+import { realRandom } from './real-world.ts'
 
 const KEY = '5e'.repeat(32)
 const OTHER_KEY = Buffer.alloc(32, 7).toString('base64')
@@ -13,6 +19,7 @@ const OTHER_KEY = Buffer.alloc(32, 7).toString('base64')
 const mark = (what: string): string => `kJ9-${what}-x2Qv7Rt0`
 
 class Vault extends Actor<{ said: string[] }> {
+  static readonly options = { history: { records: 100 } }
   override state: { said: string[] }
   constructor(first = '') {
     super()
@@ -126,6 +133,8 @@ test('refused keys: invalid ones, that of another mesh, and another one than thi
 }, async () => {
   expect(await codeOf(start({ encryption: { key: 'short' } }))).toBe('BAD_INPUT')
   expect(await codeOf(start({ encryption: { key: new Uint8Array(16) } }))).toBe('BAD_INPUT')
+  for (const previous of [['short'], [KEY], OTHER_KEY as never])
+    expect(await codeOf(start({ encryption: { key: KEY, previous } }))).toBe('BAD_INPUT')
   const a = await start({ encryption: { key: Buffer.from(KEY, 'hex') } })
   const invite = await a.invite()
   const began = performance.now()
@@ -164,4 +173,98 @@ test('a wrong key does not open the disk either, because the stored ID is not th
   } else expect(node.code).toBe('WRONG_KEY')
   const again = await start({ dataDir, encryption: { key: KEY } })
   expect(await again.actor(Vault, 'v').said()).toEqual([mark('state')])
+})
+
+/** Every encrypted text in the logs of a stopped peer: records, carried records, and first arguments. */
+async function textsIn(dataDir: string): Promise<(readonly [CipherPlace, Uint8Array])[]> {
+  const store = await openHypercoreStore({ directory: join(dataDir, 'store'), random: realRandom.id })
+  const texts: (readonly [CipherPlace, Uint8Array])[] = []
+  for (const { key, class: logClass, dropped } of Object.values(store.facts.logs)) {
+    const registry = new BlockReader({ encode, decode })
+    for (let index = 0; !dropped && index < (await store.length(key)); index++) {
+      const [block] = (await store.read(key, index, index + 1)) as [Uint8Array]
+      const read = logClass === 'registry' ? registry.next(block) : undefined
+      for (const { key: actor, init } of read && 'table' in read ? read.table.actors.values() : [])
+        texts.push([{ what: 'init', actor }, init])
+      for (const { command } of read && 'commands' in read ? read.commands : [])
+        if (command.kind === 'create') texts.push([{ what: 'init', actor: command.actor }, command.init])
+      for (const piece of logClass === 'registry' ? [] : piecesOf(block).map(({ bytes }) => bytes()))
+        for (const entry of readHeader(piece))
+          texts.push([
+            { what: 'record', ...entry },
+            piece.subarray(entry.offset, entry.offset + entry.length),
+          ])
+    }
+  }
+  await store.close()
+  return texts.filter(([, bytes]) => bytes.length > 0)
+}
+
+const openedBy = (key: Buffer, texts: Awaited<ReturnType<typeof textsIn>>): number =>
+  texts.filter(([place, bytes]) => {
+    try {
+      return new Cipher(key).decrypt(place, bytes) !== undefined
+    } catch {
+      return false
+    }
+  }).length
+
+test('after a change of the key, the old one opens nothing in any log, and the new one alone opens all', {
+  timeout: 120_000,
+}, async () => {
+  const [oldKey, newKey] = [Buffer.from(KEY, 'hex'), Buffer.from(OTHER_KEY, 'base64')]
+  const nodes = await meshWith({ key: oldKey })
+  const keeper = nodes[2]!
+  const vault = keeper.actor(Vault, 'v').with({ timeoutMs: 45_000 })
+  const status = () => keeper.status().encryption
+  await fill(nodes)
+  const [early] = (await vault.history()).records
+  const backup = join(tempDir(), 'before')
+  await nodes[0]!.backup(backup)
+  const encryption = { key: newKey, previous: [oldKey] }
+  for (const index of [0, 1]) {
+    const { name, dataDir } = nodes[index]!
+    await nodes[index]!.close()
+    expect(openedBy(oldKey, await textsIn(dataDir))).toBeGreaterThan(0)
+    nodes[index] = await start({ name, dataDir, encryption })
+    await vault.say(`${name} has both keys`)
+    if (index === 0)
+      await vi.waitFor(
+        () =>
+          expect(status()).toMatchObject({ stage: 'waiting', detail: expect.stringContaining('key of b') }),
+        30_000,
+      )
+  }
+  const settled = { keyId: new Cipher(newKey).keyId, stage: 'settled' }
+  await vi.waitFor(() => expect(status()).toMatchObject(settled), 45_000)
+  expect(status()?.detail).toContain('previous keys can be dropped from a, b')
+  const said = await vault.said()
+  expect(said.length).toBe(6)
+  await Promise.all(nodes.map((node) => node.close()))
+  for (const { dataDir } of nodes) {
+    const texts = await textsIn(dataDir)
+    expect(texts.length).toBeGreaterThan(0)
+    expect([openedBy(oldKey, texts), openedBy(newKey, texts)]).toEqual([0, texts.length])
+  }
+  const [a] = (await Promise.all(
+    nodes.map(({ name, dataDir }) =>
+      start({ name, dataDir, ...(name !== 'keeper' && { encryption: { key: newKey } }) }),
+    ),
+  )) as [MeshNode]
+  const again = a.actor(Vault, 'v').with({ timeoutMs: 45_000 })
+  expect(await again.said()).toEqual(said)
+  expect((await a.kv.get(mark('kv')))?.value).toBe(1)
+  await again.restore({ record: early!.record })
+  expect(await again.said()).toEqual(said.slice(0, 4))
+  await expect(a.restoreActor(backup, 'Vault', 'v')).rejects.toMatchObject({
+    code: 'BAD_INPUT',
+    message: expect.stringContaining(new Cipher(oldKey).keyId),
+  })
+  expect(await codeOf(start({ invite: await a.invite(), encryption: { key: oldKey } }))).toBe('WRONG_KEY')
+  // A mesh from the older backup needs the old key once more, and changes it by itself.
+  const dataDir = tempDir()
+  await restoreBackup(backup, dataDir)
+  const restored = await start({ dataDir, encryption })
+  await vi.waitFor(() => expect(restored.status().encryption).toMatchObject(settled), 30_000)
+  expect(await restored.actor(Vault, 'v').said()).toEqual(said.slice(0, 4))
 })

@@ -106,6 +106,7 @@ export type {
   AlarmOutcome,
   BackupOutcome,
   Daemon,
+  EncryptionStatus,
   MemberStatus,
   MeshNode,
   MissingLink,

@@ -14,6 +14,7 @@ import { isReserved } from './actors/type/reserved.ts'
 import type { MemberStatus, MissingLink, NodeStatus, ResourceStatus } from './api/node.ts'
 import type { ActorStatus, PeerRef } from './api/status.ts'
 import type { MeshDriver } from './driver/driver.ts'
+import { encryptionStatus } from './encryption-key.ts'
 import { isHomeless, live, missingRegistryKeepers } from './measure/mesh-troubles.ts'
 import type { Warnings } from './measure/warnings.ts'
 import { missingLinks } from './missing-links.ts'
@@ -43,6 +44,7 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
   const living = [...(registry?.actors.values() ?? [])].filter(
     ({ status }) => status.kind !== 'stopped' && status.kind !== 'dead',
   )
+  const encryption = registry && encryptionStatus(registry)
   return {
     peerId: driver.self,
     name,
@@ -59,6 +61,7 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     registryKeepers: pointer?.keepers.length ?? 0,
     registrySafe: driver.registrySafe,
     admitted: driver.admitted,
+    ...(encryption && { encryption }),
     missingLinks: missingLinksOf(parts),
     warnings: warnings.full,
     uptimeMs: Math.round(performance.now() - startedAt),

@@ -10,6 +10,7 @@ import type { Frame } from '../node/actors/messages/frames.ts'
 import { Runtime } from '../node/actors/runtime.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import type { MeshHandle } from '../node/driver/mesh-handle.ts'
+import { describeKeys } from '../node/encryption-key.ts'
 import type { AlarmFailed, SendFailed } from '../node/runtime-events.ts'
 import { seededRandom } from '../testnet/random.ts'
 import { Ledger, type Listed, SyncedLedger } from './ledger.ts'
@@ -32,8 +33,8 @@ export interface ActorMeshOptions {
   /** Replaces the classes under the names of the ledgers, for all peers or for each of them. Called at each start of a peer. */
   readonly types?: ActorClasses | ((id: PeerId) => ActorClasses)
   readonly describe?: SimOptions['describe']
-  /** The encryption key of a peer. Called at each start of the peer. */
-  readonly cipher?: (id: PeerId) => Cipher | undefined
+  /** The encryption key of a peer, or its keys with the newest first. Called at each start of the peer. */
+  readonly cipher?: (id: PeerId) => Cipher | readonly Cipher[] | undefined
 }
 
 export class ActorMesh {
@@ -65,7 +66,7 @@ export class ActorMesh {
           seed: options.seed ?? 1,
           types: [KV_TYPE, 'Ledger', 'SyncedLedger'],
           ...(options.settings ? { settings: options.settings } : {}),
-          describe: (id) => ({ ...options.describe?.(id), ...described(options.cipher?.(id)) }),
+          describe: (id) => ({ ...options.describe?.(id), ...describeKeys(ciphersOf(options, id)) }),
           onStart: (peer) => self.#start(peer),
           abilities: (id) => self.runtimes.get(id)!.abilities,
         }),
@@ -200,7 +201,7 @@ export class ActorMesh {
       types,
       startThread: threads.start,
       limits: { idleMs: this.#options.idleMs ?? 0 },
-      ...withCipher(this.#options.cipher?.(peer.id)),
+      ciphers: ciphersOf(this.#options, peer.id),
       events: {
         sendFailed: (event) => void this.failed.push(event),
         alarmFailed: (event) => void this.failed.push(event),
@@ -227,8 +228,7 @@ export class ActorMesh {
   }
 }
 
-const described = (cipher: Cipher | undefined) => (cipher ? { keyId: cipher.keyId } : {})
-const withCipher = (cipher: Cipher | undefined) => (cipher ? { cipher } : {})
+const ciphersOf = ({ cipher }: ActorMeshOptions, id: PeerId): readonly Cipher[] => [cipher?.(id) ?? []].flat()
 
 /** Sources that the registry no longer knows, so that nothing can be read from them (protocol I9). */
 export function unreadable({ actors, journals }: RegistryState): string[] {

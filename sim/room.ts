@@ -5,7 +5,7 @@
 import { type BootId, peerOfBoot, typeOfActor } from '../mesh/ids.ts'
 import type { ActorEntry, PeerEntry, RegistryState } from '../mesh/registry/types.ts'
 
-export function overcommitted({ actors, peers }: RegistryState): string[] {
+export function overcommitted({ actors, peers, keyId, keyChange }: RegistryState): string[] {
   const peerAt = new Map<BootId | null, PeerEntry>(Array.from(peers.values(), (peer) => [peer.boot, peer]))
   const wrong = [...actors.values()]
     .filter(
@@ -14,7 +14,9 @@ export function overcommitted({ actors, peers }: RegistryState): string[] {
     .map(({ key, home }) => `apply A6 ${key} is bound to another peer than that of ${home}`)
   for (const { key, home, options } of actors.values()) {
     const peer = peerAt.get(home)
-    if (peer && options.keyId !== undefined && peer.keyId !== options.keyId)
+    if (peer === undefined || options.keyId === undefined) continue
+    const has = [peer.keyId, ...(peer.previousKeyIds ?? [])]
+    if (![options.keyId, keyId, keyChange?.from ?? keyId].every((needed) => has.includes(needed)))
       wrong.push(`apply A6 ${key} is on ${home}, which has not its key`)
   }
   for (const [home, there] of neighbours(actors.values())) {

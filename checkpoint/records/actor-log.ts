@@ -12,15 +12,18 @@
 //  A7 A release is the last record, from which the next home continues. If somebody asks for a snapshot after it, that
 //     is the release: a record with a higher number would get a number that the next home gives again.
 //     A release that is written again ends only with its last copy, for the same reason.
+//  A8 A record has the key that is in use when it goes into a journal. A snapshot that was begun in slices under another
+//     key is made again.
 
 import type { Patches } from 'mutative'
 import type { CallerId, LogKey } from '../mesh-types.ts'
 import { Agenda, type AgendaChange } from './agenda.ts'
 import type { RecordSource } from './batcher.ts'
 import type { CallTable, SettledCall } from './call-table.ts'
-import { CIPHER_OVERHEAD_BYTES, type Cipher } from './cipher.ts'
+import { CIPHER_OVERHEAD_BYTES } from './cipher.ts'
 import { decodeUser, encode } from './codec.ts'
 import type { ActorLife } from './journal-index.ts'
+import type { Keys } from './keyring.ts'
 import { encodeLarge, type LargeSnapshot } from './large-snapshot.ts'
 import {
   type EncodedRecord,
@@ -93,6 +96,7 @@ interface Snapshot {
 /** A large snapshot. Without parts it is not finished yet. */
 interface Making {
   readonly snapshot: Snapshot
+  readonly keyId: string | undefined
   parts: readonly Uint8Array[] | undefined
 }
 
@@ -130,7 +134,7 @@ export interface ActorLogOptions {
   /** Makes references in changes usable. Without it, a change must not contain any. */
   readonly makeRef?: MakeRef
   /** Encrypts its records' bodies. */
-  readonly cipher?: Cipher | undefined
+  readonly cipher?: Keys | undefined
   /** Asks for {@link ActorLog.take} soon. */
   readonly mark: (source: RecordSource) => void
 }
@@ -316,6 +320,7 @@ export class ActorLog implements RecordSource {
 
   take(journal: LogKey): readonly EncodedRecord[] {
     if (this.#failure !== undefined) return []
+    if (this.#making !== undefined && this.#making.keyId !== this.#options.cipher?.keyId) this.cutOff() // A8
     const making = this.#making
     if (making !== undefined)
       return making.parts === undefined ? [] : this.#takeMade(making.snapshot, making.parts, journal)
@@ -397,7 +402,7 @@ export class ActorLog implements RecordSource {
   }
 
   async #make(snapshot: Snapshot, whole: LargeSnapshot, slicing: Slicing): Promise<void> {
-    const making: Making = { snapshot, parts: undefined }
+    const making: Making = { snapshot, keyId: this.#options.cipher?.keyId, parts: undefined }
     this.#making = making
     const isWanted = (): boolean => this.#making === making
     const work = this.#partsOf(snapshot.head, whole, slicing.sliceBytes)

@@ -4,7 +4,7 @@
 //  E1 An encrypted text is bound to its place: an actor's record of one epoch, sequence and kind, one of the parts of
 //     such a record, or an actor's first arguments. Nobody can read it in another place, so somebody with access to a
 //     disk cannot exchange two of them.
-//  E2 No key is used twice with the same nonce. Each text gets 24 random bytes: 12 derive its own key from the mesh's
+//  E2 No key is used for two texts with one nonce. Each text gets 24 random bytes: 12 derive its own key from the mesh's
 //     key (HMAC-SHA256), and 12 are the AES-GCM nonce under that key. With random nonces alone, one key would be good
 //     for 2^32 texts, which a busy mesh writes in days. A counter would have to survive every crash and every copied
 //     process. With both halves, a collision has a chance of 2^-32 after 2^80 texts.
@@ -58,8 +58,9 @@ export class Cipher {
     this.keyId = this.#derive('key id', new Uint8Array()).toString('hex').slice(0, 32)
   }
 
-  encrypt(place: CipherPlace, text: Uint8Array): Uint8Array {
-    const nonce = this.#random(NONCE_BYTES)
+  /** `replaced`: the same text in the same place, under any key. Its random bytes are used again (E2). */
+  encrypt(place: CipherPlace, text: Uint8Array, replaced?: Uint8Array): Uint8Array {
+    const nonce = replaced?.subarray(1, 1 + NONCE_BYTES) ?? this.#random(NONCE_BYTES)
     const gcm = createCipheriv('aes-256-gcm', this.#keyOf(nonce), nonce.subarray(HALF_BYTES)) // E2
     gcm.setAAD(bytesOf(place)) // E1
     const body = gcm.update(text)

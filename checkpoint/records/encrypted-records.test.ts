@@ -7,8 +7,11 @@ import { CallTable } from './call-table.ts'
 import { Cipher } from './cipher.ts'
 import { encode } from './codec.ts'
 import type { ActorLife } from './journal-index.ts'
+import { Keyring } from './keyring.ts'
 import { cut, type EncodedRecord, encodeBlock, PART_BYTES } from './records.ts'
+import { Reencryption } from './reencryption.ts'
 import { replay } from './replay.ts'
+import { atOnce } from './slices.ts'
 
 const J = logKey('J')
 const cipher = new Cipher(new Uint8Array(32).fill(1))
@@ -124,4 +127,64 @@ test('cipher E1: separately encrypted parts cannot be exchanged, left out, or mo
     [first, second, third, last, last],
   ])
     expect(() => read([{ ...record, parts: changed }])).toThrow(/belongs somewhere else/)
+})
+
+const newer = new Cipher(new Uint8Array(32).fill(2))
+
+test('actor-log A8: a snapshot that was begun in slices before the key changed is made again', async () => {
+  let used = cipher.keyId
+  const log = new ActorLog({
+    life: life(),
+    state: { word: SECRET },
+    calls: new CallTable(),
+    sequence: 0,
+    slicing: { largeBytes: 0, sliceBytes: PART_BYTES, pause: () => Promise.resolve() },
+    isGone: () => false,
+    cipher: new Keyring([newer, cipher], () => used),
+    mark: () => {},
+  })
+  void log.writeSnapshot()
+  const taken: EncodedRecord[] = []
+  for (let round = 0; round < 3; round++) {
+    taken.push(...log.take(J))
+    await new Promise(setImmediate)
+    used = newer.keyId
+  }
+  expect(taken.length).toBe(1)
+  expect(read(taken, newer)?.state).toEqual({ word: SECRET })
+})
+
+/** Each part in a block of its own, as a history carries them. */
+const piecesOf = (of: readonly EncodedRecord[], partBytes?: number): Uint8Array[] =>
+  of.flatMap((record) => cut(record, partBytes)).map((part) => encodeBlock([part]))
+
+function reencrypted(pieces: readonly Uint8Array[]): Uint8Array[] {
+  const reencryption = new Reencryption(new Keyring([newer, cipher], () => newer.keyId))
+  const head = { ...life(), sequence: 0, kind: 'carried' } as const
+  const ready = pieces.flatMap((body) => atOnce(reencryption.add({ head, body })))
+  return [...ready, ...reencryption.end()].map(({ body }) => body)
+}
+
+test.each<[string, () => Promise<Uint8Array[]>]>([
+  ['in one piece', async () => piecesOf(records())],
+  ['that were cut after their encryption', async () => piecesOf(records(), 20)],
+  ['with parts that were encrypted one by one', async () => piecesOf([await largeRecord(SECRET)])],
+])('carried records %s get the new key, and the same bytes each time', async (_, make) => {
+  const pieces = await make()
+  const carried = reencrypted(pieces)
+  expect(replay(life(), carried, undefined, newer)?.state).toMatchObject({ word: SECRET })
+  expect(() => replay(life(), carried, undefined, cipher)).toThrow()
+  expect(replay(life(), pieces, undefined, cipher)?.state).toMatchObject({ word: SECRET })
+  for (const again of [reencrypted(pieces), reencrypted(carried)])
+    expect(Buffer.concat(again).equals(Buffer.concat(carried))).toBe(true)
+})
+
+test('of an incomplete or damaged record, nothing under the old key is carried', () => {
+  const [snapshot] = records() as [EncodedRecord]
+  const damaged = { ...snapshot, body: snapshot.body.with(-1, snapshot.body.at(-1)! ^ 1) }
+  const text = Buffer.from(snapshot.body.subarray(30, 45))
+  for (const pieces of [piecesOf([snapshot], 50).slice(0, 1), piecesOf([damaged])]) {
+    expect(Buffer.concat(pieces).includes(text)).toBe(true)
+    expect(Buffer.concat(reencrypted(pieces)).includes(text)).toBe(false)
+  }
 })

@@ -5,9 +5,10 @@ import { apply, type Patches } from 'mutative'
 import type { ActorKey } from '../mesh-types.ts'
 import { Agenda } from './agenda.ts'
 import { CallTable } from './call-table.ts'
-import { type Cipher, isEncryptedPart } from './cipher.ts'
+import { isEncryptedPart } from './cipher.ts'
 import { decodeUser } from './codec.ts'
 import type { ActorLife } from './journal-index.ts'
+import type { Keys } from './keyring.ts'
 import { decodeLarge, isLarge, type LargeSnapshot } from './large-snapshot.ts'
 import { PIECE_BYTES } from './pieces.ts'
 import { type BlockEntry, decodeDelta, decodeSnapshot, type RecordKind, readHeader } from './records.ts'
@@ -80,7 +81,7 @@ export const replay = (
   life: ActorLife,
   blocks: readonly Uint8Array[],
   makeRef?: MakeRef,
-  cipher?: Cipher,
+  cipher?: Keys,
   upTo?: number,
 ): Replayed | undefined => atOnce(replaying(life, blocks, makeRef, cipher, upTo))
 
@@ -89,7 +90,7 @@ export function* replaying(
   life: ActorLife,
   blocks: readonly Uint8Array[],
   makeRef?: MakeRef,
-  cipher?: Cipher,
+  cipher?: Keys,
   upTo = Number.POSITIVE_INFINITY,
 ): Sliced<Replayed | undefined> {
   const records = wholeRecords(life, blocks).filter(({ entry }) => entry.sequence <= upTo)
@@ -138,7 +139,7 @@ export function* replaying(
 }
 
 /** The decrypted text of a record, which was encrypted as a whole or part by part. */
-function* textOf({ entry, parts }: Whole, cipher: Cipher | undefined): Sliced<readonly Uint8Array[]> {
+function* textOf({ entry, parts }: Whole, cipher: Keys | undefined): Sliced<readonly Uint8Array[]> {
   if (cipher === undefined) return parts
   if (!isEncryptedPart(parts[0]!)) return [cipher.decrypt({ what: 'record', ...entry }, joined(parts))]
   const texts: Uint8Array[] = []

@@ -80,5 +80,6 @@ const canonical = (d: PeerDescription): string =>
     d.canHost,
     d.canKeep,
     d.keyId ?? '',
+    d.previousKeyIds ?? [],
     Object.entries(d.resources ?? {}).sort(([x], [y]) => compareIds(x, y)),
   ])

@@ -17,6 +17,8 @@ export interface PeerDescription {
   readonly resources?: Resources
   /** ID of its encryption key; left out if it has none. */
   readonly keyId?: string
+  /** IDs of its other keys; left out if it has none. */
+  readonly previousKeyIds?: readonly string[]
   readonly canHost: boolean
   readonly canKeep: boolean
 }

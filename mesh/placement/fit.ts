@@ -8,10 +8,10 @@
 import { type Abilities, versionAt } from '../abilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
 import { amountOf, type Resources, thousandths } from '../resources.ts'
-import { hasLabels } from './candidates.ts'
+import { hasKey, hasLabels, type KeyIds } from './candidates.ts'
 import type { Occupancy, Occupant } from './occupancy.ts'
 
-export interface HostCandidate {
+export interface HostCandidate extends KeyIds {
   readonly boot: BootId
   readonly peer: PeerId
   readonly live: boolean
@@ -23,8 +23,6 @@ export interface HostCandidate {
   readonly types: readonly string[]
   readonly abilities?: Abilities
   readonly resources?: Resources
-  /** ID of its encryption key. */
-  readonly keyId?: string
   /** The peer is the head. */
   readonly head: boolean
   /** The resources and neighbours that are there already. */
@@ -54,7 +52,7 @@ export const suits = (
   candidate.types.includes(type) &&
   versionAt(candidate, type) >= version &&
   !unfit.includes(candidate.boot) &&
-  (keyId === undefined || keyId === candidate.keyId) &&
+  hasKey(candidate, keyId) &&
   hasLabels(candidate.labels, labels) &&
   (placement?.home !== 'head' || candidate.head) &&
   (placement?.peer === undefined || placement.peer === candidate.peer)

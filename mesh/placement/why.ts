@@ -4,7 +4,7 @@
 import { versionAt } from '../abilities.ts'
 import type { PeerId } from '../ids.ts'
 import { amountOf, fromThousandths, thousandths } from '../resources.ts'
-import { hasLabels } from './candidates.ts'
+import { hasKey, hasLabels } from './candidates.ts'
 import { type HostActor, type HostCandidate, hasRoom, isOpen } from './fit.ts'
 
 /** Peers named in one sentence: enough to see where to look, few enough to read. */
@@ -32,7 +32,7 @@ export function whyNoHome(
     const newest = Math.max(...running.map((candidate) => versionAt(candidate, type)))
     return `its state has version ${version} of ${type}, but the connected peers have version ${newest}. Start a peer with the newer class, or see docs/upgrades.md for the way back`
   }
-  const keyed = able.filter(({ keyId }) => actor.keyId === undefined || keyId === actor.keyId)
+  const keyed = able.filter((candidate) => hasKey(candidate, actor.keyId))
   if (keyed.length === 0)
     return `no connected peer that can run ${actor.type} has its encryption key (id ${actor.keyId})`
   const labelled = keyed.filter(({ labels }) => hasLabels(labels, actor.labels))

@@ -12,8 +12,8 @@
 // A6 a boot offers the resources that all actors at home there need together. No two of them must stay apart, none is
 //    pinned to another peer, and the boot has their key. This is checked here, whatever the head planned, because here
 //    everything before is applied.
-// A8 a mesh has one key or none: that of the first peer with a key that joins while there is no actor. After that, no
-//    peer with another key is admitted, and no actor is created without the key.
+// A8 a mesh has one key or none: at first that of the first peer with a key that joins while there is no actor. After
+//    that, no peer with only other keys is admitted, and no actor is created without the key. keys.ts changes it.
 // A7 a name never has the same incarnation or epoch twice, not even after it was deleted.
 // A9 an actor's home has a version of its class that can read its state. The registry knows a version before any record
 //    has it.
@@ -25,6 +25,7 @@ import { type ActorKey, type BootId, nameOfActor, type StoreId, typeOfActor } fr
 import { sameClass } from './class.ts'
 import { deleteActor, end, failed, kill, restartedByKill, started, stop } from './endings.ts'
 import { movedIn } from './homes.ts'
+import { dropKey, rekey, useKey, whyKeysAreWrong, whyNoKeyChange } from './keys.ts'
 import { nextLife } from './life-numbers.ts'
 import { giveUp, settleRecovery } from './recover.ts'
 import type { RegistryTable } from './state.ts'
@@ -130,6 +131,12 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return trying(table, command)
     case 'tried':
       return tried(table, command)
+    case 'useKey':
+      return useKey(table, command)
+    case 'rekey':
+      return rekey(table, command)
+    case 'dropKey':
+      return dropKey(table, command)
   }
 }
 
@@ -142,8 +149,8 @@ function admit(table: RegistryTable, { entry, previous }: Command & { kind: 'adm
   if (isElsewhere(table, entry)) return foreign
   const tooOld = whyTooOld(entry, table.usedFeatures) // A10
   if (tooOld !== undefined) return reject('needs-upgrade', tooOld)
-  const wrongKey = keyProblem(table, entry) // A8
-  if (wrongKey) return wrongKey
+  const wrongKey = whyKeysAreWrong(table, entry) ?? whyNoKeyChange(table, entry) // A8
+  if (wrongKey !== undefined) return reject('wrong-key', wrongKey)
   const own = table.boots.get(entry.boot)
   if (own && own.status !== 'live') return reject('boot-dead', 'the mesh replaced this boot: start a new one')
   const newest = newestOn(table, entry.store, known)
@@ -158,20 +165,6 @@ function admit(table: RegistryTable, { entry, previous }: Command & { kind: 'adm
   table.peers.set(entry.peer, { ...entry, leaving: leavingStill })
   table.boots.set(entry.boot, { boot: entry.boot, store: entry.store, status: 'live' })
   return done
-}
-
-function keyProblem({ keyId, actors }: RegistryTable, entry: { keyId?: string }): CommandResult | undefined {
-  if (entry.keyId === undefined || entry.keyId === keyId) return undefined
-  if (keyId !== undefined)
-    return reject(
-      'wrong-key',
-      `this mesh is encrypted with another key (id ${keyId}) than the one of this peer (id ${entry.keyId}). Start it with the right key, or without one to keep copies only`,
-    )
-  if (actors.size === 0) return undefined
-  return reject(
-    'wrong-key',
-    'this mesh has actors that are not encrypted. Start this peer without a key, or found another mesh with one',
-  )
 }
 
 /** Another peer has exactly this store. */

@@ -2,6 +2,7 @@
 
 import { versionAt } from '../abilities.ts'
 import { type BootId, typeOfActor } from '../ids.ts'
+import { hasKey } from '../placement/candidates.ts'
 import { hasRoom } from '../placement/fit.ts'
 import { occupantOf } from './actor-table.ts'
 import type { ActorEntry, PeerEntry, RegistryState } from './types.ts'
@@ -25,8 +26,7 @@ function canMoveIn(state: RegistryState, boot: BootId, actor: ActorEntry): boole
   const peer = ablePeer(state, boot)
   const pinnedTo = actor.options.placement?.peer
   if (peer === undefined || (pinnedTo !== undefined && pinnedTo !== peer.peer)) return false
-  const { keyId } = actor.options
-  if (keyId !== undefined && keyId !== peer.keyId) return false
+  if (!hasKey(peer, actor.options.keyId)) return false
   if (versionAt(peer, typeOfActor(actor.key)) < neededVersion(actor)) return false
   return hasRoom(occupantOf(actor), peer.resources, state.actors.at(boot))
 }

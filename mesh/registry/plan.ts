@@ -7,6 +7,7 @@ import { type ActorKey, type BootId, type PeerId, type StoreId, typeOfActor } fr
 import type { JournalClass, Keeper } from '../log-types.ts'
 import type { Membership } from '../membership/membership.ts'
 import { namesOf } from '../peer-names.ts'
+import { keyIdsOf } from '../placement/candidates.ts'
 import { isOpen, suits } from '../placement/fit.ts'
 import {
   chooseKeepers,
@@ -21,6 +22,7 @@ import { tolerance } from '../quorum.ts'
 import { sameClass } from './class.ts'
 import type { Follower } from './follower.ts'
 import { HomePlan, hostActorOf } from './home-plan.ts'
+import { isBeforeChange } from './keys.ts'
 import { journalsOf } from './recover.ts'
 import type { ActorEntry, JournalEntry, RegistryState } from './types.ts'
 
@@ -105,7 +107,7 @@ export class Plan {
     return from === this.#env.self && this.#membership.isSlowButNeeded(to)
   }
 
-  /** For each journal: why it should continue in a new one with other keepers, or false. */
+  /** For each journal: why it should continue in a new one, or false. */
   rolling(state: RegistryState): (journal: JournalEntry) => false | string {
     let candidates: KeeperCandidate[] | undefined
     return (journal) => {
@@ -125,7 +127,8 @@ export class Plan {
       host: { peer: entry.peer, store: entry.store },
       head: this.#env.self,
     })
-    if (reason === false) return false
+    const hasOldKey = isBeforeChange(state, journal) // keys Y3
+    if (reason === false && !hasOldKey) return false
     // A set that survives fewer losses than the present one is no improvement, so wait until somebody can take the
     // place. A keeper that is leaving does not count as a copy any more, and waits for this.
     const next = this.journalKeepers(state, journal.boot, journal.class, journal.boot)
@@ -137,6 +140,7 @@ export class Plan {
     const worse = tolerance(next.length) < tolerance(journal.keepers.length, staying.length)
     const same =
       next.length === journal.keepers.length && next.every(({ store }) => has(journal.keepers, store))
+    if (hasOldKey && next.length > 0 && !worse) return 'the encryption key has changed'
     return next.length === 0 || worse || same ? false : reason
   }
 
@@ -267,7 +271,7 @@ export class Plan {
       types: entry.types,
       ...(entry.abilities && { abilities: entry.abilities }),
       ...(entry.resources ? { resources: entry.resources } : {}),
-      ...(entry.keyId === undefined ? {} : { keyId: entry.keyId }),
+      ...keyIdsOf(entry),
       canHost: entry.canHost,
       leaving: entry.leaving,
       live:

@@ -8,6 +8,7 @@ import type {
   BootEntry,
   CommandResult,
   JournalEntry,
+  KeyChange,
   LifeNumbers,
   PeerEntry,
   RegistryState,
@@ -22,6 +23,7 @@ export interface Issued {
 export interface RegistryTable extends RegistryState {
   meshId: LogKey
   keyId: string | undefined
+  keyChange: KeyChange | undefined
   usedFeatures: readonly string[]
   peers: Map<PeerId, PeerEntry>
   boots: Map<BootId, BootEntry>
@@ -47,6 +49,7 @@ export function emptyRegistry(meshId: LogKey): RegistryTable {
   return {
     meshId,
     keyId: undefined,
+    keyChange: undefined,
     usedFeatures: [],
     peers: new Map(),
     boots: new Map(),
@@ -67,6 +70,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
   return {
     meshId: table.meshId,
     ...(table.keyId === undefined ? {} : { keyId: table.keyId }),
+    ...(table.keyChange && { keyChange: table.keyChange }),
     ...(table.usedFeatures.length === 0 ? {} : { usedFeatures: table.usedFeatures }),
     peers: [...table.peers.values()],
     boots: [...table.boots.values()],
@@ -89,6 +93,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
 type Encoded = {
   meshId: LogKey
   keyId?: string
+  keyChange?: KeyChange
   usedFeatures?: string[]
   peers: PeerEntry[]
   boots: BootEntry[]
@@ -109,6 +114,7 @@ export function decodeRegistry(value: unknown): RegistryTable {
   return {
     meshId: encoded.meshId,
     keyId: encoded.keyId,
+    keyChange: encoded.keyChange,
     usedFeatures: encoded.usedFeatures ?? [],
     peers: new Map(encoded.peers.map((entry) => [entry.peer, entry])),
     boots: new Map(encoded.boots.map((entry) => [entry.boot, entry])),

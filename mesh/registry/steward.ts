@@ -1,7 +1,7 @@
 // The head's background work. All of it follows from the committed registry and the view, so a new head finds
 // everything that it needs. It recovers lost boots, gives homes to actors without one, moves actors to better ones,
-// keeps journals and the registry on enough keepers, retires unneeded journals, and passes the head to a stable peer
-// with a lower ID.
+// keeps journals and the registry on enough keepers, retires unneeded journals, changes the encryption key, and passes
+// the head to a stable peer with a lower ID.
 
 import { type ActorKey, type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Force, LogMessage } from '../messages.ts'
@@ -14,9 +14,10 @@ import { CutOffHosts } from './cut-off.ts'
 import type { Head } from './head.ts'
 import type { HomePlan } from './home-plan.ts'
 import { isMisplaced } from './homes.ts'
+import { isRewritten, nextKey } from './keys.ts'
 import { lossRefusal } from './loss.ts'
 import { journalsToEnd, needsRecovery } from './recover.ts'
-import type { ActorEntry, BootEntry, Command, RegistryState } from './types.ts'
+import type { ActorEntry, BootEntry, Command, KeyChange, RegistryState } from './types.ts'
 
 export interface StewardParts extends Parts {
   readonly head: Head
@@ -52,6 +53,8 @@ export class Steward {
   readonly #offers = new Map<PeerId, { at: number; count: number }>()
   /** For each reader, until when it needs journals that are otherwise unneeded. */
   readonly #readers = new Map<string, number>()
+  /** The change of the key whose data this peer found all written again, and the term in which it did. */
+  #rewritten: (KeyChange & { readonly term: number }) | undefined
   #dirty = true
   #checkedAt = Number.NEGATIVE_INFINITY
 
@@ -213,6 +216,7 @@ export class Steward {
     this.#rebalance(state)
     this.#rollJournals(state)
     this.#retireJournals(state)
+    this.#changeKey(state)
     const next = this.#successor(state)
     // If this head is leaving, its successor will choose the keepers. A new term before that would only take time.
     if (next === undefined || !this.#isLeaving(state)) this.#renewRegistry(state)
@@ -384,6 +388,24 @@ export class Steward {
     if (journals.length > 0) this.#issue('retire', { kind: 'retire', journals })
   }
 
+  #changeKey(state: RegistryState): void {
+    const keyId = nextKey(state)
+    if (keyId !== undefined) this.#issue('key', { kind: 'useKey', keyId })
+    if (!isRewritten(state)) this.#rewritten = undefined
+    else if (
+      this.#rewritten?.order !== state.keyChange!.order ||
+      this.#rewritten.from !== state.keyChange!.from
+    )
+      this.#rewritten = { ...state.keyChange!, term: this.#parts.follower.term }
+    if (this.#rewritten && !this.#keepsOldKey())
+      this.#issue('key', { kind: 'dropKey', keyId: this.#rewritten.from })
+  }
+
+  /** The registry's log still has first arguments under the old key. Keepers delete a log two terms after its own. */
+  #keepsOldKey(): boolean {
+    return this.#rewritten !== undefined && this.#parts.follower.term < this.#rewritten.term + 2
+  }
+
   #hasGrown(): boolean {
     const { env, follower } = this.#parts
     const { registryMaxBlocks, registryMaxBytes } = env.settings
@@ -397,7 +419,7 @@ export class Steward {
     // the new head within a heartbeat. A head that is never idle still begins a new term in the end.
     const age = env.now - head.startedAt
     if (age < (head.idle ? env.settings.heartbeatMs : env.settings.headTimeoutMs)) return
-    const isDue = this.#hasGrown() || plan.registryNeedsChange(state, head.keepers)
+    const isDue = this.#hasGrown() || this.#keepsOldKey() || plan.registryNeedsChange(state, head.keepers)
     if (isDue && plan.isTermPossible(state, head.keepers)) candidate.campaign('consent')
   }
 

@@ -22,8 +22,9 @@ export interface PeerEntry {
   readonly features?: readonly string[]
   /** The resources that its actors share; left out if there are none. They stay the same for a boot's whole life. */
   readonly resources?: Resources
-  /** ID of its encryption key. */
+  /** ID of the encryption key that it wants the mesh to use, and those of its other keys. */
   readonly keyId?: string
+  readonly previousKeyIds?: readonly string[]
   readonly canHost: boolean
   readonly canKeep: boolean
   /** It is leaving: it gets nothing new, and its actors move away. */
@@ -79,7 +80,7 @@ export interface Source {
   readonly order: number
 }
 
-/** The options of an actor, fixed when it is created. */
+/** The options of an actor, fixed when it is created. Only its key can change. */
 export interface ActorOptions {
   /** Failed starts in a row that the actor survives; -1: no limit. */
   readonly maxRestarts: number
@@ -88,7 +89,7 @@ export interface ActorOptions {
   readonly labels: Readonly<Record<string, string>>
   /** Other demands of its type on a home, if it has any. */
   readonly placement?: Placement
-  /** ID of the key that encrypts its data, including `init`. Only peers with this key can run it. */
+  /** ID of the key that encrypts `init`, and its records unless the key is changing. Only peers with it can run the actor. */
   readonly keyId?: string
 }
 
@@ -197,10 +198,19 @@ export interface Forgotten {
   readonly floor: LifeNumbers
 }
 
+/** A running change of the encryption key: keys.ts. */
+export interface KeyChange {
+  /** ID of the old key. */
+  readonly from: string
+  /** Journals with this opening order or a later one have nothing under the old key. */
+  readonly order: number
+}
+
 export interface RegistryState {
   readonly meshId: LogKey
   /** ID of the key that encrypts every actor's data; undefined if nothing is encrypted (apply A8). */
   readonly keyId: string | undefined
+  readonly keyChange: KeyChange | undefined
   /** Features that commands have used. A peer that lacks one is not admitted (apply A10). */
   readonly usedFeatures: readonly string[]
   readonly peers: ReadonlyMap<PeerId, PeerEntry>
@@ -342,6 +352,19 @@ export type Command =
       /** Wall-clock milliseconds. */
       readonly lostAt?: number
       readonly works: readonly ActorWork[]
+    }
+  /** Begins a change to this key, and ends a change from this key. */
+  | { readonly kind: 'useKey'; readonly keyId: string }
+  | { readonly kind: 'dropKey'; readonly keyId: string }
+  /** The first arguments of these actors, under the new key. */
+  | {
+      readonly kind: 'rekey'
+      readonly keyId: string
+      readonly actors: readonly {
+        readonly actor: ActorKey
+        readonly incarnation: number
+        readonly init: Uint8Array
+      }[]
     }
 
 /** A command with its issuer's number. `floor` is the issuer's lowest number without an answer. */

@@ -3,8 +3,8 @@
 
 import type { BackupPiece } from '../../checkpoint/records/backup-file.ts'
 import { BackupUnreadable, readBackup, writeBackup } from '../../checkpoint/records/backup-file.ts'
-import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { encode } from '../../checkpoint/records/codec.ts'
+import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import { readHeader } from '../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { type Replayed, replay } from '../../checkpoint/records/replay.ts'
@@ -12,6 +12,7 @@ import { reasonOf } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { ActorKey, LogKey } from '../../mesh/ids.ts'
 import { neededJournals } from '../../mesh/registry/apply.ts'
+import { keysInUse } from '../../mesh/registry/keys.ts'
 import { restoreRegistry } from '../../mesh/registry/restored.ts'
 import { decodeRegistry } from '../../mesh/registry/state.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
@@ -33,7 +34,7 @@ export interface BackupsInit extends MomentsInit {
   /** Throws for an actor of the mesh's own. */
   readonly target: (type: string, name: string) => Target
   readonly makeRef: MakeRef
-  readonly cipher: Cipher | undefined
+  readonly cipher: Keyring | undefined
 }
 
 export class Backups {
@@ -96,6 +97,7 @@ export class Backups {
   async #stateIn(file: string, actor: ActorKey): Promise<Replayed & { readonly entry: ActorEntry }> {
     const { mesh, store, makeRef, cipher } = this.#init
     let entry: ActorEntry | undefined
+    let keyIds: readonly string[] = []
     const blocks = new Map<LogKey, Uint8Array[]>()
     await readBackup(file, {
       peer: () => {
@@ -109,6 +111,7 @@ export class Backups {
           ends: new Map(logs.map(([log, length]) => [log, { length, hash: '' }])),
         })
         entry = table.actors.get(actor)
+        keyIds = keysInUse(table)
         for (const { journal } of entry?.sources ?? []) blocks.set(journal, [])
       },
       piece: async ({ log, proofs }) => {
@@ -119,6 +122,11 @@ export class Backups {
       throw new BadInputError(cause instanceof BackupUnreadable ? cause.message : textOf(cause), { cause })
     })
     if (entry === undefined) throw new BadInputError(`${file} has no actor ${actor}`)
+    const missing = keyIds.find((id) => cipher?.has(id) !== true)
+    if (missing !== undefined)
+      throw new BadInputError(
+        `${file} is encrypted with a key that this peer lacks (id ${missing}). Start the peer with that key as a previous one`,
+      )
     for (const { journal, epoch } of entry.sources) {
       const life = { actor, incarnation: entry.incarnation, epoch }
       const restored = replay(life, blocks.get(journal) ?? [], makeRef, cipherFor(entry, cipher))

@@ -5,7 +5,7 @@
 //     and stays stopped. A deleted one is not, and is created again.
 
 import { type ActorKey, actorKey, type BootId, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
-import { hasLabels } from '../../mesh/placement/candidates.ts'
+import { hasKey, hasLabels } from '../../mesh/placement/candidates.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
@@ -70,7 +70,7 @@ export class Daemons {
     const key: ActorKey = actorKey(name, mesh.self)
     const self = mesh.registry?.peers.get(mesh.self)
     if (self === undefined || mesh.registry?.actors.has(key) === true) return false
-    const hasKey = mesh.registry?.keyId === self.keyId
-    return self.canHost && !self.leaving && hasKey && hasLabels(self.labels, options.labels)
+    const isAble = self.canHost && hasKey(self, mesh.registry?.keyId)
+    return isAble && !self.leaving && hasLabels(self.labels, options.labels)
   }
 }

@@ -1,25 +1,25 @@
 // Makes a new actor with the state of another one. The actor is created first, which reserves the name. It answers
 // nothing until its state comes with a call that takes effect once. So nobody ever sees it with another first state.
 
-import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { encode } from '../../checkpoint/records/codec.ts'
+import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { ForkOptions } from '../api/history.ts'
-import { Fenced, type MeshHandle } from '../driver/mesh-handle.ts'
+import type { MeshHandle } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { sleep } from '../timing.ts'
 import type { FirstState } from './activation/system-calls.ts'
 import { encodeCopy } from './activation/system-calls.ts'
-import { maybeCreated } from './call/call-errors.ts'
 import type { Client } from './call/client.ts'
+import { createAgain } from './call/creation.ts'
 import { currentScope } from './call/scope.ts'
 import type { Target } from './call/target.ts'
 import { makeTarget } from './call/target.ts'
 import type { HistoryReader } from './journal/history-reader.ts'
-import { encrypted, initOf } from './messages/encryption.ts'
+import { initOf } from './messages/encryption.ts'
 import { BECOME, refuseReserved, STATE } from './type/reserved.ts'
 
 /** The default time-out of a call. */
@@ -32,7 +32,7 @@ export interface ForkParts {
   readonly client: Client
   readonly history: HistoryReader
   readonly makeRef: MakeRef
-  readonly cipher: Cipher | undefined
+  readonly cipher: Keyring | undefined
 }
 
 export interface Fork {
@@ -89,12 +89,8 @@ export async function makeWith(
   { target, entry, of, first: { state, version }, options }: Copy,
 ): Promise<void> {
   const init = encodeCopy({ copyOf: of, init: initOf(entry, cipher) })
-  const { keyId, ...own } = entry.options
-  const made = encrypted(target.key, { options: own, init }, keyId === undefined ? undefined : cipher)
-  const command = { kind: 'create', again: true, actor: target.key, ...made, home: null } as const
-  const result = await mesh.command(command).catch((error: unknown) => {
-    throw error instanceof Fenced ? maybeCreated(target.key) : error
-  })
+  const { keyId: _, ...own } = entry.options
+  const result = await createAgain(mesh, target.key, { options: own, init }, cipher)
   if (!result.ok) throw new BadInputError(`${takenText(target)} (${result.detail})`)
   await mesh.catchUp()
   await client.call(target, BECOME, [state, of, version], options, 'system')

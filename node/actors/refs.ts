@@ -1,8 +1,8 @@
 // Carries out what references offer: calls, bounded reads, and the history of an actor with restores and forks. Also
 // answers other peers' questions about histories.
 
-import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import type { JournalIndexes } from '../../checkpoint/records/journal-index.ts'
+import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { ActorKey, LogKey } from '../../mesh/ids.ts'
@@ -28,7 +28,7 @@ export interface RefsInit {
   readonly indexes: JournalIndexes
   readonly reader: JournalReader
   readonly makeRef: MakeRef
-  readonly cipher: Cipher | undefined
+  readonly cipher: Keyring | undefined
   /** The home of the present boot. */
   readonly home: () => Home
   readonly client: () => Client

@@ -4,6 +4,7 @@
 import { isError } from '../../checkpoint/realms.ts'
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { JournalIndexes } from '../../checkpoint/records/journal-index.ts'
+import { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { Abilities } from '../../mesh/abilities.ts'
@@ -27,10 +28,9 @@ import type { Activity } from './activation/activity.ts'
 import { decodeInit } from './activation/system-calls.ts'
 import { SettledClock } from './agenda/settled-clock.ts'
 import { Backups } from './backup.ts'
-import { maybeCreated } from './call/call-errors.ts'
 import { CallNumbers } from './call/call-numbers.ts'
 import { Client } from './call/client.ts'
-import { Creation, optionsFor } from './call/creation.ts'
+import { Creation, createAgain, optionsFor } from './call/creation.ts'
 import { Cycles } from './call/cycles.ts'
 import { Exchange } from './call/exchange.ts'
 import { makeRef } from './call/ref.ts'
@@ -47,7 +47,6 @@ import { BlockCache } from './journal/block-cache.ts'
 import { JournalReader } from './journal/journal-reader.ts'
 import { KeyValue } from './kv/kv.ts'
 import { KV_TYPE, kvShardOn } from './kv/shard.ts'
-import { encrypted } from './messages/encryption.ts'
 import { Refs } from './refs.ts'
 import { ActorTypes } from './type/known-types.ts'
 import { refuseReserved } from './type/reserved.ts'
@@ -61,8 +60,8 @@ export interface RuntimeInit {
   readonly store: LogStore
   readonly clock: Clock
   readonly types: ActorClasses
-  /** Encrypts what actors store. The mesh has no other key. */
-  readonly cipher?: Cipher
+  /** The keys that encrypt what actors store, the newest first. */
+  readonly ciphers?: readonly Cipher[]
   readonly logger?: RuntimeLogger
   readonly events?: RuntimeEvents
   readonly limits?: Partial<RuntimeLimits>
@@ -81,7 +80,7 @@ export class Runtime {
   readonly #logger: RuntimeLogger
   readonly #events: RuntimeEvents
   readonly #limits: RuntimeLimits
-  readonly #cipher: Cipher | undefined
+  readonly #cipher: Keyring | undefined
   readonly #indexes: JournalIndexes
   readonly #reader: JournalReader
   readonly #refs: Refs
@@ -112,7 +111,7 @@ export class Runtime {
     this.#events = init.events ?? {}
     this.#statusOf = init.statusOf ?? (() => undefined)
     this.#limits = { ...defaultLimits, ...init.limits }
-    this.#cipher = init.cipher
+    this.#cipher = init.ciphers?.length ? new Keyring(init.ciphers, () => mesh.registry?.keyId) : undefined
     this.#pause = init.pause ?? (() => sleep(clock, 0))
     this.#types = new ActorTypes(init.types, [kvShardOn(clock)])
     this.#indexes = new JournalIndexes(store)
@@ -130,7 +129,7 @@ export class Runtime {
       indexes: this.#indexes,
       reader: this.#reader,
       makeRef: this.#makeRef,
-      cipher: init.cipher,
+      cipher: this.#cipher,
       home: () => this.#home,
       client: () => this.#client,
       checkOpen: () => this.#checkOpen(),
@@ -151,7 +150,7 @@ export class Runtime {
       refuse: (frame) => this.#home.host.refuse(frame),
       send: (to, frame) => exchange.notify(to, frame),
     })
-    this.#creation = new Creation({ mesh, clock, exchange, cipher: init.cipher })
+    this.#creation = new Creation({ mesh, clock, exchange, cipher: this.#cipher })
     this.#client = new Client(
       {
         mesh,
@@ -184,7 +183,7 @@ export class Runtime {
       store,
       reader: this.#reader,
       makeRef: this.#makeRef,
-      cipher: init.cipher,
+      cipher: this.#cipher,
       home: () => this.#home,
       closed: () => this.#closed,
       client: () => this.#client,
@@ -297,17 +296,7 @@ export class Runtime {
         `${String(type)} is not a type of this node. Create its actors on a node that has the class`,
       )
     const options = optionsFor({ ...info, options: optionsOf(info, own) }, name, this.#mesh.registry)
-    const made = encrypted(key, { options, init: bytes }, this.#cipher)
-    const command = {
-      kind: 'create',
-      again: true,
-      actor: key,
-      ...made,
-      home: null,
-    } as const
-    const result = await this.#mesh.command(command).catch((error: unknown) => {
-      throw error instanceof Fenced ? maybeCreated(key) : error
-    })
+    const result = await createAgain(this.#mesh, key, { options, init: bytes }, this.#cipher)
     if (!result.ok) throw new BadInputError(`${key} can't be created: ${result.detail}`)
   }
 

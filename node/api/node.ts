@@ -71,9 +71,14 @@ export interface NodeOptions {
   /**
    * Encrypts what actors store (states, arguments, results, agendas) before it leaves this process. `key`: 32 random
    * bytes, 64 hex digits or base64. Every peer that runs actors needs the same key (`WRONG_KEY`). A peer without it
-   * keeps copies that it cannot read. A mesh needs the key from its first actor on.
+   * keeps copies that it cannot read. A mesh needs the key from its first actor on. To change the key, restart
+   * each peer with the new one as `key` and the old one in `previous` (up to 16), and drop the old one when
+   * {@link NodeStatus.encryption} says so.
    */
-  readonly encryption?: { readonly key: Uint8Array | string }
+  readonly encryption?: {
+    readonly key: Uint8Array | string
+    readonly previous?: readonly (Uint8Array | string)[]
+  }
   readonly settings?: NodeSettings
   /** Default: warnings on stderr. */
   readonly logger?: Logger
@@ -123,6 +128,8 @@ export interface NodeStatus {
   readonly registrySafe: boolean
   /** The mesh has accepted this start of the peer, which may now run actors and keep copies. */
   readonly admitted: boolean
+  /** Left out if the mesh is not encrypted. */
+  readonly encryption?: EncryptionStatus
   /** Pairs of peers that do not reach each other, each once; empty if all is well. */
   readonly missingLinks: readonly MissingLink[]
   /** Sentences for people, for example that a mesh of two peers needs both. */
@@ -132,6 +139,21 @@ export interface NodeStatus {
   readonly memory: { readonly rss: number; readonly heapUsed: number }
   /** Messages since the start, of the protocol and of calls. */
   readonly messages: { readonly sent: number; readonly received: number }
+}
+
+/** The encryption key of a mesh, and how far its change is. */
+export interface EncryptionStatus {
+  /** ID of the key with which the mesh encrypts. */
+  readonly keyId: string
+  /**
+   * `waiting`: some peers have another key first, but not all. `rewriting`: the mesh has taken the new key, and still
+   * needs the old one. `settled`: it needs no key but that of `keyId`.
+   */
+  readonly stage: 'waiting' | 'rewriting' | 'settled'
+  /** While `rewriting`: the actors that may have data under the old key. Otherwise 0. */
+  readonly actorsLeft: number
+  /** What the change waits for, or what to do next, for people. Empty if there is nothing to do. */
+  readonly detail: string
 }
 
 /** Two peers of the mesh without a working link between them. */

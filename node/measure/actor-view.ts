@@ -4,7 +4,7 @@ import { isError } from '../../checkpoint/realms.ts'
 import { amount, flag, list, object, oneOf, optional, text, tryRead } from '../../checkpoint/shapes.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
-import { hasLabels } from '../../mesh/placement/candidates.ts'
+import { hasKey, hasLabels } from '../../mesh/placement/candidates.ts'
 import type { WaitingRecovery } from '../../mesh/recovery.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import type { Saved } from '../actors/activation/activation-log.ts'
@@ -123,10 +123,7 @@ export class ActorView {
     const { labels, keyId } = entry.options
     const able = peers.filter(
       ({ description: each }) =>
-        each.canHost &&
-        each.types.includes(type) &&
-        hasLabels(each.labels, labels) &&
-        (keyId === undefined || keyId === each.keyId),
+        each.canHost && each.types.includes(type) && hasLabels(each.labels, labels) && hasKey(each, keyId),
     )
     const explained = explain({
       chain,

@@ -137,3 +137,6 @@ export const STOP_FLUSH_MS = 200
 /** Length of a name or an address that a peer reports about itself. */
 export const MAX_TEXT = 512
 export const MAX_ADDRESSES = 64
+
+/** Previous encryption keys of a peer. Their IDs are part of its gossip; a change needs one, and old backups a few. */
+export const MAX_PREVIOUS_KEYS = 16

@@ -40,7 +40,7 @@ import type {
 } from '../../mesh/registry/types.ts'
 import { MAX_AMOUNT } from '../../mesh/resources.ts'
 import type { ServiceFrame } from '../ports.ts'
-import { MAX_ADDRESSES, MAX_TEXT } from './limits.ts'
+import { MAX_ADDRESSES, MAX_PREVIOUS_KEYS, MAX_TEXT } from './limits.ts'
 
 const MAX_ID = 256
 /** Limit for lists that grow with the number of actors or blocks. */
@@ -49,7 +49,9 @@ const MANY = 1_000_000
 const peer = text<PeerId>(MAX_ID, 1)
 const store = text<StoreId>(MAX_ID, 1)
 const log = text<LogKey>(MAX_ID, 1)
-const keyId = optional(text(MAX_ID, 1))
+const anyKeyId = text(MAX_ID, 1)
+const keyId = optional(anyKeyId)
+const previousKeyIds = optional(list(anyKeyId, MAX_PREVIOUS_KEYS))
 const boot = where<BootId>(
   (value) => typeof value === 'string' && value.length <= MAX_ID && /^[^/]+\/[^/]+$/.test(value),
   'a boot, <peer>/<nonce>',
@@ -90,6 +92,7 @@ const description = object<PeerDescription>({
   types,
   resources,
   keyId,
+  previousKeyIds,
   canHost: flag,
   canKeep: flag,
 })
@@ -148,6 +151,7 @@ export const commands: Variants<Command, 'kind'> = {
       features: optional(list(name, 1_000)),
       resources,
       keyId,
+      previousKeyIds,
       canHost: flag,
       canKeep: flag,
     }),
@@ -213,6 +217,12 @@ export const commands: Variants<Command, 'kind'> = {
   started: { boot, steady: flag, actors },
   trying: { boot, works },
   tried: { boot, lostAt: optional(number), works },
+  useKey: { keyId: anyKeyId },
+  dropKey: { keyId: anyKeyId },
+  rekey: {
+    keyId: anyKeyId,
+    actors: list(object<Actors<'rekey'>>({ actor, incarnation: count, init: bytes }), MANY),
+  },
 }
 const issued = object<IssuedCommand>({
   boot,

@@ -70,7 +70,7 @@ export class Workload {
       types,
       startThread: threads.start,
       limits: { idleMs, ...(isSliced && { largeBytes: 0, sliceBytes: 24 }) },
-      ...(cipher && { cipher }),
+      ...(cipher && { ciphers: [cipher] }),
       events: {
         sendFailed: ({ from, type, name, error }) => {
           if (from && (error as MeshError).code === 'SET_ASIDE')

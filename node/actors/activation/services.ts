@@ -1,7 +1,7 @@
 // Everything that the actors of one boot share.
 
 import type { Slicing } from '../../../checkpoint/records/actor-log.ts'
-import type { Cipher } from '../../../checkpoint/records/cipher.ts'
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
@@ -32,7 +32,7 @@ export interface HomeServices {
   /** Makes references in states and arguments usable. */
   readonly makeRef: MakeRef
   /** For encrypted actors; undefined if this peer has no key. */
-  readonly cipher: Cipher | undefined
+  readonly cipher: Keyring | undefined
   readonly clock: Clock
   /** Reports an error that no caller gets. */
   readonly warn: (entry: ActorEntry, text: string, error: unknown) => void

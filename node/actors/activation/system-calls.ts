@@ -2,8 +2,8 @@
 // the mailbox and settle like any other call, so each takes effect once.
 
 import { isBytes } from '../../../checkpoint/realms.ts'
-import type { Cipher } from '../../../checkpoint/records/cipher.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { BadInputError } from '../../api/errors.ts'
@@ -25,7 +25,7 @@ export interface SystemCall {
   readonly sequence: number
   readonly history: HistoryReader
   readonly makeRef: MakeRef
-  readonly cipher: Cipher | undefined
+  readonly cipher: Keyring | undefined
 }
 
 /** The result of a system call. Without `did`, it changes nothing. */

@@ -1,18 +1,20 @@
 // Creates an actor in the registry. Its options come from its class, so a peer without the class asks another one.
 
 import { isError } from '../../../checkpoint/realms.ts'
-import type { Cipher } from '../../../checkpoint/records/cipher.ts'
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { peerId } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
-import type { ActorOptions, RegistryState } from '../../../mesh/registry/types.ts'
+import { hasKey } from '../../../mesh/placement/candidates.ts'
+import type { ActorOptions, CommandResult, RegistryState } from '../../../mesh/registry/types.ts'
 import { BadInputError, UnknownTypeError } from '../../api/errors.ts'
-import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { Fenced, type MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { within } from '../../timing.ts'
-import { encrypted } from '../messages/encryption.ts'
+import { encrypted, type Made } from '../messages/encryption.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { maybeCreated } from './call-errors.ts'
 import type { Exchange } from './exchange.ts'
 import type { Target } from './target.ts'
 
@@ -25,7 +27,7 @@ export interface CreationParts {
   readonly mesh: MeshHandle
   readonly clock: Clock
   readonly exchange: Exchange
-  readonly cipher: Cipher | undefined
+  readonly cipher: Keyring | undefined
 }
 
 export class Creation {
@@ -33,7 +35,7 @@ export class Creation {
   readonly #clock: Clock
   readonly #exchange: Exchange
   readonly #running = new Map<ActorKey, Promise<string>>()
-  readonly #cipher: Cipher | undefined
+  readonly #cipher: Keyring | undefined
   readonly #startedAt: number
 
   constructor({ mesh, clock, exchange, cipher }: CreationParts) {
@@ -58,9 +60,9 @@ export class Creation {
   }
 
   async #attempt(target: Target): Promise<string> {
-    const hasKey = this.#mesh.registry?.keyId === this.#cipher?.keyId
+    const isAble = this.#mesh.registry?.keyId === this.#cipher?.keyId
     const { info } = target
-    const why = info !== undefined && hasKey ? await this.#command(target, info) : await this.#ask(target)
+    const why = info !== undefined && isAble ? await this.#command(target, info) : await this.#ask(target)
     if (why === '') await this.#mesh.catchUp(ATTEMPT_MS).catch(() => {})
     return why
   }
@@ -88,7 +90,7 @@ export class Creation {
           member.liveness === 'alive' &&
           member.peer !== this.#mesh.self &&
           member.description.types.includes(type) &&
-          member.description.keyId === keyId,
+          hasKey(member.description, keyId),
       )
     if (able.length === 0 && this.#clock.now() - this.#startedAt > TYPE_GRACE_MS) {
       throw new UnknownTypeError(
@@ -120,6 +122,25 @@ export class Creation {
         .filter((type) => !isReserved(type)),
     )
     return types.size === 0 ? 'no classes are known' : `known are ${[...types].sort().join(', ')}`
+  }
+}
+
+/** Creates an actor, even if its name was stopped. Rejects if this boot ends before it knows the result. */
+export async function createAgain(
+  mesh: MeshHandle,
+  actor: ActorKey,
+  plain: Made,
+  cipher: Keyring | undefined,
+): Promise<CommandResult> {
+  for (;;) {
+    const made = encrypted(actor, plain, cipher)
+    const result = await mesh
+      .command({ kind: 'create', again: true, actor, ...made, home: null })
+      .catch((error: unknown) => {
+        throw error instanceof Fenced ? maybeCreated(actor) : error
+      })
+    // The mesh may have changed its key while the command was on its way.
+    if (result.ok || result.why !== 'wrong-key' || made.options.keyId === cipher?.keyId) return result
   }
 }
 

@@ -21,7 +21,7 @@ import type { Activation } from '../activation/activation.ts'
 import { Batches } from '../activation/command-batches.ts'
 import type { HomeServices } from '../activation/services.ts'
 import type { KeptHistory } from '../type/kept-history.ts'
-import { carryHistories, olderAreClosed, type Promised } from './history-carrier.ts'
+import { carryHistories, newKeyFor, olderAreClosed, type Promised } from './history-carrier.ts'
 
 /** Actors that are loaded at a time: enough to overlap their round trips, few enough to leave room for calls. */
 const MAX_COPYING = 8
@@ -143,9 +143,10 @@ export class Copier {
   }
 
   async #carryAll(to: LogKey, histories: readonly CarriedHistory[]): Promise<void> {
-    const { reader, journals } = this.#init
+    const { reader, journals, mesh, cipher, slicing } = this.#init
     const side = journals.side(histories[0]!.entry.options.class)
-    const last = await carryHistories(reader, histories, { side, to })
+    const newKey = cipher && newKeyFor(to, mesh.registry!, { keys: cipher, pause: slicing.pause })
+    const last = await carryHistories(reader, histories, { side, to, newKey })
     if (last === undefined) throw new Error(`${to} was rolled`)
     for (const history of histories) history.last = last
   }

@@ -1,14 +1,19 @@
 // Copies the history that types promise to keep into the present journal of their actors' home, so that older journals
-// can be retired. Records are copied as they were written, without decryption. Each old block is read once for all
-// actors, because most blocks have records of many.
+// can be retired. Records are copied as they were written, and decrypted only when the key changes. Each old block is
+// read once for all actors, because most blocks have records of many.
 //
 //  C1 No journal is retired while it has the only copy of a promised record. All journals before the present one are
 //     closed and read to their ends, and their promised records are acknowledged in the present one.
 //  C2 The carried history begins with a whole state, so that each of its records can be restored.
+//  C3 What is carried into a journal from after a change of the key has the new key.
 
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { type EncodedRecord, piecesOf } from '../../../checkpoint/records/records.ts'
+import { Reencryption } from '../../../checkpoint/records/reencryption.ts'
+import { inSlices } from '../../../checkpoint/records/slices.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
+import { isBeforeChange } from '../../../mesh/registry/keys.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { JournalReader } from '../journal/journal-reader.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
@@ -35,6 +40,22 @@ export function olderAreClosed(
       journal.order >= order ||
       !sameClass(journal.class, options.class),
   )
+}
+
+interface NewKey {
+  readonly keys: Keyring
+  /** Lets other work run between the parts of a large record. */
+  readonly pause: () => Promise<void>
+  /** The journals from before the change. */
+  readonly old: ReadonlySet<LogKey>
+}
+
+/** Undefined if records can be carried into that journal as they are (C3). */
+export function newKeyFor(to: LogKey, state: RegistryState, parts: Omit<NewKey, 'old'>): NewKey | undefined {
+  const old = new Set(
+    [...state.journals.values()].flatMap((each) => (isBeforeChange(state, each) ? [each.key] : [])),
+  )
+  return old.size === 0 || old.has(to) ? undefined : { ...parts, old }
 }
 
 export interface Promised {
@@ -97,23 +118,26 @@ class Choice {
 export async function carryHistories(
   reader: JournalReader,
   promised: readonly Promised[],
-  { side, to }: { readonly side: JournalSide; readonly to: LogKey },
+  {
+    side,
+    to,
+    newKey,
+  }: { readonly side: JournalSide; readonly to: LogKey; readonly newKey: NewKey | undefined },
 ): Promise<number | undefined> {
   const choices = new Map(promised.map((each) => [nameOf(each.entry), new Choice(each)]))
-  for await (const [choice, piece] of look(reader, choices, await placesOf(reader, promised, to)))
-    choice.add(piece)
+  const all = await placesOf(reader, promised, to)
+  // The last copy of a piece is chosen. A newer journal may have only some parts of a record, under another key.
+  const isOld = ({ journal }: Place): number => Number(newKey?.old.has(journal) === true)
+  const oldLast = all.toSorted((a, b) => isOld(a) - isOld(b))
+  for await (const [choice, piece] of look(reader, choices, oldLast)) choice.add(piece)
   for (const choice of choices.values()) choice.choose()
-  const places = [...choices.values()].flatMap((choice) => choice.places)
+  const records = chosen(reader, choices)
   let last: number | undefined = -1
   let batch: EncodedRecord[] = []
   let bytes = 0
-  for await (const [choice, piece, block] of look(reader, choices, places)) {
-    if (!choice.has(piece)) continue
-    const { key: actor, incarnation, epoch } = choice.entry
-    const head = { actor, incarnation, epoch, sequence: piece.to, kind: 'carried' } as const
-    const body = block()
-    batch.push({ head, body, parts: [body] }) // in one part, which is a little larger than others may be
-    bytes += body.length
+  for await (const record of newKey ? reencrypted(records, newKey) : records) {
+    batch.push(record)
+    bytes += record.body.length
     if (bytes < WRITE_BYTES) continue
     last = await side.carry(to, batch)
     if (last === undefined) return undefined
@@ -121,6 +145,30 @@ export async function carryHistories(
     bytes = 0
   }
   return batch.length === 0 ? last : side.carry(to, batch)
+}
+
+/** A carried record for each chosen piece. */
+async function* chosen(
+  reader: JournalReader,
+  choices: ReadonlyMap<string, Choice>,
+): AsyncGenerator<EncodedRecord> {
+  const places = [...choices.values()].flatMap((choice) => choice.places)
+  for await (const [choice, piece, block] of look(reader, choices, places)) {
+    if (!choice.has(piece)) continue
+    const { key: actor, incarnation, epoch } = choice.entry
+    const head = { actor, incarnation, epoch, sequence: piece.to, kind: 'carried' } as const
+    const body = block()
+    yield { head, body, parts: [body] } // in one part, which is a little larger than others may be
+  }
+}
+
+async function* reencrypted(
+  records: AsyncIterable<EncodedRecord>,
+  { keys, pause }: NewKey,
+): AsyncGenerator<EncodedRecord> {
+  const reencryption = new Reencryption(keys)
+  for await (const record of records) yield* (await inSlices(reencryption.add(record), pause))!
+  yield* reencryption.end()
 }
 
 async function placesOf(

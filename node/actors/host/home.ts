@@ -1,7 +1,7 @@
 // Everything that belongs to one boot of this peer: its host and its journals. When the peer is fenced, it drops all
 // of this and makes a new one.
 
-import type { Cipher } from '../../../checkpoint/records/cipher.ts'
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { nextLife } from '../../../mesh/registry/life-numbers.ts'
@@ -44,7 +44,7 @@ export interface HomeInit {
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   readonly deliver: AgendaServices['deliver']
   readonly makeRef: MakeRef
-  readonly cipher: Cipher | undefined
+  readonly cipher: Keyring | undefined
   readonly openExecutor: OpenExecutor
   /** Called for a run that has waited for a while, because it may be waiting for itself. */
   readonly look: LookForCycle

@@ -25,6 +25,7 @@ import type { Newest } from '../messages/journal-frames.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { Copier } from './copier.ts'
 import { EarlyCalls } from './early-calls.ts'
+import { Rekeyer } from './rekeyer.ts'
 import { Releaser } from './releaser.ts'
 import { SeenCalls } from './seen-calls.ts'
 
@@ -63,6 +64,7 @@ export class Host {
   readonly #seen = new SeenCalls()
   readonly #copier: Copier
   readonly #releaser: Releaser
+  readonly #rekeyer: Rekeyer
   readonly #scan: Sweep
   readonly #idle: Debounce
   readonly #idleEveryMs: number
@@ -77,6 +79,7 @@ export class Host {
     const activationOf = (entry: ActorEntry): Activation => this.#activationFor(entry)
     this.#copier = new Copier({ ...init, activationOf })
     this.#releaser = new Releaser({ ...init, activationOf })
+    this.#rekeyer = new Rekeyer(init)
     this.#scan = new Sweep(init.clock, SCAN_DELAY_MS, () => this.#lookThrough())
     this.#idleEveryMs = idleEvery(init)
     this.#idle = new Debounce(init.clock, this.#idleEveryMs, () => this.#passivate())
@@ -263,6 +266,7 @@ export class Host {
     this.#idle.stop()
     this.#copier.stop()
     this.#releaser.stop()
+    this.#rekeyer.stop()
     this.#init.restarts.stop()
     this.#init.trials.stop()
     this.#init.versions.stop()
@@ -363,6 +367,7 @@ export class Host {
       this.#reportStopped(key, passive.epoch, entry)
     }
     for (const entry of registry.actors.values()) if (this.#isHere(entry)) this.#serve(entry, registry)
+    this.#rekeyer.look()
   }
 
   #isHere(entry: ActorEntry): boolean {

@@ -10,8 +10,8 @@
 
 import { isError } from '../../../checkpoint/realms.ts'
 import type { Agenda } from '../../../checkpoint/records/agenda.ts'
-import type { Cipher } from '../../../checkpoint/records/cipher.ts'
 import { type HistoryLine, historyOf } from '../../../checkpoint/records/history.ts'
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { carriedIn } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { replay } from '../../../checkpoint/records/replay.ts'
@@ -49,7 +49,7 @@ export interface HistoryReaderInit {
   readonly store: LogStore
   readonly reader: JournalReader
   readonly acknowledged: (journal: LogKey) => number | undefined
-  readonly cipher: Cipher | undefined
+  readonly cipher: Keyring | undefined
   readonly wall: () => number
 }
 
@@ -180,7 +180,7 @@ export class HistoryReader {
     }
   }
 
-  #cipherOf(entry: ActorEntry): Cipher | undefined {
+  #cipherOf(entry: ActorEntry): Keyring | undefined {
     try {
       return cipherFor(entry, this.#init.cipher)
     } catch (error) {

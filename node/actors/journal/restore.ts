@@ -3,7 +3,7 @@
 // anything, and begins with its arguments.
 
 import type { Slicing } from '../../../checkpoint/records/actor-log.ts'
-import type { Cipher } from '../../../checkpoint/records/cipher.ts'
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { type Replayed, replaying } from '../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
@@ -25,7 +25,7 @@ export interface RestoringServices {
 export async function restore(
   { reader, makeRef, slicing }: RestoringServices,
   entry: ActorEntry,
-  cipher: Cipher | undefined,
+  cipher: Keyring | undefined,
 ): Promise<RestoredFrom | undefined> {
   const sources = [...entry.sources].sort((a, b) => b.epoch - a.epoch || b.order - a.order)
   for (const source of sources) {
@@ -42,7 +42,7 @@ export async function readBack(
   { reader, makeRef, slicing }: RestoringServices,
   { key, incarnation, epoch }: ActorEntry,
   { journal, index, sequence }: Passive,
-  cipher: Cipher | undefined,
+  cipher: Keyring | undefined,
 ): Promise<Replayed> {
   const life = { actor: key, incarnation, epoch }
   const blocks = await reader.readSnapshot(journal, index, life)

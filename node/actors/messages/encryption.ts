@@ -1,18 +1,18 @@
 // Which actors are encrypted, and how their entries in the registry are.
 
-import type { Cipher } from '../../../checkpoint/records/cipher.ts'
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ActorEntry, ActorOptions } from '../../../mesh/registry/types.ts'
 
 /** Undefined if the actor is not encrypted. Throws if this peer does not have its key. */
-export function cipherFor({ key, options }: ActorEntry, cipher: Cipher | undefined): Cipher | undefined {
+export function cipherFor({ key, options }: ActorEntry, cipher: Keyring | undefined): Keyring | undefined {
   if (options.keyId === undefined) return undefined
-  if (cipher?.keyId === options.keyId) return cipher
+  if (cipher?.has(options.keyId)) return cipher
   throw new Error(`this peer has not the key that ${key} is encrypted with (id ${options.keyId})`)
 }
 
 /** The arguments of the actor's first start, from the registry. */
-export function initOf(entry: ActorEntry, cipher: Cipher | undefined): Uint8Array {
+export function initOf(entry: ActorEntry, cipher: Keyring | undefined): Uint8Array {
   const { init, key: actor } = entry
   if (init.length === 0) return init
   return cipherFor(entry, cipher)?.decrypt({ what: 'init', actor }, init) ?? init
@@ -25,7 +25,7 @@ export interface Made {
 }
 
 /** Encrypts the arguments if there is a key. */
-export function encrypted(actor: ActorKey, { options, init }: Made, cipher: Cipher | undefined): Made {
+export function encrypted(actor: ActorKey, { options, init }: Made, cipher: Keyring | undefined): Made {
   if (cipher === undefined) return { options, init }
   return {
     options: { ...options, keyId: cipher.keyId },

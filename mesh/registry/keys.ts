@@ -1,0 +1,112 @@
+// The encryption key of a mesh, and its change (ADR 0027). The registry knows keys only by their IDs.
+//
+// Y1 a peer that has keys has all that are in use: the mesh's key, and during a change the old one. Any other is not
+//    admitted. So an actor's home can read all that it needs.
+// Y2 the mesh takes another key only when every peer with keys names it first, and no other change is running.
+// Y3 the old key is in use until every journal from before the change is retired, and all first arguments have the new
+//    key.
+
+import { whoLacks } from '../features.ts'
+import { hasKey } from '../placement/candidates.ts'
+import { sameClass } from './class.ts'
+import type { RegistryTable } from './state.ts'
+import type { ActorEntry, Command, CommandResult, PeerEntry, RegistryState } from './types.ts'
+
+const done: CommandResult = { ok: true }
+type Of<Kind extends Command['kind']> = Command & { kind: Kind }
+
+/** IDs of the keys without which some data of the mesh cannot be read. */
+export const keysInUse = ({ keyId, keyChange }: RegistryState): readonly string[] =>
+  [keyId, keyChange?.from].filter((id) => id !== undefined)
+
+/** Why a peer with these keys cannot be admitted; undefined if it can (Y1, apply A8). */
+export function whyKeysAreWrong(
+  state: RegistryState,
+  peer: Pick<PeerEntry, 'keyId' | 'previousKeyIds'>,
+): string | undefined {
+  const { keyId, keyChange, actors } = state
+  if (peer.keyId === undefined) return undefined
+  if (keyId === undefined)
+    return actors.size === 0
+      ? undefined
+      : 'this mesh has actors that are not encrypted. Start this peer without a key, or found another mesh with one'
+  if (!hasKey(peer, keyId))
+    return `this mesh is encrypted with another key (id ${keyId}) than the one of this peer (id ${peer.keyId}). Start it with the right key, or without one to keep copies only. To change the key, give the mesh's key as a previous one`
+  if (keyChange !== undefined && !hasKey(peer, keyChange.from))
+    return `this mesh is changing its key, and still needs the old one (id ${keyChange.from}). Give it as a previous key until "mesh status" says that it can be dropped`
+  return undefined
+}
+
+/** Older releases refuse a peer that has the mesh's key only as a previous one, and all must agree (apply A10). */
+export function whyNoKeyChange(
+  table: RegistryTable,
+  { keyId }: Pick<PeerEntry, 'keyId'>,
+): string | undefined {
+  if (keyId === undefined || table.keyId === undefined || keyId === table.keyId) return undefined
+  const lacking = whoLacks(table.peers.values(), 'key-change')
+  if (lacking === undefined && !table.usedFeatures.includes('key-change'))
+    table.usedFeatures = [...table.usedFeatures, 'key-change']
+  return lacking
+}
+
+export const peersWithKeys = ({ peers }: RegistryState): readonly PeerEntry[] =>
+  [...peers.values()].filter(({ keyId }) => keyId !== undefined)
+
+/** The key that the mesh takes now, if there is one (Y2). */
+export function nextKey(state: RegistryState): string | undefined {
+  if (state.keyId === undefined || state.keyChange !== undefined) return undefined
+  const [wanted, ...others] = new Set(peersWithKeys(state).map(({ keyId }) => keyId))
+  return others.length === 0 && wanted !== state.keyId ? wanted : undefined
+}
+
+/** Whether the journal with that opening order may have records under the old key. */
+export const isBeforeChange = ({ keyChange }: RegistryState, { order }: { order: number }): boolean =>
+  order < (keyChange?.order ?? 0)
+
+export const hasOldInit = ({ keyId }: RegistryState, { init, options }: ActorEntry): boolean =>
+  init.length > 0 && options.keyId !== keyId
+
+/** A change is running, and nothing that the registry names has the old key any more (Y3). */
+export const isRewritten = (state: RegistryState): boolean =>
+  state.keyChange !== undefined &&
+  ![...state.journals.values()].some((journal) => isBeforeChange(state, journal)) &&
+  ![...state.actors.values()].some((actor) => hasOldInit(state, actor))
+
+/** The actors that a change of the key waits for. */
+export function actorsWithOldKey(state: RegistryState): readonly ActorEntry[] {
+  const open = [...state.journals.values()].filter(
+    (journal) => journal.status.kind === 'open' && isBeforeChange(state, journal),
+  )
+  return [...state.actors.values()].filter(
+    (actor) =>
+      hasOldInit(state, actor) ||
+      actor.sources.some((source) => isBeforeChange(state, source)) ||
+      open.some((journal) => journal.boot === actor.home && sameClass(journal.class, actor.options.class)),
+  )
+}
+
+export function useKey(table: RegistryTable, { keyId }: Of<'useKey'>): CommandResult {
+  if (keyId !== nextKey(table)) return done // Y2
+  table.keyChange = { from: table.keyId!, order: table.nextOrder }
+  table.keyId = keyId
+  return done
+}
+
+export function rekey(table: RegistryTable, { keyId, actors }: Of<'rekey'>): CommandResult {
+  if (keyId !== table.keyId) return done
+  for (const { actor: key, incarnation, init } of actors) {
+    const actor = table.actors.get(key)
+    if (actor?.incarnation === incarnation && hasOldInit(table, actor))
+      table.actors.set(key, { ...actor, init, options: { ...actor.options, keyId } })
+  }
+  return done
+}
+
+export function dropKey(table: RegistryTable, { keyId: old }: Of<'dropKey'>): CommandResult {
+  if (old !== table.keyChange?.from || !isRewritten(table)) return done // Y3
+  table.keyChange = undefined
+  for (const actor of table.actors.values())
+    if (actor.options.keyId === old)
+      table.actors.set(actor.key, { ...actor, options: { ...actor.options, keyId: table.keyId! } })
+  return done
+}
