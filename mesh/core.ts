@@ -8,7 +8,7 @@ import { Admission } from './admission.ts'
 import { Apart } from './apart.ts'
 import type { Effect } from './effect.ts'
 import { type Codec, Env, type Random } from './env.ts'
-import type { BootId, LogKey, PeerId } from './ids.ts'
+import { type BootId, type LogKey, type PeerId, peerOfBoot } from './ids.ts'
 import type { Input } from './input.ts'
 import { Journals } from './journals.ts'
 import { Leadership } from './leadership.ts'
@@ -88,7 +88,9 @@ export class MeshCore {
       promised: (log, ballot) => this.#leadership.rivalled(log, ballot),
       reachesWriter: (log) => {
         const writer = follower.writerOf(log)
-        return writer !== undefined && (writer === env.boot || membership.asks(writer))
+        if (writer === undefined) return false
+        if (writer === env.boot || membership.asks(writer)) return true
+        return log === follower.log && membership.isSlowButNeeded(peerOfBoot(writer)) // candidate C9
       },
     })
     this.#leadership = new Leadership(parts, {

@@ -52,7 +52,7 @@ export class Leadership {
         plan.mayKeepAlone(state),
       mayKeepAlone: (table) => plan.mayKeepAlone(table),
       // Its stream may be open still: that of a frozen process, or of a cable that was pulled.
-      isGone: (peer) => membership.isGone(peer) || !plan.canUseLink(env.self, peer),
+      isGone: (peer) => membership.isGone(peer) || !plan.canUseLink(peer),
       hearsHead: () => {
         const { writer, hearsHead } = follower
         // Its last messages may be read, or passed on, after its end.

@@ -39,7 +39,9 @@ export interface SimOptions {
   /** Additional parts of a peer's description. */
   readonly describe?: (
     id: PeerId,
-  ) => Partial<Pick<PeerDescription, 'labels' | 'resources' | 'keyId' | 'previousKeyIds' | 'canHost'>>
+  ) => Partial<
+    Pick<PeerDescription, 'labels' | 'resources' | 'keyId' | 'previousKeyIds' | 'canHost' | 'canKeep'>
+  >
   /** The abilities of the actors that `onStart` adds to the peer. */
   readonly abilities?: (id: PeerId) => Abilities
   /** Called for each new process, to add actors to it. */

@@ -5,7 +5,8 @@ import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
 import { ANSWERED_MS } from '../testnet/bounds.ts'
-import { type Stage, stage } from './stage.ts'
+import { nameOf } from './mesh.ts'
+import { replicated, Stage, stage } from './stage.ts'
 
 /** A change of head takes some ten messages and syncs of a few milliseconds each, far less than the time-out of an answer. */
 const AT_ONCE_MS = 700
@@ -44,7 +45,9 @@ test('a keeper of the next term falls silent before it has the snapshot: others 
   ))
 
 test('successive candidates do not interrupt each other if every step is slow', async () => {
-  const on = await stage(2, 5)
+  // The links still count as good. A candidate whose links turn bad gives way.
+  const membership = { ...defaultMeshSettings.membership, probeTimeoutMs: 1000 }
+  const on = await stage(2, 5, replicated, { membership })
   const { head } = on
   const first = on.ids.find((id) => id !== head)
   // Longer than one candidate waits after the other.
@@ -84,6 +87,92 @@ describe.each([1, 3, 4, 6])(
     })
   },
 )
+
+/** Delays everything between peers at different sites. `sites` has one letter for each peer. */
+function spread(on: Stage, sites: string, oneWayMs: number): void {
+  const siteOf = (id: PeerId) => sites[on.ids.indexOf(id)]
+  on.mesh.network.chaos = (from, to) => ({ heldMs: siteOf(from) === siteOf(to) ? 0 : oneWayMs })
+}
+
+/** The keepers of the peer's open journal. */
+const keepersOf = (on: Stage, id: PeerId): PeerId[] =>
+  [...on.registry.journals.values()]
+    .findLast(({ boot, status }) => boot === on.driver(id).boot && status.kind === 'open')!
+    .keepers.map(({ peer }) => peer)
+
+test('candidate C6: one pair is left, and a peer far from both: the pair takes over', async () => {
+  const on = await stage(1, 4)
+  spread(on, 'aaab', 170)
+  await on.mesh.clock.run(8000)
+  const { now } = on.mesh.clock
+  await replaceHead(on)
+  expect(on.mesh.clock.now - now).toBeLessThan(ANSWERED_MS)
+  on.sound()
+})
+
+test('candidate C8: the only good link leads to a peer that cannot keep', async () => {
+  const on = await new Stage(1, 6, replicated, {}, (id) => ({ canKeep: id !== nameOf(6) })).begin()
+  spread(on, 'xabcda', 170)
+  await on.mesh.clock.run(8000)
+  await replaceHead(on)
+  await on.mesh.clock.run(2 * ANSWERED_MS)
+  expect(on.driver(on.head).pointer!.keepers).toHaveLength(3)
+  expect(keepersOf(on, nameOf(2)).length).toBeGreaterThanOrEqual(3)
+  on.sound()
+})
+
+test.each([2, 3])(
+  'candidate C9, seed %d: a lossy peer returns: the term stays, and journals keep their fast keepers',
+  async (seed) => {
+    const on = await stage(seed, 5)
+    const { mesh, head: lossy } = on
+    await replaceHead(on)
+    await mesh.clock.run(4000)
+    spread(on, 'xaabb', 150)
+    await mesh.clock.run(8000)
+    const { head } = on
+    const { term } = on.driver(head).pointer!
+    mesh.network.grey.set(lossy, 0.2)
+    on.start(lossy).catch(() => {}) // it may never be admitted
+    let writes = 0
+    on.oracle.onAcknowledged = ({ id }) => {
+      if (id === head) writes++
+    }
+    await mesh.clock.run(30_000)
+    expect(on.driver(head).pointer!.term).toBe(term)
+    // About 1,150 with a keeper nearby, and under 100 if every write waits for a distant one.
+    expect(writes).toBeGreaterThan(1000)
+
+    mesh.network.grey.clear()
+    mesh.network.chaos = undefined
+    await mesh.until('five keepers again', () => on.driver(head).pointer!.keepers.length === 5)
+    on.sound()
+  },
+)
+
+test('round trips of 1.4 s need longer time-outs', async () => {
+  // As in docs/embedding.md.
+  const on = await stage(1, 5, replicated, {
+    membership: {
+      ...defaultMeshSettings.membership,
+      probeTimeoutMs: 2000,
+      suspicionMinMs: 5000,
+      suspicionMaxMs: 10_000,
+    },
+    headTimeoutMs: 7500,
+    stickinessMs: 5000,
+    stepTimeoutMs: 10_000,
+  })
+  spread(on, 'xaabb', 700)
+  await on.mesh.clock.run(8000)
+  const { term } = on.driver(on.head).pointer!
+  await replaceHead(on)
+  await on.mesh.clock.run(20_000)
+  expect(on.driver(on.head).pointer!.term).toBe(term + 1)
+  const events = [...on.mesh.peers.values()].flatMap(({ events }) => events)
+  expect(events.filter(({ kind }) => kind === 'fenced')).toEqual([])
+  on.sound()
+})
 
 /** Slows a simulated disk down to about a second for each sync. */
 const SLOW_DISK = 330

@@ -6,7 +6,7 @@ import type { JournalClass } from '../mesh/log-types.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
 import type { MeshSettings } from '../mesh/settings.ts'
 import { Invariants } from './invariants.ts'
-import { SimMesh } from './mesh.ts'
+import { SimMesh, type SimOptions } from './mesh.ts'
 import { Oracle } from './oracle.ts'
 
 export const replicated: JournalClass = { level: 'replicated', keepers: 3 }
@@ -21,11 +21,18 @@ export class Stage {
   readonly #opening = new Set<PeerId>()
   readonly seen: ((from: PeerId, to: PeerId, message: MeshMessage) => void)[] = []
 
-  constructor(seed: number, size: number, journals = replicated, settings: Partial<MeshSettings> = {}) {
+  constructor(
+    seed: number,
+    size: number,
+    journals = replicated,
+    settings: Partial<MeshSettings> = {},
+    describe: SimOptions['describe'] = () => ({}),
+  ) {
     this.oracle = new Oracle(journals)
     this.mesh = new SimMesh({
       seed,
       settings,
+      describe,
       onStart: (peer) => {
         this.#opening.delete(peer.id)
         this.oracle.watch(peer)

@@ -14,7 +14,15 @@ import { OwnFact } from './own-fact.ts'
 import { Prober, Rotation } from './probe.ts'
 import { pick, type RandomNumber, sample } from './random.ts'
 import { Reach } from './reach.ts'
-import { ANTI_ENTROPY_MS, GREET_MS, NUDGE_MS, PROMPT_PROBERS, REPUBLISH_MS, SWEEP_MS } from './settings.ts'
+import {
+  ANTI_ENTROPY_MS,
+  GREET_MS,
+  NUDGE_MS,
+  PROMPT_PROBERS,
+  REPUBLISH_MS,
+  SHAKY_MS,
+  SWEEP_MS,
+} from './settings.ts'
 import type { Table } from './table.ts'
 import type {
   Fact,
@@ -52,6 +60,7 @@ export class Membership {
   readonly #nudged = new Map<PeerId, number>()
   #started = false
   #lateAt = Number.NEGATIVE_INFINITY
+  #lackedLinksAt = Number.NEGATIVE_INFINITY
   #nextProbeAt = 0
   #nextViewAt = 0
   #nextGreetAt = 0
@@ -129,9 +138,17 @@ export class Membership {
     return true
   }
 
+  /**
+   * The mesh has too few good links to have a head, or had a moment ago: a lossy link often works well for a few pings
+   * (candidate C9).
+   */
+  get lacksLinks(): boolean {
+    return this.#env.now - this.#lackedLinksAt < SHAKY_MS || this.reach().lacksLinks
+  }
+
   /** The link to it is slow, but the mesh has too few better ones to have a head without it (candidate C8). */
   isSlowButNeeded(peer: PeerId): boolean {
-    return this.#links.isSlow(peer) && this.reach().lacksLinks
+    return this.#links.isSlow(peer) && this.lacksLinks
   }
 
   /** This peer's link to it was bad a moment ago. */
@@ -305,6 +322,7 @@ export class Membership {
       this.#probeNext()
       this.#links.check()
       this.#links.renewDead()
+      if (this.reach().lacksLinks) this.#lackedLinksAt = now
     }
     if (this.#nextViewAt <= now) {
       this.#nextViewAt = now + ANTI_ENTROPY_MS * (0.5 + random())

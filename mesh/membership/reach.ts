@@ -6,10 +6,10 @@ import type { Member } from './types.ts'
 
 export class Reach {
   readonly #apart = new Map<PeerId, Set<PeerId>>()
-  readonly #live: number
+  readonly #live: readonly Member[]
 
   constructor(live: readonly Member[]) {
-    this.#live = live.length
+    this.#live = live
     const telling = live.filter(({ unreached }) => unreached !== undefined)
     if (telling.length === 0) return
     const peers = new Set(live.map(({ peer }) => peer))
@@ -40,25 +40,30 @@ export class Reach {
    */
   isCutOff(peer: PeerId): boolean {
     if (this.#apart.size === 0) return false
-    const reached = (of: PeerId): number => this.#live - (this.#apart.get(of)?.size ?? 0)
-    const fullyConnected = this.#apart.size < this.#live
-    const most = fullyConnected ? this.#live : Math.max(...[...this.#apart.keys()].map(reached))
+    const { length } = this.#live
+    const reached = (of: PeerId): number => length - (this.#apart.get(of)?.size ?? 0)
+    const fullyConnected = this.#apart.size < length
+    const most = fullyConnected ? length : Math.max(...[...this.#apart.keys()].map(reached))
     return most > 2 && 2 * reached(peer) <= most
   }
 
   /** It has no working link to any other live peer. */
   isIsolated(peer: PeerId): boolean {
-    return this.#apart.get(peer)?.size === this.#live - 1
+    return this.#apart.get(peer)?.size === this.#live.length - 1
   }
 
   /**
-   * Nobody has working links to two others, as three keepers would need. Nor is there one pair, which could go on without
-   * the rest (candidate C6).
+   * Of the peers that can keep, none has working links to two others, as three keepers would need. Nor is there one pair
+   * that could go on without the rest, because those are isolated (candidate C6).
    */
   get lacksLinks(): boolean {
-    if (this.#live < 3 || this.#apart.size < this.#live) return false
-    const links = [...this.#apart.values()].map(({ size }) => this.#live - 1 - size)
-    return links.every((count) => count < 2) && links.filter((count) => count > 0).length !== 2
+    if (this.#live.length < 3 || !this.isAnybodyApart) return false
+    const keepers = this.#live.flatMap(({ peer, description }) => (description.canKeep ? peer : []))
+    const links = (peer: PeerId): number =>
+      keepers.filter((other) => other !== peer && !this.areApart(peer, other)).length
+    if (keepers.some((peer) => links(peer) >= 2)) return false
+    const linked = keepers.filter((peer) => !this.isIsolated(peer))
+    return linked.length !== 2 || linked.some((peer) => links(peer) === 0)
   }
 
   #add(peer: PeerId, other: PeerId): void {

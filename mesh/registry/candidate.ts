@@ -17,6 +17,9 @@
 // C7 a slow step goes on while the peers that it waits for are there and cannot be replaced. A new attempt would only
 //    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals Q1).
 // C8 if nobody has enough good links to become head, slow ones count: on distant or overloaded machines, all links are slow.
+//    Only links between possible keepers decide that, and slow ones count only for the registry.
+// C9 a term that needs slow links is not given up for a link that looks better for a moment, as a lossy one does. Its keepers
+//    protect the head (promises K11), and three of them are enough.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'

@@ -93,18 +93,27 @@ export class Plan {
    * Leaves out keepers without a working link to the host. The host reaches itself, even if the head does not reach it.
    * If no other keeper is left, all stay: it is better that writes wait than that they are on one disk only.
    */
-  #reachedBy(host: PeerId, candidates: readonly KeeperCandidate[]): readonly KeeperCandidate[] {
+  #reachedBy(
+    host: PeerId,
+    candidates: readonly KeeperCandidate[],
+    isLinked = (peer: PeerId): boolean => !this.#membership.reach().areApart(host, peer),
+  ): readonly KeeperCandidate[] {
     if (!this.#membership.reach().isAnybodyApart) return candidates
     const isLive = ({ peer, live, store }: KeeperCandidate): boolean =>
-      peer === host ? this.#hasStore(peer, store) : live && this.canUseLink(host, peer)
+      peer === host ? this.#hasStore(peer, store) : live && isLinked(peer)
     const reached = candidates.map((candidate) => ({ ...candidate, live: isLive(candidate) }))
-    return reached.some(({ live, peer }) => live && peer !== host) ? reached : candidates
+    return reached.some(({ live, canKeep, peer }) => live && canKeep && peer !== host) ? reached : candidates
   }
 
-  /** Whether the link works, or is one of this peer's that has to do (candidate C8). */
-  canUseLink(from: PeerId, to: PeerId): boolean {
-    if (!this.#membership.reach().areApart(from, to)) return true
-    return from === this.#env.self && this.#membership.isSlowButNeeded(to)
+  /** Slow links count only for the registry (candidate C8). A journal would wait for them at every write. */
+  #registryCandidates(state: RegistryState, patienceMs: number): readonly KeeperCandidate[] {
+    const candidates = this.#keeperCandidates(state, patienceMs)
+    return this.#reachedBy(this.#env.self, candidates, (peer) => this.canUseLink(peer))
+  }
+
+  /** Whether this peer's link to it works, or is slow but needed for the registry (candidate C8). */
+  canUseLink(peer: PeerId): boolean {
+    return !this.#membership.reach().areApart(this.#env.self, peer) || this.#membership.isSlowButNeeded(peer)
   }
 
   /** For each journal: why it should continue in a new one, or false. */
@@ -149,7 +158,7 @@ export class Plan {
     current: readonly Keeper[],
     avoid: ReadonlySet<string>,
   ): readonly Keeper[] {
-    const candidates = this.#reachedBy(this.#env.self, this.#keeperCandidates(state, 0)).map((candidate) =>
+    const candidates = this.#registryCandidates(state, 0).map((candidate) =>
       avoid.has(candidate.store) ? { ...candidate, live: false } : candidate,
     )
     return chooseRegistryKeepers(candidates, current, this.#env.self)
@@ -162,8 +171,11 @@ export class Plan {
     graceMs = this.#env.settings.keeperLostAfterMs,
   ): false | string {
     // A peer that would not be chosen for the new term is no reason to begin one.
-    const candidates = this.#reachedBy(this.#env.self, this.#keeperCandidates(state, graceMs))
-    return registryKeepersNeedChange(candidates, current)
+    const candidates = this.#registryCandidates(state, graceMs)
+    // Nor is one that would only add to three keepers over slow links: a lossy peer looks slow now and then (candidate C9).
+    const kept = candidates.filter(({ store }) => current.some((keeper) => keeper.store === store))
+    const areEnough = this.#membership.lacksLinks && kept.filter(({ live }) => live).length >= 3
+    return registryKeepersNeedChange(areEnough ? kept : candidates, current)
   }
 
   /**
