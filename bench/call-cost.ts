@@ -48,7 +48,7 @@ async function start(checkout: string, index: number): Promise<Subject> {
   const host = (name: string, more: object) =>
     createNode({ dataDir: join(dataDir, name), name, actors: { Cell, Echo }, ...more })
   const first = await host('a', {})
-  const invite = await first.invite()
+  const invite = await first.invite({ uses: 3 })
   await host('b', { invite })
   await host('c', { invite })
   const caller = await host('caller', { invite, host: false, keep: false })

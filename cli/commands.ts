@@ -8,11 +8,13 @@ import { createCommand } from './create.ts'
 import { dashCommand } from './dash.ts'
 import { deleteCommand } from './delete.ts'
 import { doctorCommand } from './doctor.ts'
+import { expelCommand } from './expel.ts'
 import { explainCommand } from './explain.ts'
 import { forkCommand } from './fork.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { historyCommand } from './history.ts'
 import { inviteCommand } from './invite.ts'
+import { invitesCommand } from './invites.ts'
 import { killCommand } from './kill.ts'
 import { kvCommand } from './kv.ts'
 import { leaveCommand } from './leave.ts'
@@ -22,6 +24,7 @@ import { recoverCommand } from './recover.ts'
 import { reportsCommand } from './reports.ts'
 import { rescueCommand } from './rescue.ts'
 import { restoreCommand } from './restore.ts'
+import { rotateCommand } from './rotate.ts'
 import { stateCommand } from './state.ts'
 import { statusCommand } from './status.ts'
 import { stopCommand } from './stop.ts'
@@ -32,6 +35,7 @@ import { waitCommand } from './wait.ts'
 export const COMMANDS: readonly CommandSpec[] = [
   nodeCommand,
   inviteCommand,
+  invitesCommand,
   statusCommand,
   topCommand,
   dashCommand,
@@ -54,6 +58,8 @@ export const COMMANDS: readonly CommandSpec[] = [
   recoverCommand,
   rescueCommand,
   leaveCommand,
+  expelCommand,
+  rotateCommand,
   testnetCommand,
   chaosCommand,
   doctorCommand,

@@ -70,12 +70,12 @@ test('flags become options', async () => {
   expect(await run.exit).toBe(0)
 })
 
-test('at a terminal it says who it is and the exact command that adds a peer', async () => {
+test('at a terminal it says who it is and how to add a peer', async () => {
   const { run, node } = await started([], { isTty: true })
   expect(run.out()).toContain('shop-1 is up\n')
   expect(run.out()).toContain('peer     …ePeerOne\n')
   expect(run.out()).toContain('address  127.0.0.1:4001\n')
-  expect(run.out()).toContain(`\n  MESH_INVITE=mesh1-fake-invite mesh node --data-dir ${node.dataDir}-3\n`)
+  expect(run.out()).toContain(`run "mesh invite --data-dir ${node.dataDir}"`)
   expect(run.out()).toContain('listens on this machine only')
   await node.close()
 })
@@ -98,7 +98,7 @@ test('messages of the node have their reason, and the place in the app', async (
   await node.close()
 })
 
-test('the secret in the invite is never written to a log', async () => {
+test('no invite is written to a log', async () => {
   const plain = await started()
   expect(plain.run.out()).not.toContain('mesh1-fake-invite')
   expect(plain.run.out()).toContain('mesh invite --data-dir')

@@ -108,10 +108,10 @@ Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the las
     // Joining can take long, and the first process of a container ignores signals for which it has no listener.
     const unlisten = run.io.onSignal(() => run.io.exit(EXIT.interrupted))
     const node = await run.services.createNode(wanted).finally(unlisten)
-    await reportStart(run, options, node, Object.keys(types), log)
+    reportStart(run, options, node, Object.keys(types), log)
     if (options.invite !== undefined)
       log.command.warn(
-        '--invite shows the secret of the mesh to other users of this machine. Use MESH_INVITE or --invite-file',
+        '--invite shows the invite to other users of this machine. Use MESH_INVITE or --invite-file',
       )
     const stopLogging = logEvents(node, log.command)
     try {
@@ -199,16 +199,15 @@ function readSecret(flag: string, file: string, log: NodeLog): string {
   return secret
 }
 
-async function reportStart(
+function reportStart(
   run: Run,
   options: Options,
   node: MeshNode,
   names: readonly string[],
   log: NodeLog,
-): Promise<void> {
+): void {
   const status = node.status()
   if (options.json) {
-    // Without the invite: it contains the secret, and logs are collected.
     const addresses = node.members().find((member) => member.self)?.addresses ?? []
     log.command.info(
       {
@@ -222,15 +221,12 @@ async function reportStart(
       'up',
     )
   } else {
-    const invite = run.io.isTty ? await node.invite() : undefined
     run.io.out(
       startText({
         node,
         types: names,
         env: run.io.env,
         isVerbose: options.verbose,
-        ...(options.actors !== undefined && { actors: options.actors }),
-        ...(invite !== undefined && { invite }),
       }),
     )
   }

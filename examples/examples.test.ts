@@ -93,7 +93,15 @@ test('http-app.ts: a cart survives kill -9 of one of three instances', async () 
 
   const a = await instance('a')
   const { invite } = JSON.parse(
-    await runProgram([path('../bin/mesh.mjs'), 'invite', '--data-dir', join(dir, 'a'), '--json']),
+    await runProgram([
+      path('../bin/mesh.mjs'),
+      'invite',
+      '--uses',
+      '2',
+      '--data-dir',
+      join(dir, 'a'),
+      '--json',
+    ]),
   ) as { invite: string }
   const b = await instance('b', invite)
   const c = await instance('c', invite)

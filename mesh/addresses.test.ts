@@ -3,6 +3,7 @@ import { Addresses } from './addresses.ts'
 import type { PeerId } from './ids.ts'
 import type { Liveness } from './membership/types.ts'
 import type { Parts } from './parts.ts'
+import { NO_ACCESS } from './registry/state.ts'
 import { Bench, boot, peer, pointerOf } from './role.testing.ts'
 
 /** What the peer `a` wants to be connected to, given where each source has the peer `b`. */
@@ -22,7 +23,10 @@ function wanted(b: {
     membership: { members: () => members },
     pointers: { current: { ...pointerOf('a', ['a', 'b']), addresses: { [id]: list(b.pointer) } } },
     follower: {
-      state: b.registry && { peers: new Map([[id, { peer: id, addresses: [b.registry] }]]) },
+      state: b.registry && {
+        access: NO_ACCESS,
+        peers: new Map([[id, { peer: id, addresses: [b.registry] }]]),
+      },
     },
   } as unknown as Parts
   new Addresses(parts, b.disk === undefined ? {} : { [id]: [b.disk] }).tick()

@@ -72,7 +72,7 @@ export class Addresses {
    * Stays connected to all known peers that did not leave. While a peer is away, any source may have its newest
    * address, so all of these addresses are tried. Once the peer is here, only its own are used.
    */
-  #want({ members, pointer, peers }: Seen): void {
+  #want({ members, pointer, peers, registry }: Seen): void {
     const { env } = this.#parts
     const wanted = new Map<PeerId, readonly string[]>()
     const add = (peer: PeerId, addresses: readonly string[]): void => {
@@ -82,12 +82,15 @@ export class Addresses {
       if (addresses.length > 0) add(peer as PeerId, addresses)
     for (const entry of peers) add(entry.peer, entry.addresses)
     for (const [peer, addresses] of this.#onDisk) if (addresses !== '') add(peer, addresses.split(' '))
+    // It may have left while this peer was away.
+    for (const { peer } of registry?.access.known ?? []) if (!registry?.peers.has(peer)) wanted.delete(peer)
     for (const { peer, liveness, description } of members) {
       if (liveness === 'left') wanted.delete(peer)
       else if (description.addresses.length === 0) continue
       else if (liveness === 'alive') wanted.set(peer, description.addresses)
       else add(peer, description.addresses)
     }
+    for (const { peer } of registry?.access.expelled ?? []) wanted.delete(peer)
     wanted.delete(env.self)
     if (this.#wanted && areSame(wanted, this.#wanted)) return
     this.#wanted = wanted

@@ -23,6 +23,7 @@ import type { MeshMessage } from './messages.ts'
 import type { Parts } from './parts.ts'
 import { PointerStore } from './pointer.ts'
 import type { WaitingRecovery } from './recovery.ts'
+import { isHeard } from './registry/access.ts'
 import { Follower } from './registry/follower.ts'
 import { Issuer } from './registry/issuer.ts'
 import { Plan } from './registry/plan.ts'
@@ -207,7 +208,7 @@ export class MeshCore {
       case 'message':
         return this.#message(input.from, input.boot, input.message)
       case 'gossip':
-        return this.#apart.has(input.from) ? undefined : this.#member(input)
+        return this.#apart.has(input.from) || !this.#hears(input.from) ? undefined : this.#member(input)
       case 'stored':
         return env.completed(input.op, input.result)
       case 'storeVoid':
@@ -241,6 +242,7 @@ export class MeshCore {
 
   #message(from: PeerId, boot: BootId, message: MeshMessage): void {
     const env = this.#env
+    if (!this.#hears(from)) return
     if (this.#apart.refuses(from, message)) {
       if (env.connected.delete(from)) this.#member({ type: 'disconnected', peer: from, boot, refused: false })
       return
@@ -292,13 +294,29 @@ export class MeshCore {
         return env.send(from, { kind: 'notRelayed', to })
       }
       case 'relayed':
-        if (!env.relays.accepts(message.from, message.boot, from)) return
+        if (!this.#hears(message.from, true) || !env.relays.accepts(message.from, message.boot, from)) return
         return this.#message(message.from, message.boot, message.message)
       case 'notRelayed':
         if (env.relays.failed(message.to, from)) env.emit({ type: 'detour', peer: message.to })
         return
       default:
         return this.#leadership.handle(from, boot, message)
+    }
+  }
+
+  #hears(peer: PeerId, isRelayed = false): boolean {
+    return isHeard(this.registry, peer, isRelayed)
+  }
+
+  /** Expelled peers have left, whatever they say themselves (access X4). */
+  #dismissExpelled(): void {
+    const { env, membership } = this.#parts
+    for (const { peer } of this.registry?.access.expelled ?? []) {
+      env.connected.delete(peer)
+      const member = membership.get(peer)
+      if (member === undefined || member.liveness === 'left' || peer === env.self) continue
+      const { since: _since, connected: _connected, ...fact } = member
+      this.#member({ type: 'gossip', from: peer, facts: [{ ...fact, liveness: 'left', by: peer }] })
     }
   }
 
@@ -310,6 +328,7 @@ export class MeshCore {
   }
 
   #connected(peer: PeerId, boot: BootId): void {
+    if (!this.#hears(peer)) return
     this.#env.connected.set(peer, boot)
     this.#env.relays.connected(peer)
     this.#apart.connected(peer)
@@ -374,6 +393,7 @@ export class MeshCore {
     this.#tickedAt = env.now
     if (stalled) this.#parts.follower.progressed()
     for (const boot of env.relays.avoided()) this.#parts.membership.asks(boot)
+    this.#dismissExpelled()
     this.#member({ type: 'tick' })
     this.#parts.follower.tick()
     this.#parts.issuer.tick()

@@ -7,6 +7,7 @@ import type { Command, PeerEntry } from './registry/types.ts'
 const TITLES = {
   'protocol-2': 'the protocol of the releases after 0.1.0',
   'key-change': 'changes of the encryption key',
+  access: 'invites, expulsions and new secrets',
 } as const
 
 export type Feature = keyof typeof TITLES
@@ -16,7 +17,14 @@ export const FEATURES = Object.keys(TITLES) as readonly Feature[]
  * The feature that every member needs before a command of this kind is applied. Once one was applied, the table has
  * something that older peers cannot read, so the mesh admits none of them any more (apply A10).
  */
-const NEEDED: Partial<Record<Command['kind'], Feature>> = { useKey: 'key-change' }
+const NEEDED: Partial<Record<Command['kind'], Feature>> = {
+  useKey: 'key-change',
+  invite: 'access',
+  redeem: 'access',
+  withdraw: 'access',
+  rotate: 'access',
+  expel: 'access',
+}
 
 export const featureOf = (command: Command): Feature | undefined => NEEDED[command.kind]
 

@@ -10,7 +10,12 @@ interface Named {
 
 /** The peers that one peer knows. */
 interface Known {
-  readonly registry: { readonly peers: ReadonlyMap<PeerId, Named> } | undefined
+  readonly registry:
+    | {
+        readonly peers: ReadonlyMap<PeerId, Named>
+        readonly access?: { readonly known: readonly Named[]; readonly expelled: readonly Named[] }
+      }
+    | undefined
   members(): readonly Member[]
 }
 
@@ -34,11 +39,24 @@ export function namesOf(peers: Iterable<Named>): (peer: string) => string {
   }
 }
 
-export const knownNames = (known: Known): ((peer: string) => string) =>
-  namesOf([
-    ...(known.registry?.peers.values() ?? []),
-    ...known.members().map(({ peer, description }) => ({ peer, name: description.name })),
-  ])
+const presentPeers = (known: Known): readonly Named[] => [
+  ...(known.registry?.peers.values() ?? []),
+  ...known.members().map(({ peer, description }) => ({ peer, name: description.name })),
+]
+
+/** Also those that have left or were expelled. A peer can be listed twice. */
+export function knownPeers(known: Known): readonly Named[] {
+  const { known: former = [], expelled = [] } = known.registry?.access ?? {}
+  return [...former, ...expelled, ...presentPeers(known)]
+}
+
+/** A peer has its name alone again once its namesakes are gone. */
+export function knownNames(known: Known): (peer: string) => string {
+  const present = presentPeers(known)
+  const [ofPresent, ofAll] = [namesOf(present), namesOf(knownPeers(known))]
+  const isPresent = new Set(present.map(({ peer }) => peer))
+  return (peer) => (isPresent.has(peer) ? ofPresent : ofAll)(peer)
+}
 
 /** Replaces peer IDs in a text by names. A boot becomes its peer's name and the start of its nonce: `shop/1f3a`. */
 export const withNames = (text: string, nameOf: (peer: string) => string): string =>

@@ -62,7 +62,7 @@ async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
 async function mesh(size: number, first: Partial<NodeOptions> = {}): Promise<MeshNode[]> {
   const nodes = [await start(first)]
   const { dataDir: _own, ...rest } = first
-  const invite = await nodes[0]!.invite()
+  const invite = await nodes[0]!.invite({ uses: size })
   while (nodes.length < size) nodes.push(await start({ ...rest, invite }))
   await isWhole(nodes)
   return nodes

@@ -78,7 +78,7 @@ test('a founder serves at once; others join by invite, and call the same actors'
   const a = await start({ name: 'a' })
   expect(a.status()).toMatchObject({ isHead: true, members: 1, admitted: true })
   expect(await a.actor(Counter, 'x').increment(2)).toBe(2)
-  const invite = await a.invite()
+  const invite = await a.invite({ uses: 2 })
   const b = await start({ name: 'b', invite })
   const c = await start({ name: 'c', invite })
   await seesAll([a, b, c])
@@ -236,7 +236,7 @@ test('peers that all join each other are told that one of them has to found the 
 
 test('all peers return at other addresses, and each knows the new address of only one', async () => {
   const a = await start()
-  const invite = await a.invite()
+  const invite = await a.invite({ uses: 2 })
   const before = [a, await start({ invite }), await start({ invite })]
   await seesAll(before)
   await a.actor(Counter, 'x').increment(7)
@@ -382,7 +382,7 @@ test('the last peer that leaves keeps everything for its next start', async () =
 
 test('peers leave a mesh of three one after the other, each quickly, and the actors move', async () => {
   const a = await start()
-  const invite = await a.invite()
+  const invite = await a.invite({ uses: 2 })
   const nodes = [a, await start({ invite }), await start({ invite })]
   await seesAll(nodes)
   const names = ['u', 'v', 'w', 'x', 'y', 'z']

@@ -3,6 +3,7 @@
 
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
+import { peerId } from '../mesh/ids.ts'
 import { knownNames, withNames } from '../mesh/peer-names.ts'
 import { Runtime } from './actors/runtime.ts'
 import { fileOf } from './actors/type/modules.ts'
@@ -15,12 +16,12 @@ import { openDataDirectory } from './data-directory.ts'
 import { defaultLog } from './default-log.ts'
 import { MeshDriver } from './driver/driver.ts'
 import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from './encryption-key.ts'
-import { type Joining, join, planJoining } from './joining.ts'
+import { join, planJoining } from './joining.ts'
 import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
 import { ActorView } from './measure/actor-view.ts'
 import { diskUse, freeBytes, inTime, keptLogs } from './measure/disk-use.ts'
 import { Figures } from './measure/figures.ts'
-import { meshTroubles } from './measure/mesh-troubles.ts'
+import { meshTroubles, NO_SECRET } from './measure/mesh-troubles.ts'
 import { PeerQuestions } from './measure/peer-questions.ts'
 import { Warnings } from './measure/warnings.ts'
 import { offerMetrics } from './metrics/offer.ts'
@@ -29,8 +30,10 @@ import { Node } from './node.ts'
 import { NodeEventSource } from './node-events.ts'
 import { actorStatusOf, peerRef } from './node-status.ts'
 import { realClock, realPause, realRandom } from './real-world.ts'
-import { loadIdentity, peerIdOf, startNetwork, writeSecretFile } from './transport/index.ts'
+import { loadIdentity, peerIdOf, startNetwork } from './transport/index.ts'
 import { meshErrorOf } from './transport-errors.ts'
+import { Credentials } from './trust/credentials.ts'
+import { Doorkeeper } from './trust/doorkeeper.ts'
 import { typesWithoutClass } from './types-without-class.ts'
 
 /**
@@ -52,7 +55,9 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const { store } = directory
     await checkKeyOf(directory.keyId, ciphers)
     const warnFile = (text: string) => logger.warn(text)
-    const joining: Joining = await planJoining(options, directory, warnFile)
+    const neighbours = Object.keys(store.facts.peers).map(peerId)
+    const credentials = await Credentials.open(directory, neighbours, warnFile)
+    const joining = planJoining(options, directory, credentials, warnFile)
     const identity = await loadIdentity(directory.identity, warnFile)
     const self = peerIdOf(identity)
     const name = options.name ?? `${hostname()}-${self.slice(-6)}`
@@ -98,7 +103,11 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         void node?.close()
       },
     })
-    undo.push(() => driver.stop())
+    const doorkeeper = new Doorkeeper(credentials, driver)
+    undo.push(
+      () => doorkeeper.stop(),
+      () => driver.stop(),
+    )
     const wanted = options.listen?.length ? options.listen : DEFAULT_LISTEN
     const network = await listenAgain(directory, wanted, (listen) =>
       startNetwork(
@@ -109,7 +118,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
           announce: options.announce ?? [],
           allow: options.allow,
           deny: options.deny,
-          secret: joining.secret,
+          trust: doorkeeper,
           meshId: () => driver.pointer?.meshId ?? joining.meshId,
           mdns: options.mdns === true,
           name,
@@ -119,6 +128,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       ),
     )
     undo.push(() => network.stop())
+    doorkeeper.start(network)
     const runtime: Runtime = new Runtime({
       mesh: driver,
       store,
@@ -156,7 +166,10 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const startedAt = performance.now()
     const warnings = new Warnings({
       runtime,
-      ofMesh: () => meshTroubles(driver, performance.now() - startedAt),
+      ofMesh: () => [
+        ...meshTroubles(driver, performance.now() - startedAt),
+        ...(credentials.present ? [] : [NO_SECRET]),
+      ],
       head: () => driver.head() && peerRef(driver, driver.head()!).name,
       freeBytes: () => freeBytes(directory.path),
       warn: (code, text) => driver.warning(code, text),
@@ -189,7 +202,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       runtime,
       events,
       description,
-      secret: joining.secret,
+      doorkeeper,
       startedAt,
     })
     const whyNotReady = () => node?.whyNotReady
@@ -199,14 +212,14 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     undo.push(endMetrics)
     void node.closed.then(endMetrics)
     // Before the mesh exists: if a crash took the secret, nobody could ever join.
-    if (joining.kind === 'found') await writeSecretFile(directory.secret, joining.secret)
+    if (joining.kind === 'found') await credentials.save()
     await driver.start(network, description, runtime.abilities)
     const over = new AbortController()
     undo.push(() => over.abort())
     const { joinTimeoutMs: timeoutMs } = options
-    const joined = join(joining, { driver, network, logger, timeoutMs, signal: over.signal })
+    const joined = join(joining, { driver, network, credentials, logger, timeoutMs, signal: over.signal })
     await Promise.race([joined, failed.promise])
-    if (joining.kind !== 'found') await writeSecretFile(directory.secret, joining.secret)
+    await credentials.save()
     started = true
     for (const [code, text] of early) logger.warn({ code }, text)
     if (options.control === true || options.dashboard === true)

@@ -36,7 +36,7 @@ test('a peer is lost: its daemon waits, the others continue, and it returns with
   timeout: 60_000,
 }, async () => {
   const a = await start({ name: 'a' })
-  const invite = await a.invite()
+  const invite = await a.invite({ uses: 3 })
   const b = await start({ name: 'b', invite })
   const c = await start({ name: 'c', invite })
   const off = await start({ name: 'off', invite, host: false })

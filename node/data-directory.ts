@@ -14,6 +14,8 @@ export interface DataDirectory {
   readonly path: string
   readonly identity: string
   readonly secret: string
+  /** The file with the members of the mesh, and its earlier secrets. */
+  readonly access: string
   /** The file with the IDs of the encryption keys with which the peer was last admitted. */
   readonly keyId: string
   readonly store: LogStore
@@ -42,6 +44,7 @@ export async function openDataDirectory(path: string, moved = false): Promise<Da
     path,
     identity: join(path, 'identity.key'),
     secret: join(path, 'mesh.secret'),
+    access: join(path, 'access.json'),
     keyId: join(path, 'key.id'),
     store,
     lastPorts: async () => {

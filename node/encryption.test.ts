@@ -73,7 +73,7 @@ async function filesWith(dir: string, text: string): Promise<string[]> {
 async function meshWith(encryption: NodeOptions['encryption']): Promise<MeshNode[]> {
   const keyed = encryption === undefined ? {} : { encryption }
   const a = await start({ ...keyed, name: 'a' })
-  const invite = await a.invite()
+  const invite = await a.invite({ uses: 2 })
   const b = await start({ ...keyed, name: 'b', invite })
   const keeper = await start({ name: 'keeper', invite })
   return [a, b, keeper]

@@ -12,6 +12,7 @@ import type { MeshDriver } from './driver/driver.ts'
 import { Fenced } from './driver/mesh-handle.ts'
 import { missingRegistryKeepers } from './measure/mesh-troubles.ts'
 import { peerRef } from './node-status.ts'
+import { until } from './real-world.ts'
 
 /** Without a majority, a recovery first gives every keeper time to answer. After this long, the result is left to `reports`. */
 const RECOVERED_WITHIN_MS = 30_000
@@ -35,7 +36,7 @@ export async function rescueMesh(driver: MeshDriver, acceptLoss: boolean): Promi
     missing: account.missing.map(ref),
   }
   if (!done) return { ...outcome, reports: [] }
-  await until(
+  await untilRegistry(
     driver,
     ({ lostOrders, boots }) =>
       lostOrders.length > before && ![...boots.values()].some(({ lossAccepted }) => lossAccepted),
@@ -78,7 +79,7 @@ export async function recoverBoot(
     throw error instanceof Fenced ? maybeAccepted(name) : error
   })
   if (!result.ok) throw refused(result.detail)
-  await until(driver, ({ boots }) => boots.get(boot)?.lossAccepted !== true)
+  await untilRegistry(driver, ({ boots }) => boots.get(boot)?.lossAccepted !== true)
   const reports = driver.registry!.reports.filter((report) => report.boot === boot && !known.has(report.id))
   return { ...outcome, done: true, reports }
 }
@@ -95,7 +96,8 @@ function findBoot(state: RegistryState, target: string, nameOf: (peer: string) =
   const exact = state.boots.get(parseBootId(target))
   if (exact) return exact.boot
   const isMeant = (boot: BootId): boolean => {
-    const peer = state.peers.get(peerOfBoot(boot))
+    const id = peerOfBoot(boot)
+    const peer = state.peers.get(id) ?? state.access.expelled.find((each) => each.peer === id)
     return peer !== undefined && (isCalled(peer, target) || withNames(boot, nameOf) === target)
   }
   const boots = [...state.boots.values()]
@@ -123,8 +125,6 @@ function actorsOf({ actors, journals }: RegistryState, boot: BootId): readonly s
 }
 
 /** Waits until the registry fulfils the condition, or the time is up. Later results are in the reports. */
-async function until(driver: MeshDriver, done: (state: RegistryState) => boolean): Promise<void> {
-  const deadline = performance.now() + RECOVERED_WITHIN_MS
-  while (performance.now() < deadline && !(driver.registry && done(driver.registry)))
-    await new Promise((resolve) => setTimeout(resolve, 50))
+async function untilRegistry(driver: MeshDriver, done: (state: RegistryState) => boolean): Promise<void> {
+  await until(() => driver.registry !== undefined && done(driver.registry), RECOVERED_WITHIN_MS)
 }

@@ -101,6 +101,14 @@ export type {
   KvWatchOptions,
 } from './api/kv.ts'
 export type {
+  ExpelOptions,
+  ExpelOutcome,
+  InviteOptions,
+  InviteStatus,
+  RotateOptions,
+  RotateOutcome,
+} from './api/membership.ts'
+export type {
   ActorHere,
   ActorRecovered,
   AlarmOutcome,

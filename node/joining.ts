@@ -1,7 +1,6 @@
 // How a peer gets into a mesh. With an empty directory and no peer to join, it founds one. Otherwise it joins one for
 // the first time, or returns to the mesh of its directory.
 
-import { timingSafeEqual } from 'node:crypto'
 import { existsSync } from 'node:fs'
 import type { Logger } from 'pino'
 import { isError } from '../checkpoint/realms.ts'
@@ -9,18 +8,18 @@ import { BadInputError, DataDirectoryError, JoinFailedError, WrongSecretError } 
 import type { NodeOptions } from './api/node.ts'
 import type { DataDirectory } from './data-directory.ts'
 import type { MeshDriver } from './driver/driver.ts'
+import { until } from './real-world.ts'
 import {
   createSecret,
   decodeInvite,
   type LibP2pNetwork,
   parseSecret,
-  readSecretFile,
   TransportError,
 } from './transport/index.ts'
+import type { Credentials } from './trust/credentials.ts'
 
 export interface Joining {
   readonly kind: 'found' | 'join' | 'return'
-  readonly secret: Uint8Array
   /** Known from an invite or the disk; a founder has none yet. */
   readonly meshId: string | undefined
   readonly addresses: readonly string[]
@@ -38,14 +37,16 @@ const REPORT_EVERY_MS = 60_000
  */
 const SPREAD_MS = 2_000
 
-export async function planJoining(
+/** Also gives the credentials the secret or the invite of the options. */
+export function planJoining(
   options: NodeOptions,
   directory: DataDirectory,
+  credentials: Credentials,
   warn: (text: string) => void,
-): Promise<Joining> {
+): Joining {
   const invite = options.invite === undefined ? undefined : decodeInvite(options.invite)
   const given = invite?.secret ?? (options.secret === undefined ? undefined : parseSecret(options.secret))
-  const stored = await readSecretFile(directory.secret, warn)
+  const stored = credentials.newest
   const known = directory.store.facts.pointer?.meshId
   const hadIdentity = existsSync(directory.identity)
   const addresses = [...(options.join ?? []), ...(invite?.addresses ?? [])]
@@ -55,12 +56,12 @@ export async function planJoining(
         'DATA_DIR_OTHER_MESH',
         `${directory.path} belongs to mesh ${known.slice(0, 8)}, but the invite is for mesh ${invite.meshId.slice(0, 8)}. Use another data directory to join that mesh`,
       )
-    if (given && stored && !timingSafeEqual(given, stored))
+    // With other members, an unknown secret may be one that the mesh got while this peer was away.
+    if (given && stored && !invite?.id && !credentials.has(given) && !credentials.hasOthers)
       throw new WrongSecretError(
         `the given secret is not that of the mesh to which ${directory.path} belongs. Leave it out, or use another data directory`,
       )
-    const secret = given ?? stored
-    if (!secret)
+    if (!given && !stored)
       throw new DataDirectoryError(
         'DATA_DIR_UNREADABLE',
         `${directory.secret} is missing. Start the peer with an invite of its mesh`,
@@ -70,25 +71,30 @@ export async function planJoining(
         'DATA_DIR_UNREADABLE',
         `${directory.identity} is missing, so the mesh would not recognise this peer. Put the file back. If other peers have copies of the actors, you can also start a new peer: with another data directory and an invite`,
       )
-    return { kind: 'return', secret, meshId: known, addresses }
+    if (given) credentials.give(given, invite?.id)
+    return { kind: 'return', meshId: known, addresses }
   }
-  const secret = given ?? stored
   const toJoin = addresses.length > 0 || (options.mdns === true && given !== undefined)
   if (!toJoin && stored && hadIdentity)
     warn(
       `${directory.path} is of a peer that ran before, but its store is empty. So this peer founds a new mesh, and all actors begin anew. If that is wrong, stop it and put the store back, or start it with an invite of its mesh`,
     )
-  if (!toJoin) return { kind: 'found', secret: secret ?? createSecret(), meshId: undefined, addresses }
+  const secret = given ?? stored ?? (toJoin ? undefined : createSecret())
   if (!secret)
     throw new BadInputError(
       'joining needs the secret of the mesh. Use an invite ("mesh invite" on a member prints one), or give the secret',
     )
-  return { kind: 'join', secret, meshId: invite?.meshId, addresses }
+  credentials.clear()
+  credentials.give(secret, invite?.id)
+  return toJoin
+    ? { kind: 'join', meshId: invite?.meshId, addresses }
+    : { kind: 'found', meshId: undefined, addresses }
 }
 
 export interface JoiningParts {
   readonly driver: MeshDriver
   readonly network: LibP2pNetwork
+  readonly credentials: Credentials
   readonly logger: Logger
   /** For a first join. */
   readonly timeoutMs: number | undefined
@@ -98,7 +104,7 @@ export interface JoiningParts {
 
 /** Resolves when the peer takes part in the mesh, as createNode promises for this kind of start. */
 export async function join({ kind, addresses }: Joining, parts: JoiningParts): Promise<void> {
-  const { driver, network, logger, timeoutMs = JOIN_TIMEOUT_MS, signal } = parts
+  const { driver, network, credentials, logger, timeoutMs = JOIN_TIMEOUT_MS, signal } = parts
   let refusal: unknown
   const reporting = reportWhy(() => whyNotYet(driver, network), logger)
   const contact =
@@ -117,13 +123,15 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
     })
     return
   }
+  const hasJoined = (): boolean => driver.admitted && credentials.newest !== undefined
   try {
-    await until(() => driver.admitted || refusal !== undefined || signal.aborted, timeoutMs)
+    await until(() => hasJoined() || refusal !== undefined || signal.aborted, timeoutMs)
   } finally {
     clearInterval(reporting)
   }
   if (refusal !== undefined) throw refusal
-  if (!driver.admitted) throw new JoinFailedError(whyNotYet(driver, network))
+  if (!hasJoined())
+    throw new JoinFailedError(whyNotYet(driver, network) || 'no member has sent the secret. Try again')
   await until(() => driver.registrySafe, SPREAD_MS)
 }
 
@@ -154,14 +162,4 @@ function reportWhy(why: () => string, logger: Logger): NodeJS.Timeout {
     logger.warn(`still joining: ${text}`)
   }, REPORT_AFTER_MS)
   return reporting.unref()
-}
-
-/** Resolves with whether the condition became true in time. */
-async function until(done: () => boolean, timeoutMs: number): Promise<boolean> {
-  const deadline = performance.now() + timeoutMs
-  while (!done()) {
-    if (performance.now() > deadline) return false
-    await new Promise((resolve) => setTimeout(resolve, 10))
-  }
-  return true
 }

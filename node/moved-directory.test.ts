@@ -56,7 +56,7 @@ const isWhole = (nodes: readonly MeshNode[]): Promise<void> =>
 
 async function three(): Promise<[MeshNode, MeshNode, MeshNode]> {
   const a = await start(join(tempDir(), 'a'))
-  const invite = await a.invite()
+  const invite = await a.invite({ uses: 2 })
   const nodes: [MeshNode, MeshNode, MeshNode] = [
     a,
     await start(join(tempDir(), 'b'), { invite }),

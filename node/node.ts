@@ -15,6 +15,14 @@ import type { PeerFigures } from './api/figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from './api/inspection.ts'
 import type { KeyValueStore } from './api/kv.ts'
 import type {
+  ExpelOptions,
+  ExpelOutcome,
+  InviteOptions,
+  InviteStatus,
+  RotateOptions,
+  RotateOutcome,
+} from './api/membership.ts'
+import type {
   BackupOutcome,
   Daemon,
   MemberStatus,
@@ -37,7 +45,10 @@ import type { Figures } from './measure/figures.ts'
 import type { Warnings } from './measure/warnings.ts'
 import type { NodeEventSource } from './node-events.ts'
 import { actorStatuses, memberStatuses, missingLinksOf, nodeStatus, peerRef } from './node-status.ts'
-import { encodeInvite, type LibP2pNetwork } from './transport/index.ts'
+import type { LibP2pNetwork } from './transport/index.ts'
+import type { Doorkeeper } from './trust/doorkeeper.ts'
+import { inviteStatuses, makeInvite, withdrawInvite } from './trust/invites.ts'
+import { expelPeer, rotateSecret } from './trust/rotation.ts'
 
 export interface NodeParts {
   readonly directory: DataDirectory
@@ -51,7 +62,7 @@ export interface NodeParts {
   readonly warnings: Warnings
   /** The first description that other peers get of this one. */
   readonly description: PeerDescription
-  readonly secret: Uint8Array
+  readonly doorkeeper: Doorkeeper
   /** Monotonic milliseconds. */
   readonly startedAt: number
 }
@@ -161,19 +172,20 @@ export class Node implements MeshNode {
     return this.#parts.actorView.explain(type, name)
   }
 
-  async invite(): Promise<string> {
-    const { driver, network, secret } = this.#parts
-    const meshId = driver.pointer?.meshId
-    if (meshId === undefined)
-      throw new MeshUnavailableError('this peer is not in a mesh yet. It is still looking for a member')
-    const others = driver
-      .members()
-      .filter(({ liveness, peer }) => liveness === 'alive' && peer !== driver.self)
-    const addresses = [
-      ...network.addresses(),
-      ...others.slice(0, MAX_INVITE_PEERS).flatMap(({ description }) => description.addresses),
-    ]
-    return encodeInvite({ meshId, secret, addresses: addresses.slice(0, MAX_INVITE_ADDRESSES) })
+  invite(options?: InviteOptions): Promise<string> {
+    return makeInvite(this.#parts, options)
+  }
+  invites(): readonly InviteStatus[] {
+    return inviteStatuses(this.#parts)
+  }
+  withdrawInvite(invite: string): Promise<void> {
+    return withdrawInvite(this.#parts, invite)
+  }
+  rotateSecret(options?: RotateOptions): Promise<RotateOutcome> {
+    return rotateSecret(this.#parts, options)
+  }
+  expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome> {
+    return expelPeer(this.#parts, peer, options)
   }
 
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void> {
@@ -197,9 +209,10 @@ export class Node implements MeshNode {
     return this.#parts.runtime.backups.write(resolve(file))
   }
   async backupPeer(file: string): Promise<void> {
-    const { directory, driver, secret } = this.#parts
+    const { directory, driver, doorkeeper } = this.#parts
     const { pointer } = driver
-    if (pointer === undefined)
+    const secret = doorkeeper.credentials.newest
+    if (pointer === undefined || secret === undefined)
       throw new MeshUnavailableError('this peer is not in a mesh yet. It is still looking for a member')
     const others = driver.members().filter(({ peer }) => peer !== driver.self)
     const head: PeerHead = {
@@ -284,13 +297,10 @@ export class Node implements MeshNode {
     this.#page?.close()
     await this.#control?.close()
     await network.stop()
+    await this.#parts.doorkeeper.stop()
     await directory.store.close().catch(() => {
       // If the store has failed, it cannot be closed cleanly. Its lock ends with the process.
     })
     this.#closed.resolve()
   }
 }
-
-/** An invite should fit into a line or two, and a few addresses are enough to find the mesh. */
-const MAX_INVITE_PEERS = 3
-const MAX_INVITE_ADDRESSES = 8

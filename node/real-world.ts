@@ -21,3 +21,13 @@ export const realRandom: Random = {
   id: () => randomBytes(16).toString('hex'),
   number: () => Math.random(),
 }
+
+/** Resolves with whether the condition became true in time. */
+export async function until(done: () => boolean, timeoutMs: number): Promise<boolean> {
+  const deadline = performance.now() + timeoutMs
+  while (!done()) {
+    if (performance.now() > deadline) return false
+    await new Promise((resolve) => setTimeout(resolve, 10))
+  }
+  return true
+}

@@ -18,6 +18,10 @@ export function meshErrorOf(error: unknown): unknown {
     case 'PORT_IN_USE':
       return new PortInUseError(error.message, options)
     case 'WRONG_SECRET':
+    case 'EXPELLED':
+    case 'INVITE_USED':
+    case 'INVITE_EXPIRED':
+    case 'INVITE_WITHDRAWN':
       return new WrongSecretError(error.message, options)
     case 'OTHER_MESH':
       return new DataDirectoryError('DATA_DIR_OTHER_MESH', error.message, options)

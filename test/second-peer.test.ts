@@ -33,7 +33,14 @@ test('a peer that was written from the documentation joins, reads the registry, 
   expect(commands).toEqual(expect.arrayContaining(['admit', 'create', 'open']))
 
   const { id, boot } = peer
-  const about = { name: 'second', store: 'a'.repeat(32), addresses: [], labels: {}, types: [] }
+  const about = {
+    name: 'second',
+    store: 'a'.repeat(32),
+    addresses: [],
+    labels: {},
+    types: [],
+    features: ['access'],
+  }
   const entry = { peer: id, boot, ...about, canHost: false, canKeep: false }
   const command = { kind: 'admit', entry, previous: [] }
   peer.send({ kind: 'cmd', issued: { boot, n: 1, floor: 1, command } })

@@ -9,6 +9,7 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { Encoder } from 'cbor-x'
 import { createLibp2p } from 'libp2p'
 
+type Invite = { readonly id: string; readonly secret: Uint8Array; readonly addresses: readonly string[] }
 type Message = Readonly<Record<string, unknown>>
 
 /** wire.md, "Encoding": messages, and values inside of them. */
@@ -19,13 +20,13 @@ const LAST = 0x80
 const Lane = { handshake: 0, control: 1, membership: 2, protocol: 3, service: 4 }
 
 /** wire.md, "Connections" */
-function readInvite(invite: string): { readonly secret: Uint8Array; readonly addresses: readonly string[] } {
-  const bytes = Buffer.from(invite.replace('mesh1-', ''), 'base64url')
+function readInvite(invite: string): Invite {
+  const bytes = Buffer.from(invite.replace(/^mesh2-\w{8}-/, ''), 'base64url')
   const payload = bytes.subarray(0, -4)
   if (!createHash('sha256').update(payload).digest().subarray(0, 4).equals(bytes.subarray(-4)))
     throw new Error('a mistyped invite')
-  const { s: secret, a: addresses } = plain.decode(payload)
-  return { secret, addresses }
+  const { i: id, s: secret, a: addresses } = plain.decode(payload)
+  return { id, secret, addresses }
 }
 
 function mac(key: Uint8Array, ...parts: readonly string[]): string {
@@ -56,8 +57,9 @@ export class SecondPeer {
     this.stop = stop
   }
 
-  static async join(invite: string): Promise<SecondPeer> {
-    const { secret, addresses } = readInvite(invite)
+  static async join(text: string): Promise<SecondPeer> {
+    const invite = readInvite(text)
+    const { addresses } = invite
     const node = await createLibp2p({
       transports: [tcp()],
       connectionEncrypters: [noise()],
@@ -70,7 +72,7 @@ export class SecondPeer {
       async () => node.stop(),
     )
     stream.addEventListener('message', ({ data }) => peer.#receive(data.subarray()))
-    await peer.#shakeHands(secret, addresses[0]!.split('/p2p/')[1]!)
+    await peer.#shakeHands(invite, addresses[0]!.split('/p2p/')[1]!)
     return peer
   }
 
@@ -107,14 +109,15 @@ export class SecondPeer {
   }
 
   /** wire.md, "Handshake" */
-  async #shakeHands(secret: Uint8Array, other: string): Promise<void> {
+  async #shakeHands({ id, secret }: Invite, other: string): Promise<void> {
     const key = createHmac('sha256', secret).update('actor-mesh/1 handshake').digest()
     const say = (message: Message): void => this.#frame(Lane.handshake, Buffer.from(JSON.stringify(message)))
     const nonce = randomBytes(32).toString('hex')
-    say({ kind: 'hello', version: 2, nonce })
+    say({ kind: 'hello', version: 2, nonce, invite: id })
     const challenge = await this.next('challenge')
     const proof = (role: string): string => mac(key, role, this.id, other, nonce, String(challenge['nonce']))
-    if (challenge['proof'] !== proof('listener')) throw new Error('it does not know the secret')
+    if (![challenge['proof'], challenge['more']].flat().includes(proof('listener')))
+      throw new Error('it does not know the secret')
     say({ kind: 'proof', proof: proof('dialler'), self: { boot: this.boot, name: 'second', addresses: [] } })
     await this.next('welcome')
     if (this.id < other) say({ kind: 'open' })

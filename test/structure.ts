@@ -31,6 +31,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     api: [],
     driver: ['api'],
     transport: [],
+    trust: ['driver', 'transport'],
     control: ['api'],
     dash: ['control'],
     actors: ['api', 'driver'],

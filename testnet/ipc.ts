@@ -55,6 +55,8 @@ export interface PeerRequests {
   start: { readonly request: PeerOptions; readonly response: PeerSnapshot }
   snapshot: { readonly request: undefined; readonly response: PeerSnapshot }
   invite: { readonly request: undefined; readonly response: string }
+  rotate: { readonly request: undefined; readonly response: undefined }
+  expel: { readonly request: { readonly peer: string }; readonly response: undefined }
   call: {
     readonly request: {
       readonly type: string

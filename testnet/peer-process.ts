@@ -107,6 +107,8 @@ const handlers: {
   start,
   snapshot,
   invite: () => running().invite(),
+  rotate: async () => void (await running().rotateSecret()),
+  expel: async ({ peer }) => void (await running().expel(peer, { force: true })),
   call: ({ type, name, method, args, timeoutMs }) =>
     running().call(type, name, method, args, timeoutMs === undefined ? undefined : { timeoutMs }),
   createActor: async ({ type, name }) => {

@@ -8,7 +8,7 @@
 // Tests wait for conditions and never sleep. If a condition is not met in time, `waitUntil` shows every peer's view.
 // With TESTNET_LOGS=<directory> the peers' logs stay in that directory, one subdirectory per testnet.
 
-import { mkdirSync, mkdtempSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readFileSync, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { availableParallelism, tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
@@ -87,7 +87,8 @@ export class Testnet {
   readonly peers: readonly Peer[]
   readonly #options: TestnetOptions
   readonly #links: TestnetLinks | undefined
-  #invite: string | undefined
+  /** The newest secret of the mesh; undefined until it is founded. */
+  #secret: { readonly text: string; readonly at: number } | undefined
   #ended = false
 
   constructor(size: number, options: TestnetOptions, links?: TestnetLinks) {
@@ -117,10 +118,10 @@ export class Testnet {
     return this.#links
   }
 
-  /** Starts every stopped peer: the first founds the mesh, the others are invited. */
+  /** Starts every stopped peer: the first founds the mesh, the others join it. */
   async startAll(): Promise<void> {
     const stopped = this.peers.filter((peer) => peer.state.kind === 'stopped').map((peer) => peer.index)
-    if (this.#invite === undefined && stopped[0] !== undefined) await this.start(stopped.shift() as number)
+    if (this.#secret === undefined && stopped[0] !== undefined) await this.start(stopped.shift() as number)
     const starting = stopped.values()
     const lane = async (): Promise<void> => {
       for (const index of starting) await this.start(index)
@@ -137,6 +138,7 @@ export class Testnet {
     if (this.#ended) throw new Error('this testnet has ended')
     const peer = this.peer(index)
     const fresh = wipe || peer.starts === 0
+    this.#readSecret()
     if (wipe) peer.wipe()
     if (isLowest) await this.#giveLowestId(peer)
     const options = {
@@ -145,12 +147,27 @@ export class Testnet {
       ...this.#options.peer?.(index),
       ...this.#links?.options(index),
       // A peer with a disk needs neither, because it knows its mesh.
-      ...(fresh && this.#invite !== undefined && { invite: this.#invite, join: this.#otherAddresses(index) }),
+      ...(fresh && this.#secret && { secret: this.#secret.text, join: this.#otherAddresses(index) }),
     }
     const snapshot = await peer.start(options, this.#links?.command(index))
-    this.#invite ??= await peer.request('invite', undefined)
+    this.#readSecret()
     return snapshot
   }
+
+  /** Any peer may have changed the secret. Unlike an invite, it lets a new peer connect while the mesh has no head. */
+  #readSecret(): void {
+    for (const { dir } of this.peers) {
+      const file = join(dir, 'mesh.secret')
+      const at = statSync(file, { throwIfNoEntry: false })?.mtimeMs ?? 0
+      if (at > (this.#secret?.at ?? 0)) this.#secret = { text: readFileSync(file, 'utf8'), at }
+    }
+  }
+
+  /** Has a peer give the mesh a new secret. */
+  rotateSecret = (by: number): Promise<undefined> => this.peer(by).request('rotate', undefined)
+  /** Has a peer expel another one, whatever copies that has. Only a start with `wipe` brings it back, as a new peer. */
+  expel = (by: number, index: number): Promise<undefined> =>
+    this.peer(by).request('expel', { peer: this.peer(index).peerId ?? '' })
 
   /** Ends a peer in good order, as for a restart of its machine. It hands nothing over, and its disk stays. */
   stop = (index: number): Promise<void> => this.peer(index).stop('close')

@@ -38,7 +38,7 @@ export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Pr
   return node.peerId
 }
 
-export const invite = (): Promise<string> => running().invite()
+export const invite = (): Promise<string> => running().invite({ uses: 1000 })
 export const leave = (): Promise<void> => running().leave()
 
 /** Waits until the mesh has this many peers, this one is admitted, and enough of them keep the registry. */

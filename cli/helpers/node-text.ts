@@ -32,15 +32,12 @@ export function nextDataDir(members: readonly MemberStatus[], dataDir: string): 
 export interface StartText {
   readonly node: Pick<MeshNode, 'name' | 'peerId' | 'dataDir' | 'status' | 'members'>
   readonly types: readonly string[]
-  readonly actors?: string
-  /** Missing if the text may end up in a log, because the invite contains the secret. */
-  readonly invite?: string
   readonly env: Env
   /** Shows the whole peer ID. */
   readonly isVerbose: boolean
 }
 
-export function startText({ node, types, actors, invite, env, isVerbose }: StartText): string {
+export function startText({ node, types, env, isVerbose }: StartText): string {
   const status = node.status()
   const addresses = node.members().find((member) => member.self)?.addresses ?? []
   const next = nextDataDir(node.members(), node.dataDir)
@@ -63,10 +60,7 @@ export function startText({ node, types, actors, invite, env, isVerbose }: Start
     ],
     '  ',
   )
-  const add =
-    invite === undefined
-      ? `To add a peer, run "${invocation(env)} invite --data-dir ${quote(node.dataDir)}": it prints the command.\n`
-      : `To add a peer${next ? ' (in another terminal)' : ''}, run this; it contains the secret of the mesh:\n\n  ${inviteCommandLine(invite, env, actors, next)}\n\n`
+  const add = `To add a peer, run "${invocation(env)} invite --data-dir ${quote(node.dataDir)}": it prints the command.\n`
   const reach = next
     ? 'This peer listens on this machine only. For peers elsewhere, start it with --listen 0.0.0.0:4001.\n'
     : ''

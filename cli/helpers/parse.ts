@@ -79,14 +79,33 @@ export function parseArgument(text: string): unknown {
   }
 }
 
-const UNITS: Readonly<Record<string, number>> = { '': 1, ms: 1, s: 1000, m: 60_000 }
+const UNITS: Readonly<Record<string, number>> = {
+  '': 1,
+  ms: 1,
+  s: 1000,
+  m: 60_000,
+  h: 3600_000,
+  d: 86_400_000,
+}
 
-/** `1500`, `1500ms`, `5s`, `2m` → milliseconds. */
+function msOf(text: string): number {
+  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text)
+  return Number(match?.[1]) * (UNITS[match?.[2] ?? ''] ?? Number.NaN)
+}
+
+/** `1500`, `1500ms`, `5s`, `2m`, `1h` → milliseconds, as many as a timer can wait. */
 export function parseDuration(text: string, flag: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m)?$/.exec(text)
-  const ms = Number(match?.[1]) * (UNITS[match?.[2] ?? ''] ?? Number.NaN)
-  if (!match || !(ms > 0) || ms > 2 ** 31 - 1)
+  const ms = msOf(text)
+  if (!(ms > 0) || ms > 2 ** 31 - 1)
     throw new UsageError(`${flag}: "${text}" is not a duration; write for example 500ms, 5s or 2m`)
+  return ms
+}
+
+/** `10m`, `2h`, `30d` → milliseconds. The unit is needed: a bare number would be meant as days, or as seconds. */
+export function parseLongDuration(text: string, flag: string): number {
+  const ms = /\d$/.test(text) ? Number.NaN : msOf(text)
+  if (!(ms > 0))
+    throw new UsageError(`${flag}: "${text}" is not a duration; write for example 10m, 2h or 30d`)
   return ms
 }
 

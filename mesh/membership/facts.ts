@@ -3,7 +3,8 @@
 // F1 Facts about one peer are totally ordered by (startedAt, boot, left, incarnation, liveness); a view keeps the
 //    greatest it has seen. So views that saw the same facts in any order, any number of times, are equal.
 // F2 Only the peer itself makes facts with a new boot, a higher incarnation or `left`. Others can only lower its
-//    liveness within an incarnation. So only the peer itself can come back to life.
+//    liveness within an incarnation. So only the peer itself can come back to life. For an expelled peer, everybody
+//    else makes the `left`.
 // F3 Within one boot `left` is final.
 
 import { type BootId, compareIds, type PeerId, peerOfBoot } from '../ids.ts'

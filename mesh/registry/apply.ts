@@ -21,7 +21,8 @@
 //    feature is admitted.
 
 import { featureOf, whoLacks, whyTooOld } from '../features.ts'
-import { type ActorKey, type BootId, nameOfActor, type StoreId, typeOfActor } from '../ids.ts'
+import { type ActorKey, type BootId, nameOfActor, peerOfBoot, type StoreId, typeOfActor } from '../ids.ts'
+import { expel, invite, isExpelled, mayReturn, redeem, rotate, withdraw } from './access.ts'
 import { sameClass } from './class.ts'
 import { deleteActor, end, failed, kill, restartedByKill, started, stop } from './endings.ts'
 import { movedIn } from './homes.ts'
@@ -48,6 +49,7 @@ export function applyIssued(table: RegistryTable, { boot, n, floor, command }: I
   // The floor of its commands is gone with it, so this command may have been applied before.
   if (table.boots.get(boot)?.status === 'dead')
     return reject('boot-dead', 'the mesh replaced this boot, and ignores its commands')
+  if (isExpelled(table, peerOfBoot(boot))) return reject('expelled', 'this peer was expelled') // access X2
   const issued = table.issued.get(boot) ?? { floor: 0, results: new Map() }
   const before = issued.results.get(n)
   if (before) return before
@@ -95,6 +97,16 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return leaving(table, command)
     case 'left':
       return left(table, command)
+    case 'invite':
+      return invite(table, peerOfBoot(issuer), command)
+    case 'redeem':
+      return redeem(table, command)
+    case 'withdraw':
+      return withdraw(table, command)
+    case 'rotate':
+      return rotate(table, command)
+    case 'expel':
+      return expel(table, command)
     case 'open':
       return open(table, command)
     case 'close':
@@ -212,6 +224,7 @@ function left(table: RegistryTable, { peer, boot }: Command & { kind: 'left' }):
       return reject('journal-in-use', 'its store still keeps a journal')
   }
   table.peers.delete(peer)
+  mayReturn(table, entry)
   table.boots.delete(boot)
   table.issued.delete(boot)
   // Its store keeps nothing, so an older state of it could not give wrong answers. No boot speaks for it any more.

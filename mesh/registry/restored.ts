@@ -7,7 +7,7 @@ import type { LogKey } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
 import { end } from './endings.ts'
 import { journalsOf, leftBehind } from './recover.ts'
-import type { RegistryTable } from './state.ts'
+import { NO_ACCESS, type RegistryTable } from './state.ts'
 
 export interface Restoration {
   readonly meshId: LogKey
@@ -40,6 +40,7 @@ export function restoreRegistry(table: RegistryTable, { meshId, keeper, ends }: 
       table.boots.set(boot, { boot, store: null, status: 'dead' }) // N1
     else table.boots.delete(boot)
   }
+  table.access = NO_ACCESS
   table.peers.clear()
   table.issued.clear()
   table.cutJournals.clear()

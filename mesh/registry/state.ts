@@ -4,6 +4,7 @@
 import type { ActorKey, BootId, LogKey, PeerId } from '../ids.ts'
 import { ActorTable } from './actor-table.ts'
 import type {
+  Access,
   ActorEntry,
   BootEntry,
   CommandResult,
@@ -25,6 +26,7 @@ export interface RegistryTable extends RegistryState {
   keyId: string | undefined
   keyChange: KeyChange | undefined
   usedFeatures: readonly string[]
+  access: Access
   peers: Map<PeerId, PeerEntry>
   boots: Map<BootId, BootEntry>
   journals: Map<LogKey, JournalEntry>
@@ -38,6 +40,7 @@ export interface RegistryTable extends RegistryState {
   issued: Map<BootId, Issued>
 }
 
+export const NO_ACCESS: Access = { invites: [], known: [], expelled: [] }
 const NO_NUMBERS: LifeNumbers = { incarnation: 0, epoch: 0 }
 
 /** Left out if nothing is forgotten, as in most registries. */
@@ -51,6 +54,7 @@ export function emptyRegistry(meshId: LogKey): RegistryTable {
     keyId: undefined,
     keyChange: undefined,
     usedFeatures: [],
+    access: NO_ACCESS,
     peers: new Map(),
     boots: new Map(),
     journals: new Map(),
@@ -72,6 +76,7 @@ export function encodeRegistry(table: RegistryTable): unknown {
     ...(table.keyId === undefined ? {} : { keyId: table.keyId }),
     ...(table.keyChange && { keyChange: table.keyChange }),
     ...(table.usedFeatures.length === 0 ? {} : { usedFeatures: table.usedFeatures }),
+    ...(table.access !== NO_ACCESS && { access: table.access }),
     peers: [...table.peers.values()],
     boots: [...table.boots.values()],
     journals: [...table.journals.values()],
@@ -95,6 +100,7 @@ type Encoded = {
   keyId?: string
   keyChange?: KeyChange
   usedFeatures?: string[]
+  access?: Access
   peers: PeerEntry[]
   boots: BootEntry[]
   journals: JournalEntry[]
@@ -116,6 +122,7 @@ export function decodeRegistry(value: unknown): RegistryTable {
     keyId: encoded.keyId,
     keyChange: encoded.keyChange,
     usedFeatures: encoded.usedFeatures ?? [],
+    access: encoded.access ?? NO_ACCESS,
     peers: new Map(encoded.peers.map((entry) => [entry.peer, entry])),
     boots: new Map(encoded.boots.map((entry) => [entry.boot, entry])),
     journals: new Map(encoded.journals.map((entry) => [entry.key, entry])),

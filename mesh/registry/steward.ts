@@ -7,6 +7,7 @@ import { type ActorKey, type BootId, compareIds, type LogKey, type PeerId, peerO
 import type { Force, LogMessage } from '../messages.ts'
 import type { Parts } from '../parts.ts'
 import { Recovery, type WaitingRecovery } from '../recovery.ts'
+import { isExpelled } from './access.ts'
 import { neededJournals } from './apply.ts'
 import { Balancer, hasToFollow } from './balancer.ts'
 import type { Candidate } from './candidate.ts'
@@ -32,6 +33,7 @@ const REST_MS = 10
 
 const CUT_OFF = 'its peer has no working link to most of its keepers'
 const STARTED_AGAIN = 'its peer started again'
+const EXPELLED = 'its peer was expelled'
 const LOSS_ACCEPTED = 'the loss of its missing copies was accepted'
 
 export class Steward {
@@ -272,7 +274,7 @@ export class Steward {
     const { env, membership, head } = this.#parts
     const peer = peerOfBoot(boot)
     if (lossAccepted) return { cause: LOSS_ACCEPTED, force: 'newer-boot' }
-    if (status === 'superseded') return { cause: STARTED_AGAIN, force: 'newer-boot' }
+    if (status === 'superseded') return { cause: this.#cause(boot), force: 'newer-boot' }
     if (boot === env.boot) return undefined
     const member = membership.get(peer)
     if (!member) {
@@ -307,7 +309,7 @@ export class Steward {
         cause: [why, ...result.notes].join('; '),
         at: env.wall,
         homes: {},
-        ...(why === CUT_OFF && { hostLives: true }),
+        ...((why === CUT_OFF || why === EXPELLED) && { hostLives: true }),
       }
       this.#issue(`recover ${boot}`, command, () => this.#recoveries.delete(boot))
     }
@@ -317,6 +319,7 @@ export class Steward {
     const { follower, membership } = this.#parts
     const entry = follower.state?.boots.get(boot)
     if (entry?.lossAccepted) return LOSS_ACCEPTED
+    if (follower.state && isExpelled(follower.state, peerOfBoot(boot))) return EXPELLED
     if (entry?.status === 'superseded') return STARTED_AGAIN
     const member = membership.get(peerOfBoot(boot))
     if (member?.liveness === 'left') return 'its peer left'

@@ -206,6 +206,40 @@ export interface KeyChange {
   readonly order: number
 }
 
+export interface InviteEntry {
+  readonly id: string
+  /** The peer that made it. */
+  readonly by: PeerId
+  readonly uses: number
+  readonly usedBy: readonly PeerId[]
+  /** Wall-clock milliseconds. */
+  readonly endsAt: number
+}
+
+/** A peer that was invited or has left. It is a member by its key, even while it is not in the table of peers. */
+export interface KnownPeer {
+  readonly peer: PeerId
+  readonly name: string
+  readonly invitedBy?: PeerId
+  /** The secret was changed in its absence, so it has to be back by this time, in wall-clock milliseconds. */
+  readonly until?: number
+}
+
+/** Names a secret of the mesh. A later secret has a higher `n`. */
+export interface SecretId {
+  readonly id: string
+  readonly n: number
+}
+
+/** Who belongs to the mesh: access.ts. A new object after each change. */
+export interface Access {
+  readonly invites: readonly InviteEntry[]
+  readonly known: readonly KnownPeer[]
+  readonly expelled: readonly { readonly peer: PeerId; readonly name: string; readonly at: number }[]
+  /** Left out while the mesh has its first secret. */
+  readonly secret?: SecretId
+}
+
 export interface RegistryState {
   readonly meshId: LogKey
   /** ID of the key that encrypts every actor's data; undefined if nothing is encrypted (apply A8). */
@@ -213,6 +247,7 @@ export interface RegistryState {
   readonly keyChange: KeyChange | undefined
   /** Features that commands have used. A peer that lacks one is not admitted (apply A10). */
   readonly usedFeatures: readonly string[]
+  readonly access: Access
   readonly peers: ReadonlyMap<PeerId, PeerEntry>
   readonly boots: ReadonlyMap<BootId, BootEntry>
   readonly journals: ReadonlyMap<LogKey, JournalEntry>
@@ -244,6 +279,32 @@ export type Command =
   | { readonly kind: 'leaving'; readonly peer: PeerId; readonly boot: BootId }
   /** The peer has left for good, after its actors moved. Removes its entry. */
   | { readonly kind: 'left'; readonly peer: PeerId; readonly boot: BootId }
+  /** `at` and `endsAt`, here and below, are wall-clock milliseconds. */
+  | {
+      readonly kind: 'invite'
+      readonly id: string
+      readonly uses: number
+      readonly at: number
+      readonly endsAt: number
+    }
+  /** Issued by the member to which `peer` has proven the invite. */
+  | {
+      readonly kind: 'redeem'
+      readonly id: string
+      readonly peer: PeerId
+      readonly name: string
+      readonly at: number
+    }
+  | { readonly kind: 'withdraw'; readonly id: string }
+  /** The issuer has a new secret. Peers that have left may return until `graceEndsAt`. */
+  | { readonly kind: 'rotate'; readonly secret: SecretId; readonly graceEndsAt: number }
+  | {
+      readonly kind: 'expel'
+      readonly peer: PeerId
+      readonly at: number
+      readonly secret: SecretId
+      readonly graceEndsAt: number
+    }
   /** The head chooses the keepers when it appends the command; issuers leave them empty. */
   | {
       readonly kind: 'open'
@@ -397,5 +458,9 @@ export type RejectReason =
   | 'not-leaving'
   | 'no-keepers'
   | 'needs-upgrade'
+  | 'expelled'
+  | 'unknown-invite'
+  | 'invite-used'
+  | 'invite-expired'
 
 export type MoveCommand = Command & { readonly kind: 'move' }

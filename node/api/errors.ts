@@ -207,7 +207,7 @@ export class DataDirectoryError extends MeshError {
   }
 }
 
-/** The mesh refused this peer. */
+/** The mesh refused this peer: its secret is wrong, its invite has ended, or it was expelled. */
 export class WrongSecretError extends MeshError {
   override name = 'WrongSecretError'
   constructor(message: string, options?: MeshErrorOptions) {

@@ -10,6 +10,14 @@ import type { CallOptions } from './call-options.ts'
 import type { PeerFigures } from './figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from './inspection.ts'
 import type { KeyValueStore } from './kv.ts'
+import type {
+  ExpelOptions,
+  ExpelOutcome,
+  InviteOptions,
+  InviteStatus,
+  RotateOptions,
+  RotateOutcome,
+} from './membership.ts'
 import type { ActorName, ActorStatus, PeerRef } from './status.ts'
 
 /** Time-outs and limits of the protocol, explained in mesh/settings.ts. Omitted ones keep their defaults. */
@@ -52,9 +60,12 @@ export interface NodeOptions {
    * does not wait.
    */
   readonly joinTimeoutMs?: number
-  /** From `mesh invite`: addresses, secret and mesh ID in one string. */
+  /** From `mesh invite`. It makes this peer a member; later starts with the same directory do not need it. */
   readonly invite?: string
-  /** The mesh's secret. Default: the one in the data directory, or a new one for a new mesh. */
+  /**
+   * The mesh's secret, with which any number of peers can join until it is changed. Default: the one in the data
+   * directory, or a new one for a new mesh.
+   */
   readonly secret?: string
   /** The actor classes that can run here, by the names of their types: `{ Counter, Cart }`. */
   readonly actors?: ActorClasses
@@ -371,8 +382,26 @@ export interface MeshNode {
    * to do. Rejects with BAD_INPUT if there is no such actor.
    */
   explainActor(type: string, name: string): Promise<ActorExplained>
-  /** A string with addresses, secret and mesh ID. Everybody who has it can join, so treat it like a password. */
-  invite(): Promise<string>
+  /**
+   * Makes a string with which one peer can join within a day, unless `options` say otherwise. Treat it like a password.
+   * Rejects with MESH_UNAVAILABLE if the mesh has no head, and with INCOMPATIBLE_VERSION while a member runs 0.1.0.
+   */
+  invite(options?: InviteOptions): Promise<string>
+  /** The open invites of the mesh and the last that have ended, oldest first, according to this peer's copy of the registry. */
+  invites(): readonly InviteStatus[]
+  /** Ends an invite, given by its ID or as a whole. Peers that have used it stay. Rejects with BAD_INPUT if there is none. */
+  withdrawInvite(invite: string): Promise<void>
+  /**
+   * Gives the mesh a new secret while it runs. The old one and all invites then admit nobody. Members stay, and get the
+   * new secret from each other. Rejects like {@link invite}.
+   */
+  rotateSecret(options?: RotateOptions): Promise<RotateOutcome>
+  /**
+   * Removes another peer for good, by its name or ID, and changes the secret. Its links are cut, its actors are
+   * recovered, and its copies are replaced. Rejects like {@link invite}, with BAD_INPUT if there is no such peer, and with
+   * MESH_UNAVAILABLE if some log would lack a majority of its keepers.
+   */
+  expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome>
   /**
    * Creates an actor before its first call, or again after it was stopped. (A call creates only an actor that never
    * existed, so that a late call does not bring a stopped one back.) This peer needs the class. Rejects with BAD_INPUT

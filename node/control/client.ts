@@ -1,5 +1,6 @@
 // Requests to a running node over its control socket. Errors are ControlErrors with the node's code.
 
+import type { ExpelOptions, InviteOptions, RotateOptions } from '../api/membership.ts'
 import { KV_WATCH_ROUTE } from './kv.ts'
 import { ControlSocket } from './socket.ts'
 import {
@@ -41,7 +42,23 @@ export class ControlClient {
   reports = (): Promise<ControlMethods['GET /v1/reports']['response']> => this.#send('GET /v1/reports')
   figures = (): Promise<ControlMethods['GET /v1/figures']['response']> => this.#send('GET /v1/figures')
 
-  invite = (): Promise<ControlMethods['POST /v1/invite']['response']> => this.#send('POST /v1/invite')
+  invites = (): Promise<ControlMethods['GET /v1/invites']['response']> => this.#send('GET /v1/invites')
+
+  invite(options: InviteOptions = {}): Promise<ControlMethods['POST /v1/invite']['response']> {
+    return this.#send('POST /v1/invite', options, DEFAULT_CALL_MS + CALL_MARGIN_MS)
+  }
+
+  async withdrawInvite(id: string): Promise<void> {
+    await this.#send('POST /v1/withdraw', { id }, DEFAULT_CALL_MS + CALL_MARGIN_MS)
+  }
+
+  rotateSecret(options: RotateOptions): Promise<ControlMethods['POST /v1/rotate']['response']> {
+    return this.#send('POST /v1/rotate', options, DEFAULT_CALL_MS + CALL_MARGIN_MS)
+  }
+
+  expel(peer: string, options: ExpelOptions): Promise<ControlMethods['POST /v1/expel']['response']> {
+    return this.#send('POST /v1/expel', { peer, ...options }, GIVE_UP_MS)
+  }
 
   /** The result as readable JSON; undefined when the method returned undefined. */
   async call(call: CallRequest): Promise<unknown> {

@@ -1,6 +1,16 @@
 // The answers of a running node on its local control socket (serve.ts).
 
-import { anything, flag, list, object, optional, record, text, where } from '../../checkpoint/shapes.ts'
+import {
+  anything,
+  flag,
+  list,
+  number,
+  object,
+  optional,
+  record,
+  text,
+  where,
+} from '../../checkpoint/shapes.ts'
 import type { MeshNode } from '../api/node.ts'
 import { leaveInTime } from '../leave-in-time.ts'
 import { KV_WATCH_ROUTE, kvHandlers, streamWatch } from './kv.ts'
@@ -20,6 +30,10 @@ export type ControlledNode = Pick<
   | 'actorState'
   | 'explainActor'
   | 'invite'
+  | 'invites'
+  | 'withdrawInvite'
+  | 'rotateSecret'
+  | 'expel'
   | 'call'
   | 'actor'
   | 'createActor'
@@ -65,6 +79,18 @@ const restore = object<ControlMethods['POST /v1/restore']['request']>({ ...targe
 const file = object<ControlMethods['POST /v1/backup']['request']>({ file: filled })
 const restoreActor = object<ControlMethods['POST /v1/restore-actor']['request']>({ ...target, file: filled })
 const fork = object<ForkRequest>({ ...target, as: filled, record: optional(positive) })
+const invite = object<ControlMethods['POST /v1/invite']['request']>({
+  uses: optional(number),
+  expiresInMs: optional(number),
+})
+const withdraw = object<ControlMethods['POST /v1/withdraw']['request']>({ id: filled })
+const graceMs = optional(number)
+const rotate = object<ControlMethods['POST /v1/rotate']['request']>({ graceMs })
+const expel = object<ControlMethods['POST /v1/expel']['request']>({
+  peer: filled,
+  graceMs,
+  force: optional(flag),
+})
 const rescue = object<ControlMethods['POST /v1/rescue']['request']>({ acceptLoss: flag })
 const recover = object<ControlMethods['POST /v1/recover']['request']>({ target: filled, acceptLoss: flag })
 
@@ -76,7 +102,20 @@ function handlers(node: ControlledNode, actors: string | undefined): Handlers {
     'GET /v1/actors': () => node.actors(),
     'GET /v1/reports': () => node.reports(),
     'GET /v1/figures': () => node.figures(),
-    'POST /v1/invite': async () => ({ invite: await node.invite(), ...(actors && { actors }) }),
+    'POST /v1/invite': async (body) => ({
+      invite: await node.invite(bodyOf(invite, body ?? {})),
+      ...(actors && { actors }),
+    }),
+    'GET /v1/invites': () => node.invites(),
+    'POST /v1/withdraw': async (body) => {
+      await node.withdrawInvite(bodyOf(withdraw, body).id)
+      return {}
+    },
+    'POST /v1/rotate': (body) => node.rotateSecret(bodyOf(rotate, body)),
+    'POST /v1/expel': (body) => {
+      const { peer, ...options } = bodyOf(expel, body)
+      return node.expel(peer, options)
+    },
     'POST /v1/call': async (body) => {
       const { type, name, method, args, ...options } = bodyOf(call, body)
       const result = toReadable(await node.call(type, name, method, args, options))

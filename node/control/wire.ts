@@ -5,6 +5,14 @@ import type { Report } from '../../mesh/registry/types.ts'
 import type { PeerFigures } from '../api/figures.ts'
 import type { ActorHistory } from '../api/history.ts'
 import type { ActorExplained, ActorState } from '../api/inspection.ts'
+import type {
+  ExpelOptions,
+  ExpelOutcome,
+  InviteOptions,
+  InviteStatus,
+  RotateOptions,
+  RotateOutcome,
+} from '../api/membership.ts'
 import type { BackupOutcome, MemberStatus, NodeStatus, RecoverOutcome, RescueOutcome } from '../api/node.ts'
 import type { ActorStatus } from '../api/status.ts'
 import { toReadable } from './readable.ts'
@@ -65,8 +73,15 @@ export interface ControlMethods {
   'GET /v1/figures': { readonly request: undefined; readonly response: readonly PeerFigures[] }
   /** `actors`: the file from which this node's actors come, if there is one. */
   'POST /v1/invite': {
-    readonly request: undefined
+    readonly request: InviteOptions
     readonly response: { readonly invite: string; readonly actors?: string }
+  }
+  'GET /v1/invites': { readonly request: undefined; readonly response: readonly InviteStatus[] }
+  'POST /v1/withdraw': { readonly request: { readonly id: string }; readonly response: Record<string, never> }
+  'POST /v1/rotate': { readonly request: RotateOptions; readonly response: RotateOutcome }
+  'POST /v1/expel': {
+    readonly request: ExpelOptions & { readonly peer: string }
+    readonly response: ExpelOutcome
   }
   /** `result` in readable JSON (readable.ts); left out when the method returned undefined. */
   'POST /v1/call': { readonly request: CallRequest; readonly response: { readonly result?: unknown } }

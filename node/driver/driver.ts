@@ -7,12 +7,13 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { Abilities } from '../../mesh/abilities.ts'
 import { type CoreInit, MeshCore } from '../../mesh/core.ts'
 import type { Effect, MeshEvent } from '../../mesh/effect.ts'
-import { type ActorKey, type BootId, bootId, type LogKey, type PeerId } from '../../mesh/ids.ts'
+import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Input } from '../../mesh/input.ts'
 import type { JournalClass, Pointer } from '../../mesh/log-types.ts'
 import type { Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { WaitingRecovery } from '../../mesh/recovery.ts'
+import { isHeard } from '../../mesh/registry/access.ts'
 import { classKey } from '../../mesh/registry/class.ts'
 import type { RescueResult } from '../../mesh/registry/rescue-result.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
@@ -38,7 +39,16 @@ export interface DriverOptions extends Pick<CoreInit, 'self' | 'random' | 'setti
   readonly onFatal: (error: Error) => void
 }
 
-const REPEATABLE = new Set<Command['kind']>(['noop', 'stop', 'kill', 'delete', 'move'])
+const REPEATABLE = new Set<Command['kind']>([
+  'noop',
+  'stop',
+  'kill',
+  'delete',
+  'move',
+  'invite',
+  'redeem',
+  'withdraw',
+])
 
 /**
  * Whether a command may be issued again under a new boot, because a repetition changes nothing more. An exception is
@@ -280,7 +290,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   service(from: PeerId, boot: BootId, frame: ServiceFrame): void {
     this.#received++
-    if (!this.#stopped) this.#frames.received(from, boot, frame)
+    if (this.#stopped || !isHeard(this.registry, from, false)) return // access X4
+    if (frame.from === undefined || isHeard(this.registry, peerOfBoot(frame.from), true))
+      this.#frames.received(from, boot, frame)
   }
   warning(code: string, text: string): void {
     this.#options.onEvent({ kind: 'warning', code, text })
@@ -393,9 +405,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'event':
         return this.#options.onEvent(effect.event)
       case 'storeForeign':
-        return this.#fail(new DataDirectoryError('DATA_DIR_COPIED', effect.detail))
+        return this.fail(new DataDirectoryError('DATA_DIR_COPIED', effect.detail))
       case 'keyRefused':
-        return this.#fail(new WrongKeyError(effect.detail))
+        return this.fail(new WrongKeyError(effect.detail))
       case 'leaveDone':
         return this.#left?.(effect.clean)
       default:
@@ -403,7 +415,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
           this.#options.store,
           effect,
           (input) => this.#input(input),
-          (error) => this.#fail(isError(error) ? error : new Error(String(error))),
+          (error) => this.fail(isError(error) ? error : new Error(String(error))),
         )
     }
   }
@@ -452,7 +464,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#left?.(false)
   }
 
-  #fail(error: Error): void {
+  /** Stops this peer, which must not continue. */
+  fail(error: Error): void {
     if (this.#stopped) return
     this.stop()
     this.#options.onFatal(error)

@@ -10,9 +10,7 @@ export type TransportErrorCode =
   | 'BAD_SECRET'
   | 'IDENTITY_UNREADABLE'
   | 'SECRET_UNREADABLE'
-  | 'WRONG_SECRET'
-  | 'OTHER_MESH'
-  | 'INCOMPATIBLE_VERSION'
+  | RefusalCode
   | 'NOT_A_MESH_PEER'
   | 'UNREACHABLE'
   | 'STOPPED'
@@ -27,7 +25,16 @@ export class TransportError extends Error {
 }
 
 /** Reasons for refusing a peer. Both sides learn them. */
-export type RefusalCode = 'WRONG_SECRET' | 'OTHER_MESH' | 'INCOMPATIBLE_VERSION'
+export type RefusalCode =
+  | 'WRONG_SECRET'
+  | 'OTHER_MESH'
+  | 'INCOMPATIBLE_VERSION'
+  | 'EXPELLED'
+  | 'INVITE_USED'
+  | 'INVITE_EXPIRED'
+  | 'INVITE_WITHDRAWN'
+
+const NEW_INVITE = 'run "mesh invite" on a member of the mesh for a new one'
 
 /** One sentence per refusal, the same on both sides. */
 export const refusalText: Readonly<Record<RefusalCode, string>> = {
@@ -35,6 +42,11 @@ export const refusalText: Readonly<Record<RefusalCode, string>> = {
   OTHER_MESH:
     'the two peers belong to different meshes; a data directory stays with the mesh it first joined',
   INCOMPATIBLE_VERSION: 'the two peers speak different versions of the protocol; upgrade the older one',
+  EXPELLED:
+    'the peer was expelled from the mesh; it can join again with a new data directory and a new invite',
+  INVITE_USED: `the invite is used up; ${NEW_INVITE}, with --uses for several peers`,
+  INVITE_EXPIRED: `the invite has expired; ${NEW_INVITE}`,
+  INVITE_WITHDRAWN: `the invite was withdrawn, or the secret of the mesh has changed since; ${NEW_INVITE}`,
 }
 
 /** Describes an attempt that ended with a time-out. */

@@ -76,6 +76,7 @@ describe('secret', () => {
 describe('invite', () => {
   const sample = {
     meshId: 'ab'.repeat(32),
+    id: '0a1b2c3d',
     secret: new Uint8Array(32).fill(9),
     addresses: [
       '/ip4/10.0.0.1/tcp/4001/p2p/12D3KooWGCJfPMtJXPcbYJFnNHJuFvrDRLfYqKfAqjGqWHZpPLqJ'.slice(0, 23),
@@ -84,9 +85,15 @@ describe('invite', () => {
 
   it('survives the round trip, also with line breaks from copying', () => {
     const text = encodeInvite(sample)
-    expect(text).toMatch(/^mesh1-[A-Za-z0-9_-]+$/)
+    expect(text).toMatch(/^mesh2-0a1b2c3d-[A-Za-z0-9_-]+$/)
     expect(decodeInvite(text)).toEqual(sample)
     expect(decodeInvite(` ${text.slice(0, 20)}\n ${text.slice(20)}\n`)).toEqual(sample)
+  })
+
+  it('of 0.1.0 has the secret of the mesh, and no ID', () => {
+    const { id: _id, ...old } = sample
+    expect(encodeInvite(old)).toMatch(/^mesh1-/)
+    expect(decodeInvite(encodeInvite(old))).toEqual(old)
   })
 
   it('notices every change and every cut', () => {
@@ -105,7 +112,7 @@ describe('invite', () => {
         fc.oneof(
           fc.string(),
           fc.base64String().map((text) => `mesh1-${text}`),
-          fc.constantFrom('mesh2-abc', 'mesh1-', ''),
+          fc.constantFrom('mesh2-abc', 'mesh3-abc', 'mesh1-', ''),
         ),
         (text) => {
           try {

@@ -17,6 +17,7 @@ import { CONNECTION_GRACE_MS, GOSSIP_PATIENT_TICKS, GOSSIP_RETRY_TICKS, MAX_GOSS
 import { type MeshKeys, mac, sameBytes } from './secret.ts'
 
 export interface GossipInit {
+  /** The first ones: see {@link Gossip.useKeys}. */
   readonly keys: MeshKeys
   /** `from`: the publisher, proven by its signature. */
   receive(from: string, bytes: Uint8Array): void
@@ -32,19 +33,20 @@ export class Gossip {
   readonly #topologies = new Map<string, Topology>()
   readonly #protocols = new Set<string>()
   readonly #waiting = new Set<() => void>()
+  #keys: MeshKeys
   #pubsub: GossipSub | undefined
   #self = ''
   #stopped = false
 
   constructor(init: GossipInit) {
     this.#init = init
+    this.#keys = init.keys
   }
 
   /** The libp2p service. */
   readonly service = (components: GossipSubComponents): GossipSub => {
     this.#self = components.peerId.toString()
     this.#pubsub = gossipsub({
-      allowedTopics: [this.#init.keys.topic],
       // The mesh is small: one hop to everybody, and no error while nobody is there yet.
       floodPublish: true,
       // Without this, the signatures of all seven copies of a message are checked. gossipsub remembers the ID only for a
@@ -79,14 +81,22 @@ export class Gossip {
   /** After libp2p has started. */
   start(): void {
     this.#pubsub?.addEventListener('message', (event) => this.#message(event.detail))
-    this.#pubsub?.subscribe(this.#init.keys.topic)
+    this.#pubsub?.subscribe(this.#keys.topic)
+  }
+
+  /** The secret has changed. Peers hear each other's gossip again once both have the new one. */
+  useKeys(keys: MeshKeys): void {
+    if (keys.topic === this.#keys.topic) return
+    this.#pubsub?.unsubscribe(this.#keys.topic)
+    this.#keys = keys
+    this.#pubsub?.subscribe(keys.topic)
   }
 
   publish(bytes: Uint8Array): void {
     const pubsub = this.#pubsub
     if (pubsub === undefined || bytes.length > MAX_GOSSIP_BYTES) return
     pubsub
-      .publish(this.#init.keys.topic, Buffer.concat([mac(this.#init.keys.gossip, this.#self, bytes), bytes]))
+      .publish(this.#keys.topic, Buffer.concat([mac(this.#keys.gossip, this.#self, bytes), bytes]))
       .catch((error: unknown) => this.#init.debug('gossip was not published', error))
   }
 
@@ -109,7 +119,7 @@ export class Gossip {
 
   /** G3 */
   tick(): void {
-    const subscribed = new Set(this.#pubsub?.getSubscribers(this.#init.keys.topic).map(String))
+    const subscribed = new Set(this.#pubsub?.getSubscribers(this.#keys.topic).map(String))
     for (const [peer, open] of this.#open) {
       const { connection } = open
       const streams = connection.streams.filter((stream) => this.#isOurs(stream))
@@ -213,15 +223,11 @@ export class Gossip {
 
   #message(message: Message): void {
     try {
-      if (
-        message.topic !== this.#init.keys.topic ||
-        message.type !== 'signed' ||
-        message.data.length < MAC_BYTES
-      )
+      if (message.topic !== this.#keys.topic || message.type !== 'signed' || message.data.length < MAC_BYTES)
         return
       const from = message.from.toString()
       const bytes = message.data.subarray(MAC_BYTES)
-      if (!sameBytes(message.data.subarray(0, MAC_BYTES), mac(this.#init.keys.gossip, from, bytes))) return // G2
+      if (!sameBytes(message.data.subarray(0, MAC_BYTES), mac(this.#keys.gossip, from, bytes))) return // G2
       this.#init.receive(from, bytes)
     } catch (error) {
       this.#init.debug('a gossip message was dropped', error) // G4

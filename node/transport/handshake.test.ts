@@ -12,9 +12,10 @@ import {
   PROTOCOL_VERSION,
   type Verdict,
 } from './handshake.ts'
+import { trustIn } from './test-peers.ts'
 
 const [low, high] = [peerId('12D3KooWA'), peerId('12D3KooWB')]
-const key = Buffer.alloc(32, 1)
+const secret = Buffer.alloc(32, 1)
 
 const side = (
   self: PeerId,
@@ -25,7 +26,7 @@ const side = (
   return {
     self,
     remote,
-    key,
+    trust: trustIn(secret),
     introduce: () => ({
       boot: bootId(self, 'f'.repeat(32)),
       name: `name of ${self}`,
@@ -92,7 +93,7 @@ describe.each([
   it('tells both when the secrets differ: H3', async () => {
     const introduced: PeerId[] = []
     const spying = (self: PeerId, remote: PeerId, other?: Uint8Array): HandshakeSide => {
-      const base = side(self, remote, other === undefined ? {} : { key: other })
+      const base = side(self, remote, other === undefined ? {} : { trust: trustIn(other) })
       const introduce = (): ReturnType<HandshakeSide['introduce']> => {
         introduced.push(self)
         return base.introduce()

@@ -1,19 +1,21 @@
-// The handshake that opens every link: each side proves that it knows the mesh secret, then says who it is, then the
+// The handshake that opens every link: each side shows that it belongs to the mesh, then says who it is, then the
 // peer with the lower ID decides whether this stream becomes the link. Both scripts are pure: messages in, messages
 // out.
 //
-//   dialler  → hello      version, nonce
-//   listener → challenge  version, nonce, proof of the secret
-//   dialler  → proof      proof of the secret, introduction
+//   dialler  → hello      version, nonce, perhaps the ID of an invite
+//   listener → challenge  version, nonce, proofs of its secrets
+//   dialler  → proof      proofs of its secrets, introduction
 //   listener → welcome    introduction
 //   lower ID → open       this stream is the link now (or `reject DUPLICATE`: another one is)
 //
 // H1 A proof covers both peer IDs (already proven by the secure channel), both nonces and the role, so that it can be
 //    neither replayed nor reflected, nor used towards a third peer.
-// H2 Until the other side has proven the secret, this peer reveals nothing but its ID.
+// H2 Until the other side has shown that it belongs, this peer reveals nothing but its ID.
 // H3 A refusal names its reason, so that people on both sides read the same.
 // H4 The lower ID alone decides between two streams, and the higher one follows the newest `open`. So both keep the
 //    same stream.
+// H5 The other side belongs if its key is that of a member, or if it proves the present secret, or an invite that the
+//    registry accepts. An expelled key never belongs. Earlier secrets are proven for those who were away, and not accepted.
 
 import { randomBytes } from 'node:crypto'
 import {
@@ -28,9 +30,10 @@ import {
   where,
 } from '../../checkpoint/shapes.ts'
 import { type BootId, compareIds, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
-import type { RefusalCode } from './errors.ts'
-import { MAX_ADDRESSES, MAX_TEXT } from './limits.ts'
-import { mac, sameBytes } from './secret.ts'
+import { type RefusalCode, refusalText } from './errors.ts'
+import { MAX_ADDRESSES, MAX_INVITE_ID, MAX_PROVEN_SECRETS, MAX_TEXT } from './limits.ts'
+import { handshakeKey, mac, sameBytes, secretOfInvite } from './secret.ts'
+import type { Trust } from './trust.ts'
 
 /**
  * Raised when peers of two versions would not understand each other. `hello` and `reject` never change their shape, so
@@ -47,12 +50,18 @@ export interface Introduction {
   readonly addresses: readonly string[]
 }
 
-type RejectCode = RefusalCode | 'DUPLICATE' | 'MALFORMED'
+type RejectCode = RefusalCode | 'DUPLICATE' | 'MALFORMED' | 'NO_HEAD'
+
+interface Proofs {
+  readonly proof: string
+  readonly more?: readonly string[]
+}
+
 /** Nonces and proofs are 32 bytes in hex. */
 export type HandshakeMessage =
-  | { readonly kind: 'hello'; readonly version: number; readonly nonce: string }
-  | { readonly kind: 'challenge'; readonly version: number; readonly nonce: string; readonly proof: string }
-  | { readonly kind: 'proof'; readonly proof: string; readonly self: Introduction }
+  | { readonly kind: 'hello'; readonly version: number; readonly nonce: string; readonly invite?: string }
+  | ({ readonly kind: 'challenge'; readonly version: number; readonly nonce: string } & Proofs)
+  | ({ readonly kind: 'proof'; readonly self: Introduction } & Proofs)
   | { readonly kind: 'welcome'; readonly self: Introduction }
   | { readonly kind: 'open' }
   | { readonly kind: 'reject'; readonly code: RejectCode }
@@ -68,13 +77,15 @@ const self = object<Introduction>({
   name: text(MAX_TEXT),
   addresses: list(text(MAX_TEXT), MAX_ADDRESSES),
 })
+const more = optional(list(hex32, MAX_PROVEN_SECRETS))
+const refusals = Object.keys(refusalText) as RefusalCode[]
 const message = variants<HandshakeMessage, 'kind'>('kind', {
-  hello: { version, nonce: hex32 },
-  challenge: { version, nonce: hex32, proof: hex32 },
-  proof: { proof: hex32, self },
+  hello: { version, nonce: hex32, invite: optional(text(MAX_INVITE_ID, 1)) },
+  challenge: { version, nonce: hex32, proof: hex32, more },
+  proof: { proof: hex32, more, self },
   welcome: { self },
   open: {},
-  reject: { code: oneOf('WRONG_SECRET', 'OTHER_MESH', 'INCOMPATIBLE_VERSION', 'DUPLICATE', 'MALFORMED') },
+  reject: { code: oneOf(...refusals, 'DUPLICATE', 'MALFORMED', 'NO_HEAD') },
 })
 
 export const encodeHandshake = (value: HandshakeMessage): Uint8Array => Buffer.from(JSON.stringify(value))
@@ -91,8 +102,7 @@ export interface HandshakeSide {
   readonly self: PeerId
   /** As proven by the secure channel. */
   readonly remote: PeerId
-  /** Derived from the mesh secret. */
-  readonly key: Uint8Array
+  readonly trust: Trust
   introduce(): Introduction
   /** Called only on the lower ID, once it trusts the other side: should this stream be the link? */
   decide(remote: Introduction): Promise<boolean>
@@ -121,6 +131,12 @@ class Stop extends Error {
 
 const refuse = (code: RefusalCode): Stop => new Stop({ kind: 'refused', code, by: 'us' }, code)
 
+const NO_HEAD: Verdict = {
+  kind: 'failed',
+  detail: 'the member there cannot check the invite now ("mesh status" on it says why)',
+}
+const cannotRedeem = (): Stop => new Stop(NO_HEAD, 'NO_HEAD')
+
 /** One run of the handshake. `verdict` is set when the script has ended. */
 export class Handshake {
   readonly #side: HandshakeSide
@@ -144,27 +160,47 @@ export class Handshake {
   }
 
   async *#dial(next: Next): AsyncGenerator<HandshakeMessage, Introduction> {
-    const { self, remote } = this.#side
-    yield { kind: 'hello', version: PROTOCOL_VERSION, nonce: this.#nonce }
+    const { self, remote, trust } = this.#side
+    const { invite } = trust
+    yield {
+      kind: 'hello',
+      version: PROTOCOL_VERSION,
+      nonce: this.#nonce,
+      ...(invite && { invite: invite.id }),
+    }
     const challenge = await next('challenge')
     if (challenge.version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
-    const proof = (role: string): string => this.#proof(role, self, remote, this.#nonce, challenge.nonce)
-    this.#verify(challenge.proof, proof('listener'))
-    yield { kind: 'proof', proof: proof('dialler'), self: this.#introduce() }
-    return this.#trust((await next('welcome')).self)
+    const meeting = [self, remote, this.#nonce, challenge.nonce]
+    const proves = (secret?: Uint8Array): boolean => isProven(challenge, secret, ['listener', ...meeting])
+    if (!this.#belongs(proves) && !proves(invite?.secret))
+      throw refuse(invite ? 'INVITE_WITHDRAWN' : 'WRONG_SECRET')
+    const proofs = this.#proofs(invite?.secret, ['dialler', ...meeting])
+    yield { kind: 'proof', ...proofs, self: this.#introduce() }
+    return this.#checked((await next('welcome')).self)
   }
 
   async *#listen(next: Next): AsyncGenerator<HandshakeMessage, Introduction> {
-    const { self, remote } = this.#side
-    const hello = await next('hello')
-    if (hello.version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
-    const proof = (role: string): string => this.#proof(role, remote, self, hello.nonce, this.#nonce)
-    yield { kind: 'challenge', version: PROTOCOL_VERSION, nonce: this.#nonce, proof: proof('listener') }
+    const { self, remote, trust } = this.#side
+    const { version, nonce, invite } = await next('hello')
+    if (version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
+    const meeting = [remote, self, nonce, this.#nonce]
+    const ofInvite = (): Uint8Array | undefined =>
+      invite === undefined ? undefined : trust.present && secretOfInvite(trust.present, invite)
+    if (invite !== undefined && trust.present === undefined) throw cannotRedeem()
+    const proofs = this.#proofs(ofInvite(), ['listener', ...meeting])
+    yield { kind: 'challenge', version: PROTOCOL_VERSION, nonce: this.#nonce, ...proofs }
     const answer = await next('proof')
-    this.#verify(answer.proof, proof('dialler'))
-    const trusted = this.#trust(answer.self)
+    const proves = (secret?: Uint8Array): boolean => isProven(answer, secret, ['dialler', ...meeting])
+    if (!this.#belongs(proves)) {
+      if (invite === undefined || !proves(ofInvite())) throw refuse('WRONG_SECRET')
+      const refusal = await trust.redeem(invite, remote, answer.self.name).catch(() => {
+        throw cannotRedeem()
+      })
+      if (refusal !== undefined) throw refuse(refusal)
+    }
+    const introduction = this.#checked(answer.self)
     yield { kind: 'welcome', self: this.#introduce() } // H2
-    return trusted
+    return introduction
   }
 
   async *#run(
@@ -192,30 +228,45 @@ export class Handshake {
     return meshId === undefined ? stated : { ...stated, meshId }
   }
 
-  // H1
-  #proof(
-    role: string,
-    dialler: PeerId,
-    listener: PeerId,
-    diallerNonce: string,
-    listenerNonce: string,
-  ): string {
-    return Buffer.from(mac(this.#side.key, role, dialler, listener, diallerNonce, listenerNonce)).toString(
-      'hex',
-    )
+  /** H5 */
+  #belongs(proves: (secret?: Uint8Array) => boolean): boolean {
+    const { remote, trust } = this.#side
+    const standing = trust.standing(remote)
+    if (standing === 'expelled') throw refuse('EXPELLED')
+    return standing === 'member' || proves(trust.present)
   }
 
-  #verify(given: string, expected: string): void {
-    if (!sameBytes(Buffer.from(given), Buffer.from(expected))) throw refuse('WRONG_SECRET')
+  #proofs(ofInvite: Uint8Array | undefined, about: readonly string[]): Proofs {
+    const secrets = [
+      ...this.#side.trust.secrets.slice(0, MAX_PROVEN_SECRETS),
+      ...(ofInvite ? [ofInvite] : []),
+    ]
+    // A peer that has only an invite proves nothing as a listener, but may be known by its key.
+    const [proof = this.#nonce, ...more] = secrets.map((secret) => proofOf(secret, about))
+    return { proof, ...(more.length > 0 && { more }) }
   }
 
-  #trust(stated: Introduction): Introduction {
+  #checked(stated: Introduction): Introduction {
     if (peerOfBoot(stated.boot) !== this.#side.remote)
       throw new Stop({ kind: 'failed', detail: 'the peer introduced itself as another' }, 'MALFORMED')
     const own = this.#side.introduce().meshId
     if (own !== undefined && stated.meshId !== undefined && own !== stated.meshId) throw refuse('OTHER_MESH')
     return stated
   }
+}
+
+/** `about`: the role, both peer IDs and both nonces (H1). */
+const proofOf = (secret: Uint8Array, about: readonly string[]): string =>
+  Buffer.from(mac(handshakeKey(secret), ...about)).toString('hex')
+
+function isProven(
+  { proof, more = [] }: Proofs,
+  secret: Uint8Array | undefined,
+  about: readonly string[],
+): boolean {
+  if (secret === undefined) return false
+  const expected = Buffer.from(proofOf(secret, about))
+  return [proof, ...more].some((given) => sameBytes(Buffer.from(given), expected))
 }
 
 type Next = <Kind extends HandshakeMessage['kind']>(kind: Kind) => Promise<HandshakeMessage & { kind: Kind }>
@@ -242,6 +293,7 @@ const reader = (incoming: Incoming): Next => {
 
 const rejected = (code: RejectCode): Verdict => {
   if (code === 'DUPLICATE') return { kind: 'duplicate' }
+  if (code === 'NO_HEAD') return NO_HEAD
   if (code === 'MALFORMED') return { kind: 'failed', detail: 'the peer could not read our handshake' }
   return { kind: 'refused', code, by: 'them' }
 }

@@ -3,7 +3,7 @@
 
 import type { Server } from 'node:net'
 import { identify } from '@libp2p/identify'
-import type { Libp2p, Listener, PeerInfo, Transport, Upgrader } from '@libp2p/interface'
+import type { Libp2p, Listener, PeerInfo, Startable, Transport, Upgrader } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
@@ -47,6 +47,8 @@ export interface StartedNode {
   listening(): readonly (readonly Multiaddr[])[]
   /** Connects to one address at once. libp2p's own queue would combine all dials of the same peer. */
   readonly connect: Dial
+  /** Gives the mDNS service another name, if there is one. */
+  renameService(serviceTag: string): Promise<void>
 }
 
 /** The used parts of libp2p's transport manager. */
@@ -68,7 +70,7 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
     ],
     connectionEncrypters: [(components) => inOnePiece(cheaperNoise(components))],
     streamMuxers: [calmYamux],
-    ...(discovery === undefined ? {} : { peerDiscovery: [discovery] }),
+    ...(discovery === undefined ? {} : { peerDiscovery: [discovery.create] }),
     connectionMonitor: { enabled: false },
     connectionManager: {
       ...MANY_CONNECTIONS,
@@ -98,6 +100,7 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
     node,
     listening: () => transports?.getListeners().map((listener) => listener.getAddrs()) ?? [],
     connect: (target, options) => transports!.dial(target, options),
+    renameService: async (serviceTag) => discovery?.rename(serviceTag),
   }
 }
 
@@ -166,9 +169,23 @@ const listenError = (error: unknown, listen: readonly Multiaddr[]): unknown => {
 const mdnsDiscovery = async (init: NonNullable<NodeInit['mdns']>) => {
   const { mdns } = await import('@libp2p/mdns')
   const create = mdns({ serviceTag: init.serviceTag })
-  return (components: Parameters<typeof create>[0]) => {
-    const discovery = create(components)
-    discovery.addEventListener('peer', (event) => init.found(event.detail))
-    return discovery
+  let service: (Startable & { serviceTag: string }) | undefined
+  let renaming = Promise.resolve()
+  return {
+    create: (components: Parameters<typeof create>[0]) => {
+      const discovery = create(components)
+      discovery.addEventListener('peer', (event) => init.found(event.detail))
+      service = discovery as typeof discovery & typeof service // The name is not part of its interface.
+      return discovery
+    },
+    rename: (serviceTag: string): Promise<void> => {
+      renaming = renaming.then(async () => {
+        if (service === undefined || service.serviceTag === serviceTag) return
+        await service.stop()
+        service.serviceTag = serviceTag
+        await service.start()
+      })
+      return renaming
+    },
   }
 }

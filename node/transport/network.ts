@@ -49,8 +49,9 @@ import { Losses } from './links/losses.ts'
 import { type Attempt, Meeting } from './links/meeting.ts'
 import { probe } from './links/probe.ts'
 import { Redialer } from './links/redial.ts'
-import { deriveKeys } from './secret.ts'
+import { deriveKeys, type MeshKeys } from './secret.ts'
 import { Seeds } from './seeds.ts'
+import type { Trust } from './trust.ts'
 import { WarningThrottle } from './warnings.ts'
 
 export const DEFAULT_LISTEN: readonly string[] = ['/ip4/127.0.0.1/tcp/0']
@@ -69,8 +70,8 @@ export interface NetworkOptions extends AddressLists {
    * with the port on which this peer listens.
    */
   readonly announce?: readonly string[]
-  /** 32 bytes, the same on every member. */
-  readonly secret: Uint8Array
+  /** Who belongs to the mesh. Call `useSecret()` and `cutOutsiders()` after a change. */
+  readonly trust: Trust
   /** Undefined until this peer knows its mesh. Peers of different meshes refuse each other once both know theirs. */
   meshId(): string | undefined
   /** Looks for members on the local network. Default false. */
@@ -99,6 +100,8 @@ export class LibP2pNetwork implements Network {
   readonly #listener: NetworkListener
   readonly #node: Libp2p
   readonly #listening: StartedNode['listening']
+  readonly #renameService: StartedNode['renameService']
+  #renaming: Promise<void> | undefined
   readonly #gossip: Gossip
   readonly #gate: Gate
   readonly #links: LinkTable
@@ -119,7 +122,7 @@ export class LibP2pNetwork implements Network {
     listen: readonly Multiaddr[],
     listener: NetworkListener,
   ): Promise<LibP2pNetwork> {
-    const keys = deriveKeys(options.secret)
+    const keys = keysOf(options.trust)
     // The gossip comes before libp2p, which needs it. It reports to the network, which in turn needs libp2p.
     let network: LibP2pNetwork | undefined
     const gossip = new Gossip({
@@ -151,7 +154,7 @@ export class LibP2pNetwork implements Network {
           }
         : {}),
     })
-    network = new LibP2pNetwork(options, listener, started, gossip, gate, keys.handshake)
+    network = new LibP2pNetwork(options, listener, started, gossip, gate)
     await network.#meeting.listen()
     return network
   }
@@ -159,15 +162,15 @@ export class LibP2pNetwork implements Network {
   private constructor(
     options: NetworkOptions,
     listener: NetworkListener,
-    { node, listening, connect }: StartedNode,
+    { node, listening, connect, renameService }: StartedNode,
     gossip: Gossip,
     gate: Gate,
-    handshakeKey: Uint8Array,
   ) {
     this.#options = options
     this.#listener = listener
     this.#node = node
     this.#listening = listening
+    this.#renameService = renameService
     this.#gossip = gossip
     this.#gate = gate
     this.self = peerId(node.peerId.toString())
@@ -184,7 +187,7 @@ export class LibP2pNetwork implements Network {
       connect,
       links: this.#links,
       self: this.self,
-      key: handshakeKey,
+      trust: options.trust,
       boot: () => options.boot(),
       introduce: () => {
         const meshId = options.meshId()
@@ -321,6 +324,24 @@ export class LibP2pNetwork implements Network {
     if (link?.boot === boot) link.close({ kind: 'local', detail: 'the link carried nothing any more' })
   }
 
+  /** This peer has a new secret, from which the names of gossip and mDNS follow. */
+  useSecret(): void {
+    if (this.#stopped !== undefined) return
+    const keys = keysOf(this.#options.trust)
+    this.#gossip.useKeys(keys)
+    this.#renaming = this.#renameService(keys.serviceTag).catch((error: unknown) => {
+      this.#options.logger?.warn({ error }, 'mDNS did not start again')
+    })
+  }
+
+  /** The secret is over. Ends links and handshakes with all who are no members, because they may have got in by it. */
+  cutOutsiders(): void {
+    const end: StreamEnd = { kind: 'local', detail: 'the peer is no member' }
+    const isOutsider = (peer: PeerId): boolean => this.#options.trust.standing(peer) !== 'member'
+    this.#meeting.abortAll(end, isOutsider)
+    for (const link of this.#links.all()) if (isOutsider(link.peer)) link.close(end)
+  }
+
   /** `boot()` has changed. Ends every link at once. Peers then meet the new boot over the existing connections. */
   reboot(): void {
     const end: StreamEnd = { kind: 'local', detail: 'this peer starts a new boot' }
@@ -355,7 +376,7 @@ export class LibP2pNetwork implements Network {
       await link.stream.flush(STOP_FLUSH_MS)
       await link.verify(STOP_FLUSH_MS)
     })
-    await Promise.all([...farewells, this.#meeting.farewells()])
+    await Promise.all([...farewells, this.#meeting.farewells(), this.#renaming])
     this.#gossip.stop()
     this.#meeting.stop()
     const stopped = Promise.resolve(this.#node.stop()).catch((error: unknown) => {
@@ -449,6 +470,9 @@ export class LibP2pNetwork implements Network {
     return `peer ${link.remote.name || link.peer} (${link.peer})`
   }
 }
+
+/** A peer that has only an invite uses names that nobody shares, until it has the secret. */
+const keysOf = ({ secrets, invite }: Trust): MeshKeys => deriveKeys(secrets[0] ?? invite!.secret)
 
 const within = async <Value>(value: Promise<Value>, ms: number, late: () => Error): Promise<Value> => {
   const timeout = Promise.withResolvers<never>()

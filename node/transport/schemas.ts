@@ -37,6 +37,7 @@ import type {
   IssuedCommand,
   JournalEnd,
   PeerEntry,
+  SecretId,
 } from '../../mesh/registry/types.ts'
 import { MAX_AMOUNT } from '../../mesh/resources.ts'
 import type { ServiceFrame } from '../ports.ts'
@@ -49,6 +50,8 @@ const MANY = 1_000_000
 const peer = text<PeerId>(MAX_ID, 1)
 const store = text<StoreId>(MAX_ID, 1)
 const log = text<LogKey>(MAX_ID, 1)
+const id = text(MAX_ID, 1)
+const secret = object<SecretId>({ id, n: count })
 const anyKeyId = text(MAX_ID, 1)
 const keyId = optional(anyKeyId)
 const previousKeyIds = optional(list(anyKeyId, MAX_PREVIOUS_KEYS))
@@ -159,6 +162,11 @@ export const commands: Variants<Command, 'kind'> = {
   },
   leaving: { peer, boot },
   left: { peer, boot },
+  invite: { id, uses: count, at: number, endsAt: number },
+  redeem: { id, peer, name, at: number },
+  withdraw: { id },
+  rotate: { secret, graceEndsAt: number },
+  expel: { peer, at: number, secret, graceEndsAt: number },
   open: { journal: log, boot, class: journalClass, keepers },
   close: { journal: log, length: count },
   retire: { journals: list(log, MANY) },
@@ -251,6 +259,10 @@ const notDone = object<CommandResult & { ok: false }>({
     'not-leaving',
     'no-keepers',
     'needs-upgrade',
+    'expelled',
+    'unknown-invite',
+    'invite-used',
+    'invite-expired',
   ),
   detail: longText,
 })

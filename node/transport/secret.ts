@@ -53,8 +53,16 @@ export const writeSecretFile = (path: string, secret: Uint8Array): Promise<void>
 const derive = (secret: Uint8Array, label: string): Buffer =>
   createHmac('sha256', secret).update(`actor-mesh/1 ${label}`).digest()
 
+export const handshakeKey = (secret: Uint8Array): Uint8Array => derive(secret, 'handshake')
+
+/** Names a secret, and reveals nothing of it. */
+export const idOfSecret = (secret: Uint8Array): string => derive(secret, 'id').toString('hex').slice(0, 32)
+
+/** The secret of an invite. Every member can compute it, so the registry needs only the ID. */
+export const secretOfInvite = (secret: Uint8Array, id: string): Uint8Array =>
+  new Uint8Array(derive(secret, `invite ${id}`))
+
 export interface MeshKeys {
-  readonly handshake: Uint8Array
   readonly gossip: Uint8Array
   /** Name of the gossip topic. */
   readonly topic: string
@@ -66,7 +74,6 @@ export const deriveKeys = (secret: Uint8Array): MeshKeys => {
   if (secret.length !== SECRET_BYTES)
     throw new TransportError('BAD_SECRET', `a mesh secret is ${SECRET_BYTES} bytes, not ${secret.length}`)
   return {
-    handshake: derive(secret, 'handshake'),
     gossip: derive(secret, 'gossip'),
     topic: `actor-mesh/1/${derive(secret, 'topic').toString('hex').slice(0, 32)}`,
     serviceTag: `_am-${derive(secret, 'mdns').toString('hex').slice(0, 20)}._udp.local`,

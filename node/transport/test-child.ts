@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto'
 import { bootId } from '../../mesh/ids.ts'
 import { createIdentity, peerIdOf } from './identity.ts'
 import { startNetwork } from './network.ts'
+import { trustIn } from './test-peers.ts'
 
 const identity = await createIdentity()
 const boot = bootId(peerIdOf(identity), randomBytes(16).toString('hex'))
@@ -12,7 +13,7 @@ const network = await startNetwork(
   {
     identity,
     boot: () => boot,
-    secret: Buffer.from(process.argv[2] as string, 'hex'),
+    trust: trustIn(Buffer.from(process.argv[2] as string, 'hex')),
     meshId: () => undefined,
     name: 'child',
   },

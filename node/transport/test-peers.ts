@@ -8,6 +8,7 @@ import type { MeshMessage } from '../../mesh/messages.ts'
 import type { ServiceFrame } from '../ports.ts'
 import { createIdentity, type Identity, peerIdOf } from './identity.ts'
 import { type LibP2pNetwork, type NetworkOptions, startNetwork } from './network.ts'
+import type { Trust } from './trust.ts'
 
 export type Heard =
   | { readonly kind: 'connected'; readonly peer: PeerId; readonly boot: BootId }
@@ -45,7 +46,17 @@ export class TestPeer {
 
 export const secretOf = (text: string): Uint8Array => Buffer.alloc(32, text)
 
-export type PeerOptions = Partial<Omit<NetworkOptions, 'boot'>>
+/** Trusts whoever has that secret, and nobody else. */
+export const trustIn = (secret: Uint8Array): Trust => ({
+  secrets: [secret],
+  present: secret,
+  invite: undefined,
+  standing: () => 'stranger',
+  redeem: async () => 'INVITE_WITHDRAWN',
+  expelledBy: () => {},
+})
+
+export type PeerOptions = Partial<Omit<NetworkOptions, 'boot'>> & { readonly secret?: Uint8Array }
 
 export class Peers {
   readonly #peers: TestPeer[] = []
@@ -57,7 +68,7 @@ export class Peers {
     const first = bootId(peerIdOf(identity), randomBytes(16).toString('hex'))
     const network = await startNetwork(
       {
-        secret: secretOf('a'),
+        trust: trustIn(options.secret ?? secretOf('a')),
         meshId: () => undefined,
         name: 'test',
         ...options,

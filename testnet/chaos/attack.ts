@@ -41,7 +41,9 @@ export class Attacker {
   /** Begins a fault and lets it end by itself; resolves when it has begun. */
   async attack(planned: PlannedFault, chooseFor: Choose = choose(planned.kind)): Promise<void> {
     const net = this.#net
-    const target = { net, views: await net.views(), away: this.#away }
+    const views = await net.views()
+    const isReplacing = this.#attacks.some((each) => each.isReplacing)
+    const target = { net, views, away: this.#away, isReplacing }
     const attack = chooseFor(target, planned.draws)
     const { kind } = planned
     const unable = typeof attack === 'string' ? attack : this.#unable([...this.#attacks, attack])

@@ -12,7 +12,7 @@ import type { Testnet } from '../testnet.ts'
 import { answering, isWhole } from '../view.ts'
 import { LINK_FAULTS } from './link-faults.ts'
 import type { FaultKind } from './plan.ts'
-import { type Attack, at, type Choose, headOf, hostsOf, one, running, spare } from './target.ts'
+import { type Attack, at, type Choose, headOf, hostsOf, one, others, running, spare } from './target.ts'
 
 /** A fault that happened, or why it did not. */
 export interface FaultRecord {
@@ -43,6 +43,38 @@ async function startAll(net: Testnet, peers: readonly number[]): Promise<void> {
   await Promise.all(
     peers.filter((peer) => net.peer(peer).state.kind === 'stopped').map((peer) => net.start(peer)),
   )
+}
+
+/** A peer goes for good, and a new one takes its place (X3). */
+const replaced =
+  (remove: (net: Testnet, peer: number) => Promise<void>): Choose =>
+  (target, draws) => {
+    if (target.away.size > 0) return 'another fault is under way'
+    if (!answering(target.views).every(({ seen }) => isWhole(seen))) return 'copies are being restored'
+    const peer = at(running(target), draws[0]!)
+    if (peer === undefined) return 'no peer is running'
+    return {
+      peers: [peer],
+      isReplacing: true,
+      begin: (net) => remove(net, peer),
+      end: async (net) => void (await net.restart(peer, { wipe: true })),
+    }
+  }
+
+/** Asks one peer after the other, because later faults may hit each of them. */
+async function expelled(net: Testnet, peer: number): Promise<void> {
+  let failure: unknown
+  for (const by of others(net, [peer])) {
+    try {
+      await net.expel(by, peer)
+      return
+    } catch (error) {
+      failure = error
+      // An earlier attempt has taken effect, but its peer may have ended with the new secret.
+      if ((error as { code?: string }).code === 'NOT_NEEDED') return await net.rotateSecret(by)
+    }
+  }
+  throw failure
 }
 
 const CHOOSE: Readonly<Record<FaultKind, Choose>> = {
@@ -81,18 +113,12 @@ const CHOOSE: Readonly<Record<FaultKind, Choose>> = {
     begin: (net) => net.leave(peer),
     end: (net) => startAll(net, [peer]),
   })),
-  wipe: (target, draws) => {
-    if (target.away.size > 0) return 'another fault is under way'
-    if (!answering(target.views).every(({ seen }) => isWhole(seen))) return 'copies are being restored'
-    const peer = at(running(target), draws[0]!)
-    if (peer === undefined) return 'no peer is running'
-    return {
-      peers: [peer],
-      begin: (net) => net.kill(peer),
-      end: async (net) => {
-        if (net.peer(peer).state.kind === 'stopped') await net.start(peer, { wipe: true })
-      },
-    }
+  wipe: replaced((net, peer) => net.kill(peer)),
+  expel: replaced(expelled),
+  rotate: (target, draws) => {
+    if (target.isReplacing) return 'a new peer is about to join with the secret'
+    // Other faults may leave the mesh without a head, and then it keeps its secret.
+    return one((peer) => ({ during: (net) => net.rotateSecret(peer).catch(() => {}) }))(target, draws)
   },
   'disk-full': (target, draws) => {
     if (!canFillDisk()) return 'this system has no prlimit, with which it is done'

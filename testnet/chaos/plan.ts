@@ -21,6 +21,8 @@ export const FAULT_KINDS = [
   'delay',
   'throttle',
   'reset',
+  'rotate',
+  'expel',
 ] as const
 /** All faults, including those that need a network namespace. */
 export const NETNS_FAULT_KINDS = [...FAULT_KINDS, 'packet-loss', 'bridge', 'ring', 'grey', 'flap'] as const
@@ -44,6 +46,8 @@ const SHAPES: Readonly<Record<FaultKind, { weight: number; shortest: number; lon
   delay: { weight: 1, shortest: 1000, longest: 8000 },
   throttle: { weight: 0.7, shortest: 1000, longest: 8000 },
   reset: { weight: 1, shortest: 200, longest: 2000 },
+  rotate: { weight: 1, shortest: 100, longest: 500 },
+  expel: { weight: 0.7, shortest: 500, longest: 4000 },
   'packet-loss': { weight: 2, shortest: 1000, longest: 12_000 },
   bridge: { weight: 1, shortest: 2000, longest: 12_000 },
   ring: { weight: 0.5, shortest: 2000, longest: 12_000 },

@@ -37,7 +37,9 @@ export async function stage(
   await prepare?.(net)
   await net.waitUntil(
     'every actor has its copies, and somebody can be hit',
-    (views) => isAtRest(views) && typeof choose({ net, views, away: new Set() }, draws) !== 'string',
+    (views) =>
+      isAtRest(views) &&
+      typeof choose({ net, views, away: new Set(), isReplacing: false }, draws) !== 'string',
     WHOLE_MS,
   )
   await attacker.attack({ kind, at: 0, lastsMs, draws }, choose)

@@ -11,6 +11,8 @@ export interface Target {
   readonly views: readonly PeerView[]
   /** Peers that another fault has stopped or cut off. */
   readonly away: ReadonlySet<number>
+  /** Another fault ends with a new peer. */
+  readonly isReplacing: boolean
 }
 
 /** A fault that has chosen its peers and is ready to begin. */
@@ -18,6 +20,8 @@ export interface Attack {
   readonly peers: readonly number[]
   /** The links that it changes. If they change while it lasts, `begin` receives the function that reports it. */
   readonly links?: readonly LinkChange[]
+  /** It ends with a new peer, which joins with the secret. */
+  readonly isReplacing?: true
   begin?(net: Testnet, linksChanged: () => void): Promise<void> | void
   /** Runs during the fault, or longer. The record says how long. */
   during?(net: Testnet): Promise<unknown>

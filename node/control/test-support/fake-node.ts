@@ -204,6 +204,10 @@ export class FakeNode implements MeshNode {
     return { type, name, answers: true, sentences, advice: ['Start 1 more peer.'], status: FAKE_ACTORS[0]! }
   }
   invite = (): Promise<string> => Promise.resolve('mesh1-fake-invite')
+  invites = (): readonly never[] => []
+  withdrawInvite = (): never => notFaked()
+  rotateSecret = (): never => notFaked()
+  expel = (): never => notFaked()
   async createActor(
     type: string | ActorClass,
     name: string,
@@ -260,4 +264,8 @@ export class FakeNode implements MeshNode {
     all[event] ??= new Set()
     return all[event]
   }
+}
+
+function notFaked(): never {
+  throw new Error('cli/membership.test.ts tries this with real nodes')
 }

@@ -25,6 +25,7 @@ import {
   HANDSHAKE_TIMEOUT_MS,
   VERIFY_TIMEOUT_MS,
 } from '../limits.ts'
+import type { Trust } from '../trust.ts'
 import { type Dial, Dialler } from './dialling.ts'
 import { FramedStream, type StreamEnd } from './framed-stream.ts'
 import { Link, type LinkEvents } from './link.ts'
@@ -41,7 +42,7 @@ export interface MeetingInit {
   readonly connect: Dial
   readonly links: LinkTable
   readonly self: PeerId
-  readonly key: Uint8Array
+  readonly trust: Trust
   boot(): BootId
   introduce(): Omit<Introduction, 'boot'>
   readonly events: LinkEvents
@@ -96,9 +97,9 @@ export class Meeting {
     return attempt
   }
 
-  /** Ends all running handshakes. */
-  abortAll(end: StreamEnd): void {
-    for (const stream of [...this.#shaking.keys()]) stream.close(end)
+  /** Ends running handshakes: all, or those with certain peers. */
+  abortAll(end: StreamEnd, isMeant = (_peer: PeerId): boolean => true): void {
+    for (const [stream, peer] of [...this.#shaking]) if (isMeant(peer)) stream.close(end)
   }
 
   /** Resolves when refused peers have read the reason, or took too long (M2). */
@@ -185,7 +186,7 @@ export class Meeting {
     role: 'dial' | 'listen',
     timeoutMs: number,
   ): Promise<Verdict> {
-    const { links, self, key } = this.#init
+    const { links, self } = this.#init
     const peer = peerId(connection.remotePeer.toString())
     const framed = new FramedStream(stream)
     if (this.#stopped) framed.close({ kind: 'local', detail: 'this peer is stopping' })
@@ -195,8 +196,8 @@ export class Meeting {
     const side = {
       self,
       remote: peer,
-      key,
-      // handshake H2: asked only once the other side has proven the secret.
+      trust: this.#init.trust,
+      // handshake H2: asked only once the other side has shown that it belongs.
       introduce: () => {
         trust(connection)
         return { ...this.#init.introduce(), boot: localBoot }
@@ -229,6 +230,7 @@ export class Meeting {
     release?.()
     if (verdict.kind === 'failed') this.#init.debug(`handshake with ${peer}: ${verdict.detail}`)
     if (verdict.kind === 'refused') {
+      if (verdict.code === 'EXPELLED' && verdict.by === 'them') this.#init.trust.expelledBy(peer)
       this.#init.refused(
         peer,
         verdict.code,

@@ -1,0 +1,55 @@
+// `mesh expel`: removes a peer from the mesh for good, and says what it still knows.
+
+import type { ExpelOutcome } from '../node/api/membership.ts'
+import { argument, type CommandSpec } from './helpers/command.ts'
+import { wrap } from './helpers/output.ts'
+import { type GraceOptions, graceOption, namesOf, rotationText } from './rotate.ts'
+
+interface Options extends GraceOptions {
+  readonly force: boolean
+}
+
+export const expelCommand: CommandSpec = {
+  usage: 'expel <peer>',
+  summary: 'Remove a peer from the mesh for good.',
+  details:
+    '<peer> is a name or an ID; the peer may be running, lost or gone. Every member cuts its link to it, its actors are recovered, and its copies are replaced. The mesh also gets a new secret, as by "mesh rotate". This cannot be undone: the machine can only join as a new peer.',
+  options: (command) => {
+    graceOption(command).option(
+      '--force',
+      'do it even if some log then lacks a majority of its keepers',
+      false,
+    )
+  },
+  async run(run) {
+    const { dataDir, grace, force } = run.options<Options>()
+    const options = { force, ...(grace !== undefined && { graceMs: grace }) }
+    const outcome = await run.services.control(dataDir).expel(argument(run, 0), options)
+    run.print(outcome, () => describe(outcome, dataDir))
+    return undefined
+  },
+}
+
+function describe(outcome: ExpelOutcome, dataDir: string): string {
+  const { peer, invited, isEncrypted, away, left } = outcome
+  const states = isEncrypted
+    ? 'encrypted states of actors. If it had the encryption key, it can read them: change that key'
+    : 'states, arguments and results of actors, unencrypted. Change the passwords and tokens in them'
+  const absent = [...away, ...left]
+  const remains = [
+    `Its disk has the names of all actors, the addresses of the peers, and ${states}.`,
+    ...(absent.length > 0
+      ? [`Until they have met another member, these peers still trust it: ${namesOf(absent)}.`]
+      : []),
+    ...(invited.length > 0 ? [`It invited these peers, which stay members: ${namesOf(invited)}.`] : []),
+    'Look at "mesh members": it may have let others in while it was a member.',
+  ]
+  return [
+    wrap(
+      `${peer.name} is expelled. The mesh recovers its actors and replaces its copies; "mesh wait --for replicas-ok" waits for that.`,
+    ),
+    rotationText(outcome, dataDir),
+    '\nWhat remains:\n',
+    ...remains.map((line) => wrap(line, '  ', '- ')),
+  ].join('')
+}

@@ -1,0 +1,58 @@
+// `mesh invite`, `invites`, `rotate` and `expel`, against real nodes.
+
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { expect, onTestFinished, test } from 'vitest'
+import { createNode, type MeshNode } from '../node/index.ts'
+import { cli } from './test-support/run-cli.ts'
+
+test('a peer is invited, the secret is changed, and a peer is expelled', async () => {
+  const dir = mkdtempSync(join(tmpdir(), 'membership-'))
+  const nodes: MeshNode[] = []
+  onTestFinished(async () => {
+    await Promise.all(nodes.map((node) => node.close()))
+    rmSync(dir, { recursive: true })
+  })
+  const start = async (name: string, invite?: string): Promise<void> => {
+    const options = { dataDir: join(dir, name), name, control: true, logger: pino({ level: 'silent' }) }
+    nodes.push(await createNode({ ...options, ...(invite && { invite }) }))
+  }
+  const mesh = (on: string, ...argv: string[]) => cli([...argv, '--data-dir', join(dir, on)])
+  const invite = async (on: string, ...argv: string[]): Promise<string> =>
+    JSON.parse((await mesh(on, 'invite', '--json', ...argv)).out).invite
+  await start('a')
+  await start('b', await invite('a'))
+  const ofB = await invite('b', '--uses', '3', '--expires', '2h')
+  await start('c', ofB)
+  await start('d', ofB)
+  const id = ofB.slice(6, 14)
+  expect((await mesh('d', 'invites')).out).toMatch(
+    new RegExp(`\n${id} +open +2 of 3 +1 h 59 min +b +c, d\n$`),
+  )
+  expect(JSON.parse((await mesh('d', 'invites', '--all', '--json')).out)).toHaveLength(2)
+  expect(await mesh('a', 'invites', '--withdraw', id)).toMatchObject({ code: 0 })
+  expect((await mesh('a', 'invites')).out).toContain('no open invite')
+  for (const argv of [
+    ['invites', '--withdraw', id],
+    ['invite', '--expires', '30'],
+    ['expel', 'a'],
+    ['expel', 'x'],
+  ])
+    expect(await mesh('a', ...argv), argv.join(' ')).toMatchObject({ code: 2, out: '' })
+
+  await nodes[3]!.leave()
+  expect((await mesh('a', 'rotate', '--grace', '1d')).out).toMatch(
+    /has a new secret.*can return without an invite until \S+: d\./s,
+  )
+  const said = (await mesh('a', 'expel', 'b')).out.replaceAll(/\s+/g, ' ')
+  for (const words of [
+    'b is expelled',
+    'actors, unencrypted',
+    'still trust it: d.',
+    'which stay members: c, d.',
+  ])
+    expect(said).toContain(words)
+  await nodes[1]!.closed
+})

@@ -1,0 +1,107 @@
+// An expelled peer that goes on as if nothing had happened. The simulated network cuts no link, so the protocol alone
+// has to keep it out (access X2, X4).
+
+import { describe, expect, test } from 'vitest'
+import { type PeerId, peerOfBoot } from '../mesh/ids.ts'
+import { type Stage, stage } from './stage.ts'
+
+function expel(on: Stage, by: PeerId, peer: PeerId): void {
+  const secret = { id: 'next', n: 1 }
+  on.driver(by)
+    .command({ kind: 'expel', peer, at: 0, secret, graceEndsAt: 0 })
+    .catch(() => {})
+}
+
+/** Nothing of the peer is in use, and all others have writes acknowledged. */
+async function isWithout(on: Stage, peer: PeerId): Promise<void> {
+  const others = [...on.mesh.peers.values()].filter(({ id }) => id !== peer)
+  await on.mesh.until('the mesh does without it', () =>
+    others.every(({ driver }) => {
+      const { boots, journals, access } = driver.registry!
+      const open = [...journals.values()].filter(({ status }) => status.kind === 'open')
+      const keepers = [driver.pointer!, ...open].flatMap((log) => log.keepers)
+      return (
+        access.expelled.length === 1 &&
+        driver.head() !== peer &&
+        keepers.every((keeper) => keeper.peer !== peer) &&
+        [...boots.values()].every(({ boot, status }) => status === 'dead' || peerOfBoot(boot) !== peer)
+      )
+    }),
+  )
+  const since = on.mesh.clock.now
+  await on.mesh.until('all others write', () =>
+    others.every((each) => (on.oracle.lastWrite.get(each) ?? 0) > since),
+  )
+  on.sound()
+}
+
+describe.each([1, 2, 3])('access X2 X4, seed %d', (seed) => {
+  test.each([
+    ['a keeper of three', 3, false],
+    ['the head of three', 3, true],
+    ['the head of five', 5, true],
+  ])('%s is expelled, and tries to return', async (_who, size, isHead) => {
+    const on = await stage(seed, size)
+    const [peer, by] = isHead ? on.ids : on.ids.toReversed()
+    const began = on.mesh.clock.now
+    expel(on, by!, peer!)
+    await isWithout(on, peer!)
+    expect(on.mesh.clock.now - began).toBeLessThan(6000)
+    on.mesh.kill(peer!)
+    await on.start(peer!)
+    const told: string[] = []
+    on.seen.push((_from, to, { kind }) => to === peer && told.push(kind))
+    await on.mesh.clock.run(10_000)
+    expect(told).toEqual([])
+    expect(
+      on
+        .driver(by!)
+        .members()
+        .find((member) => member.peer === peer)?.liveness,
+    ).toBe('left')
+    await isWithout(on, peer!)
+  })
+
+  test('the head ends in the middle of an expulsion', async () => {
+    const on = await stage(seed, 5)
+    const { head } = on
+    const [peer, by] = on.ids.toReversed()
+    on.seen.push((from, _to, message) => {
+      const isAppend = message.kind === 'app' && message.class === 'registry' && message.proofs.length > 0
+      if (from === head && isAppend) on.mesh.clock.set(seed, () => on.mesh.kill(head))
+    })
+    expel(on, by!, peer!)
+    await on.mesh.until('the head has ended', () => !on.mesh.peers.has(head))
+    await isWithout(on, peer!)
+  })
+})
+
+test('access X4: a member that has not heard of the expulsion relays no command of an outsider into the mesh', async () => {
+  const on = await stage(4, 5)
+  const { head } = on
+  const [peer, unaware] = on.ids.toReversed()
+  const stranger = on.mesh.name(9)
+  const { network } = on.mesh
+  network.fate = (from, _to, { kind }) =>
+    from === stranger && (kind === 'cmd' || kind === 'relay') ? 'lost' : 0
+  await on.start(stranger)
+  await on.mesh.clock.run(2000)
+  network.fate = (from, to, { kind }) =>
+    (kind === 'records' && to === unaware) || (from === stranger && kind !== 'pong') ? 'lost' : 0
+  expel(on, head, peer!)
+  await on.mesh.until('it is expelled', () => on.registry.access.expelled.length === 1)
+  const { boot } = on.driver(stranger)
+  const issued = {
+    boot,
+    n: 1,
+    floor: 1,
+    command: { kind: 'invite', id: 'in', uses: 1, at: 0, endsAt: 1 },
+  } as const
+  let isRelayed = false
+  on.seen.push((_from, to, message) => {
+    isRelayed ||= to === head && message.kind === 'relayed' && message.from === stranger
+  })
+  on.driver(unaware!).message(stranger, boot, { kind: 'relay', to: head, message: { kind: 'cmd', issued } })
+  await on.mesh.clock.run(500)
+  expect([isRelayed, on.registry.access.invites]).toEqual([true, []])
+})
