@@ -148,6 +148,20 @@ test('a renamed data directory leads to its own node, not to a new one under the
   expect(node.asked).toEqual(['leave'])
 })
 
+test.each(['short', 'long'.repeat(25)])(
+  'serve S4: a node whose directory was renamed leaves the socket of its successor alone: %s',
+  async (name) => {
+    const dir = dataDir(name)
+    const { server } = await serve(dir)
+    renameSync(dir, dataDir())
+    mkdirSync(dir)
+    await serve(dir)
+    await server.close()
+    expect(readLocation(dir)).toBeDefined()
+    expect((await new ControlClient(dir).status()).name).toBe('shop-1')
+  },
+)
+
 test('serve S3: a leave that closes the server is answered', async () => {
   const { node, server, client } = await serve()
   node.onLeave = () => server.close()

@@ -27,10 +27,14 @@ const content = object<ControlLocation & { readonly directory: string }>({
   directory: text(),
 })
 
-/** The same for all paths that lead to a directory, and another one for its copy. */
-function identityOf(dataDir: string): string {
-  const { dev, ino } = statSync(dataDir, { bigint: true })
-  return `${dev}:${ino}`
+/** The same for all paths that lead to a file or directory, and another one for its copy. Undefined if none leads there. */
+export function identityOf(path: string): string | undefined {
+  try {
+    const { dev, ino } = statSync(path, { bigint: true })
+    return `${dev}:${ino}`
+  } catch {
+    return undefined
+  }
 }
 
 const file = (dataDir: string): string => join(dataDir, 'control.json')

@@ -2,13 +2,16 @@
 //
 //  S1 the socket never exists with a wider mode than 0600
 //  S2 a live socket is never taken over: only a socket on which nobody answers is removed
-//  S3 closing never waits for a request, because `leave` is a request that closes the node and this server
+//  S3 closing never waits for a request, because `leave` is a request that closes the node and this server too
+//  S4 closing removes only this server's socket: after a rename of the directory, its path can lead to another one
 
-import { chmodSync, rmSync } from 'node:fs'
+import { randomBytes } from 'node:crypto'
+import { chmodSync, renameSync } from 'node:fs'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { createConnection } from 'node:net'
+import { dirname, join } from 'node:path'
 import { type Reader, WrongShape } from '../../checkpoint/shapes.ts'
-import { chooseSocketPath, readLocation, removeLocation, writeLocation } from './location.ts'
+import { chooseSocketPath, identityOf, readLocation, removeLocation, writeLocation } from './location.ts'
 import { errorToWire, MAX_BODY_BYTES } from './wire.ts'
 
 export interface ControlServer {
@@ -51,14 +54,17 @@ export async function serve(
   if (old !== undefined && (await answers(old))) throw inUse()
   if (old !== undefined) removeLocation(directory, old) // S2: left behind by a kill
   const socket = chooseSocketPath(directory)
-  rmSync(socket, { force: true })
   const server = createServer((request, response) => void respond(routes, request, response))
-  await listen(server, socket)
+  // S4: a closing server removes the path on which it began to listen, whoever has it by then.
+  const first = join(dirname(socket), `.${randomBytes(4).toString('hex')}`)
+  await listen(server, first)
+  renameSync(first, socket)
+  const own = identityOf(socket)
   writeLocation(directory, { socket, pid: process.pid, startedAt: Date.now() })
 
   let closing: Promise<void> | undefined
   const close = async (): Promise<void> => {
-    removeLocation(directory, socket)
+    if (identityOf(socket) === own) removeLocation(directory, socket) // S4
     server.close() // not awaited: S3
     server.closeIdleConnections()
     server.unref()
