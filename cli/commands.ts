@@ -13,6 +13,7 @@ import { explainCommand } from './explain.ts'
 import { forkCommand } from './fork.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { historyCommand } from './history.ts'
+import { initCommand } from './init.ts'
 import { inviteCommand } from './invite.ts'
 import { invitesCommand } from './invites.ts'
 import { killCommand } from './kill.ts'
@@ -34,6 +35,7 @@ import { waitCommand } from './wait.ts'
 
 export const COMMANDS: readonly CommandSpec[] = [
   nodeCommand,
+  initCommand,
   inviteCommand,
   invitesCommand,
   statusCommand,

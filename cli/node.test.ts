@@ -241,6 +241,21 @@ test('an encryption key is taken from a file that only its owner can read', asyn
   expect((await cli(['node', '--encryption-key-file', 'none'], { cwd })).err).toContain('there is no file')
 })
 
+test('a secret of another user may be readable by its group, as Kubernetes and systemd provide it', async () => {
+  const cwd = tempDir()
+  const file = join(cwd, 'file')
+  writeFileSync(file, '5e'.repeat(32))
+  const user = vi.spyOn(process, 'getuid').mockReturnValue(process.getuid!() + 1)
+  onTestFinished(() => user.mockRestore())
+  chmodSync(file, 0o440)
+  const { run } = await started(['--encryption-key-file', file, '--secret-file', file])
+  expect(run.out()).not.toContain('warning')
+  for (const mode of [0o460, 0o444]) {
+    chmodSync(file, mode)
+    expect((await cli(['node', '--encryption-key-file', file])).code).toBe(2)
+  }
+})
+
 test('an invite comes from the environment, a file or standard input; as an argument it causes a warning', async () => {
   const cwd = tempDir()
   writeFileSync(join(cwd, 'bare'), 'mesh1-a\n', { mode: 0o600 })

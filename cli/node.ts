@@ -1,6 +1,5 @@
 // `mesh node`: founds a mesh or joins one, and runs until it is stopped.
 
-import { existsSync, readFileSync, statSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { Option } from 'commander'
 import type { ActorClasses } from '../node/api/actor.ts'
@@ -14,6 +13,7 @@ import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
 import { startText } from './helpers/node-text.ts'
 import { parseAddress, parseDuration, parseLabels, parseResources } from './helpers/parse.ts'
+import { readKeys, readSecret } from './helpers/secret-files.ts'
 import { untilStopped } from './helpers/shutdown.ts'
 
 interface Options extends CommonOptions {
@@ -168,35 +168,6 @@ async function inviteOf({ invite, inviteFile }: Options, io: Io, log: NodeLog): 
   if (text.trim() === '') throw new UsageError('--invite-file: the first line of standard input is empty')
   // The whole command that `mesh invite` prints will do, too.
   return /^MESH_INVITE=(\S+)/.exec(text)?.[1] ?? text
-}
-
-/** Refuses a key that other users can read, because it protects nothing. Other users may read the secret if they are members. */
-function readKeys(file: string): { key: string; previous: string[] } {
-  const [key = '', ...previous] = readTextFile('--encryption-key-file', file).trim().split(/\s+/)
-  if ((statSync(file).mode & 0o077) !== 0 && process.platform !== 'win32')
-    throw new UsageError(
-      `--encryption-key-file: others on this machine can read ${file}: run "chmod 600 ${file}"`,
-    )
-  return { key, previous }
-}
-
-function readTextFile(flag: string, file: string): string {
-  if (!existsSync(file)) throw new UsageError(`${flag}: there is no file ${file}`)
-  let text: string
-  try {
-    text = readFileSync(file, 'utf8').trim()
-  } catch (error) {
-    throw new UsageError(`${flag}: cannot read ${file}: ${(error as Error).message}`)
-  }
-  if (text === '') throw new UsageError(`${flag}: ${file} is empty`)
-  return text
-}
-
-function readSecret(flag: string, file: string, log: NodeLog): string {
-  const secret = readTextFile(flag, file)
-  if ((statSync(file).mode & 0o077) !== 0)
-    log.command.warn(`others on this machine can read ${file}: run "chmod 600 ${file}"`)
-  return secret
 }
 
 function reportStart(

@@ -4,7 +4,6 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { onTestFinished } from 'vitest'
-import type { NodeOptions } from '../../node/api/node.ts'
 import { ControlClient } from '../../node/control/client.ts'
 import { startControlServer } from '../../node/control/server.ts'
 import { FakeNode } from '../../node/control/test-support/fake-node.ts'
@@ -28,7 +27,7 @@ export interface CliSetup {
   /** The first line of standard input. */
   readonly input?: string
   readonly cwd?: string
-  readonly createNode?: (options: NodeOptions) => Promise<FakeNode>
+  readonly createNode?: Services['createNode']
 }
 
 export function tempDir(): string {

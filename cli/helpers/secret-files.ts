@@ -1,0 +1,40 @@
+// Reads the files that flags name: secrets, invites and keys.
+
+import { existsSync, readFileSync, statSync } from 'node:fs'
+import { UsageError } from './errors.ts'
+import type { NodeLog } from './node-log.ts'
+
+/** Refuses a key that other users can read, because it protects nothing. */
+export function readKeys(file: string): { key: string; previous: string[] } {
+  const [key = '', ...previous] = readTextFile('--encryption-key-file', file).split(/\s+/)
+  if (!isPrivate(file)) throw new UsageError(`--encryption-key-file: ${exposed(file)}`)
+  return { key, previous }
+}
+
+/** Only warns if other users can read the file, because they may be members. */
+export function readSecret(flag: string, file: string, log: NodeLog): string {
+  const secret = readTextFile(flag, file)
+  if (!isPrivate(file)) log.command.warn(exposed(file))
+  return secret
+}
+
+const exposed = (file: string): string => `others on this machine can read ${file}: run "chmod 600 ${file}"`
+
+/** Kubernetes and systemd provide files that belong to root, and that the service reads through the group's bits. */
+function isPrivate(file: string): boolean {
+  const { mode, uid } = statSync(file)
+  const forbidden = uid === process.getuid?.() ? 0o077 : 0o037
+  return (mode & forbidden) === 0 || process.platform === 'win32'
+}
+
+function readTextFile(flag: string, file: string): string {
+  if (!existsSync(file)) throw new UsageError(`${flag}: there is no file ${file}`)
+  let text: string
+  try {
+    text = readFileSync(file, 'utf8').trim()
+  } catch (error) {
+    throw new UsageError(`${flag}: cannot read ${file}: ${(error as Error).message}`)
+  }
+  if (text === '') throw new UsageError(`${flag}: ${file} is empty`)
+  return text
+}
