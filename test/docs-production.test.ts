@@ -1,0 +1,32 @@
+// Keeps docs/production.md and the files in examples/deploy/ in step with the command line.
+
+import { readFileSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import { cli } from '../cli/test-support/run-cli.ts'
+
+const read = (path: string): string => readFileSync(new URL(`../${path}`, import.meta.url), 'utf8')
+
+/** The flags in `text` that the command does not have. Throws if there is no such command. */
+async function unknownFlags(command: string, text: string): Promise<readonly string[]> {
+  const { out } = await cli([command, '--help'])
+  expect(out).toContain(`Usage: mesh ${command} `)
+  return (text.match(/--[a-z][a-z-]*/g) ?? []).filter((flag) => !out.includes(`\n  ${flag} `))
+}
+
+test.each([
+  ['mesh.service', 'node', '--join'],
+  ['compose.yaml', 'node', '--join'],
+  ['kubernetes.yaml', 'node', '--join'],
+  ['kubernetes-init.yaml', 'init', '--secret-file'],
+])('%s runs "mesh %s" with flags that exist, and with %s', async (file, command, needed) => {
+  const text = read(`examples/deploy/${file}`).replace(/^ *#.*/gm, '')
+  expect(text).toMatch(new RegExp(`(mesh|-) ${command}\\s`))
+  expect(text).toContain(`${needed}=`)
+  expect(await unknownFlags(command, text)).toEqual([])
+})
+
+test('the commands in production.md exist, with their flags', async () => {
+  const lines = [...read('docs/production.md').matchAll(/(?:^|`|-- |mesh-\d )mesh ([a-z]+)([^`&|#\n]*)/gm)]
+  expect(lines.length).toBeGreaterThan(10)
+  for (const [line, command, rest] of lines) expect(await unknownFlags(command!, rest!), line).toEqual([])
+})
