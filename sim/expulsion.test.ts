@@ -90,6 +90,7 @@ test('access X4: a member that has not heard of the expulsion relays no command 
     (kind === 'records' && to === unaware) || (from === stranger && kind !== 'pong') ? 'lost' : 0
   expel(on, head, peer!)
   await on.mesh.until('it is expelled', () => on.registry.access.expelled.length === 1)
+  await on.mesh.clock.run(1000) // a new term begins, and commands sent meanwhile are dropped
   const { boot } = on.driver(stranger)
   const issued = {
     boot,

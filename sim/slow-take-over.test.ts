@@ -121,6 +121,24 @@ test('candidate C8: the only good link leads to a peer that cannot keep', async 
   on.sound()
 })
 
+test('a host that cannot keep, with a good link to one keeper only, does not write to that disk alone', async () => {
+  const on = await new Stage(1, 4, replicated, {}, (id) => ({ canKeep: id !== nameOf(4) })).begin()
+  spread(on, 'aaba', 170)
+  on.mesh.network.cut(nameOf(4), nameOf(2))
+  on.mesh.network.cut(nameOf(2), nameOf(4))
+  await on.mesh.clock.run(8000)
+  on.mesh.kill(nameOf(4))
+  await on.start(nameOf(4))
+  let fewest = 3
+  await on.mesh.clock.run(20_000, () => {
+    const journals = [...(on.driver(nameOf(1)).registry?.journals.values() ?? [])]
+    fewest = Math.min(fewest, ...journals.map(({ keepers }) => keepers.length))
+    return false
+  })
+  expect(fewest).toBeGreaterThan(1)
+  await on.whole()
+})
+
 test.each([2, 3])(
   'candidate C9, seed %d: a lossy peer returns: the term stays, and journals keep their fast keepers',
   async (seed) => {

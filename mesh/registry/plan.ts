@@ -91,7 +91,7 @@ export class Plan {
 
   /**
    * Leaves out keepers without a working link to the host. The host reaches itself, even if the head does not reach it.
-   * If no other keeper is left, all stay: it is better that writes wait than that they are on one disk only.
+   * If only one keeper is left, all stay: it is better that writes wait than that they are on one disk only.
    */
   #reachedBy(
     host: PeerId,
@@ -102,7 +102,7 @@ export class Plan {
     const isLive = ({ peer, live, store }: KeeperCandidate): boolean =>
       peer === host ? this.#hasStore(peer, store) : live && isLinked(peer)
     const reached = candidates.map((candidate) => ({ ...candidate, live: isLive(candidate) }))
-    return reached.some(({ live, canKeep, peer }) => live && canKeep && peer !== host) ? reached : candidates
+    return reached.filter(({ live, canKeep }) => live && canKeep).length > 1 ? reached : candidates
   }
 
   /** Slow links count only for the registry (candidate C8). A journal would wait for them at every write. */
