@@ -169,6 +169,19 @@ test('keys Y2: the change waits for a peer that is away, and can be called off u
   expect(await at.tokens(KEYLESS, 'a')).toEqual(['kept', 'meanwhile'])
 })
 
+test('the change does not wait for a peer that was expelled', async () => {
+  const { at, old, keyed, restart, settled } = await stage()
+  const [peer, ...others] = keyed as [PeerId, ...PeerId[]]
+  await at.place('a', peer, 'kept')
+  at.mesh.kill(peer)
+  for (const id of others) await restart(id, NEW, old)
+  const expel = { kind: 'expel', peer, at: 0, secret: { id: 'next', n: 1 }, graceEndsAt: 0 } as const
+  await at.mesh.await(at.mesh.peers.get(KEYLESS)!.driver.command(expel))
+  await settled()
+  for (const id of others) expect(await restart(id, NEW)).toBeUndefined()
+  expect(await at.tokens(KEYLESS, 'a')).toEqual(['kept'])
+})
+
 test('keys Y1, keys Y3: an actor without a home keeps the old key in use, and a peer that lacks a key is refused', async () => {
   class Picky extends Kept {
     static override readonly options = { ...Kept.options, labels: { gpu: 'yes' } }
