@@ -96,11 +96,29 @@ export const list =
     if (!Array.isArray(value) || value.length > most) throw new WrongShape(`a list${upTo(most)}`)
     const items: Item[] = []
     try {
-      for (const item of value) items.push(read(item))
+      for (const item of value) {
+        // A few bytes can declare thousands of holes.
+        if (item === undefined && !(items.length in value)) throw new WrongShape('there')
+        items.push(read(item))
+      }
     } catch (error) {
       throw located(error, items.length)
     }
     return items
+  }
+
+/** A list whose items have a reader each. Returns the list itself, with any further items that it has. */
+export const tuple =
+  <Items extends readonly unknown[]>(...readers: readonly ((value: unknown) => unknown)[]): Reader<Items> =>
+  (value) => {
+    if (!Array.isArray(value)) throw new WrongShape('a list')
+    let at = 0
+    try {
+      for (; at < readers.length; at++) readers[at]!(value[at])
+    } catch (error) {
+      throw located(error, at)
+    }
+    return value as unknown as Items
   }
 
 /** An object with any names as keys. */

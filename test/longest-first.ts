@@ -5,6 +5,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node'
 
 /** Small files that take more than about ten seconds. */
 const LONG = [
+  'test/fuzz/fuzz.test.ts',
   'sim/swarm.test.ts',
   'sim/swarm/rescue-seed.test.ts',
   'testnet/upgrade.test.ts',

@@ -9,6 +9,7 @@
 //     floors that depend on the numbers (call-table.ts) keep rising.
 
 import type { ActorKey } from '../mesh-types.ts'
+import { bytes, list, number, oneOf, type Reader, text, tuple, where } from '../shapes.ts'
 import { kept } from './encode-with.ts'
 
 /** Names the trace of whoever wanted a call, for an app that makes traces: headers, as HTTP has them. */
@@ -91,6 +92,24 @@ type AlarmLine = readonly [
 
 /** The agenda as a snapshot stores it: the last number that was given, and the entries. */
 export type AgendaData = readonly [last: number, sends: readonly SendLine[], alarms: readonly AlarmLine[]]
+
+const name = text()
+const send = [number, name, number, name, bytes, bytes]
+/** Not only finite ones: a sum of very long intervals may be infinite. */
+const time = where((value) => typeof value === 'number', 'a time')
+const alarm = [name, time, time, name, bytes, number]
+export const agendaData = tuple<AgendaData>(number, list(tuple(...send)), list(tuple(...alarm, number)))
+
+const CHANGES: { readonly [Kind in AgendaChange[0]]: Reader<AgendaChange> } = {
+  send: tuple(name, ...send),
+  answered: tuple(name, number),
+  set: tuple(name, ...alarm),
+  begun: tuple(name, name, number),
+  failed: tuple(name, name, time),
+  gone: tuple(name, name),
+}
+const anyChange = tuple<AgendaChange>(oneOf(...Object.keys(CHANGES)))
+export const agendaChange: Reader<AgendaChange> = (value) => CHANGES[anyChange(value)[0]](value)
 
 /**
  * More sends and alarms than one home has time for. If there were still more, they would only reach into the next

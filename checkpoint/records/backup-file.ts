@@ -11,6 +11,7 @@ import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promi
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
 import type { LogKey, Pointer, StoreFacts } from '../mesh-types.ts'
+import { bytes, count, list, number, object, text, tryRead, tuple } from '../shapes.ts'
 import { codeOf, reasonOf } from '../store/errors.ts'
 import { syncDirectory } from '../store/files.ts'
 import { decode, encode } from './codec.ts'
@@ -104,6 +105,28 @@ async function writeFrame(handle: FileHandle, value: unknown): Promise<number> {
   return FRAME_BYTES + payload.length
 }
 
+type Frame = BackupHead | PeerHead | BackupPiece | { readonly frames: number }
+
+/** Each kind of frame, by the field that only it has. */
+const FRAMES: Readonly<Record<string, (value: unknown) => unknown>> = {
+  registry: object<Omit<BackupHead, 'registry'>>({ at: number, logs: list(tuple(text(), count)) }),
+  identity: object<Pick<PeerHead, 'at' | 'identity' | 'secret'>>({
+    at: number,
+    identity: bytes,
+    secret: bytes,
+  }),
+  log: object<BackupPiece>({ log: text(), proofs: list(bytes) }),
+  frames: object({ frames: count }),
+}
+
+/** Undefined for any other bytes: a checksum shows only that they are as somebody wrote them. */
+const frameIn = (payload: Uint8Array): Frame | undefined =>
+  tryRead(() => {
+    const value = decode(payload) as Frame
+    FRAMES[Object.keys(FRAMES).find((field) => field in value) ?? 'frames']!(value)
+    return value
+  }, payload)
+
 /** Calls back with the head, and then with each piece. Throws {@link BackupUnreadable}, maybe after some pieces. */
 export async function readBackup(
   file: string,
@@ -139,7 +162,8 @@ export async function readBackup(
       const header = await take(FRAME_BYTES)
       const payload = await take(header.readUInt32BE(0))
       if (header.readUInt32BE(4) !== crc32(payload)) throw new BackupUnreadable(file, 'it is damaged')
-      const value = decode(payload) as BackupHead | PeerHead | BackupPiece | { readonly frames: number }
+      const value = frameIn(payload)
+      if (value === undefined) throw new BackupUnreadable(file, 'it is damaged')
       if ('registry' in value) await head(value)
       else if ('identity' in value) await peer(value)
       else if ('log' in value) await piece(value)

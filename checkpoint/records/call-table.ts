@@ -12,6 +12,7 @@
 // root caller has open.
 
 import type { CallerId } from '../mesh-types.ts'
+import { bytes, list, number, text, tuple } from '../shapes.ts'
 import { kept } from './encode-with.ts'
 
 export interface CallId {
@@ -62,6 +63,10 @@ export type CallTableData = readonly (readonly [
   all: number,
   entries: readonly (readonly [n: number, path: string, result: Uint8Array, sequence: number])[],
 ])[]
+
+export const callTableData = list(
+  tuple<CallTableData[number]>(text(), number, number, list(tuple(number, text(), bytes, number))),
+)
 
 /** Most calls have no path, and a number is found faster than a new string. */
 const entryKey = ({ n, path }: Omit<CallId, 'caller'>): number | string => (path === '' ? n : `${n} ${path}`)

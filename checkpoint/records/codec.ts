@@ -3,11 +3,11 @@
 // with its path before anything is written, so nothing is lost silently.
 
 import { Encoder } from 'cbor-x'
+import { isSound } from '../sound.ts'
 import { type Checked, checkUser } from './checked.ts'
 import { encodeWith } from './encode-with.ts'
 import { exactly, isExact } from './exact.ts'
 import { type MakeRef, reading } from './reference.ts'
-import { isSound } from './sound.ts'
 
 export { checkUser, memberPath, UnserialisableValue } from './checked.ts'
 

@@ -98,6 +98,15 @@ function exactList(list: readonly unknown[]): unknown {
   ])
 }
 
+/** A key of an object, as it was read from bytes. Throws for one that no stored object has. */
+export function asKey(key: unknown): string {
+  if (typeof key !== 'string' || key === '__proto__') throw new Error('a key that no object may have')
+  return key
+}
+
+/** V8 makes a list of this length a hash table, whose holes take no memory. It stays one until it is nearly full. */
+const NEVER_DENSE = 2 ** 30
+
 /** Throws if the content has none of these forms. */
 function restored(content: unknown): unknown {
   const [kind, first, ...rest] = content as Content
@@ -108,18 +117,19 @@ function restored(content: unknown): unknown {
   if (kind === 'list') {
     const list: unknown[] = []
     if (typeof first !== 'number' || first > MAX_HOLES + rest.length) throw new Error('a list of holes')
-    for (let at = 0; at < rest.length; at += 2) {
-      if (typeof rest[at] !== 'number') throw new Error('a list with a property')
-      list[rest[at] as number] = rest[at + 1]
-    }
+    list.length = NEVER_DENSE
     list.length = first
+    for (let at = 0; at < rest.length; at += 2) {
+      const index = rest[at] as number
+      if (!(Number.isInteger(index) && index >= 0 && index < first)) throw new Error('a list with a property')
+      list[index] = rest[at + 1]
+    }
     return list
   }
   if (kind !== 'record') throw new Error('a value of no kind that is known here')
   const members = first === undefined ? [] : [first, ...rest]
-  if (members.some((key, at) => at % 2 === 0 && key === '__proto__')) throw new Error('a key __proto__')
   return Object.fromEntries(
-    members.flatMap((key, at) => (at % 2 === 0 ? [[String(key), members[at + 1]]] : [])),
+    members.flatMap((key, at) => (at % 2 === 0 ? [[asKey(key), members[at + 1]]] : [])),
   )
 }
 

@@ -5,13 +5,15 @@
 //
 // The first frame has everything except the state. The others are the pieces of the state (pieces.ts).
 
+import { tuple } from '../shapes.ts'
 import { decode, encode } from './codec.ts'
 import { Builder, encodePieces, PIECE_BYTES } from './pieces.ts'
-import { PART_BYTES, type SnapshotBody } from './records.ts'
+import { BESIDES, type Besides, PART_BYTES, type SnapshotBody } from './records.ts'
 import type { MakeRef } from './reference.ts'
 
 const FORMAT = 1
 const LENGTH_BYTES = 4
+const head = tuple<Besides>(...BESIDES)
 
 export type LargeSnapshot = Omit<SnapshotBody, 'state'> & { readonly state: object }
 
@@ -41,13 +43,7 @@ export function* decodeLarge(
 ): Generator<undefined, LargeSnapshot> {
   const reader = new PartReader(parts)
   reader.read(1)
-  type Head = [
-    LargeSnapshot['calls'],
-    LargeSnapshot['agenda'] | null,
-    LargeSnapshot['unrecorded'] | null,
-    number,
-  ]
-  const [calls, agenda, unrecorded, version] = decode(reader.frame()) as Head
+  const [calls, agenda, unrecorded, version = 0] = head(decode(reader.frame()))
   const builder = new Builder(makeRef, reader.left)
   while (!reader.isAtEnd) {
     yield undefined

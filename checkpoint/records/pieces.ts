@@ -6,8 +6,9 @@
 //     [OPEN, kind]       the next value is a container with pieces of its own, up to its [CLOSE]
 //     [BYTES, type, n]   the next value is a typed array of n bytes, which follow in [CHUNK, bytes]
 
+import { anything, count, list } from '../shapes.ts'
 import { decodeUser, encode } from './codec.ts'
-import { holesIn, isPlain } from './exact.ts'
+import { asKey, holesIn, isPlain } from './exact.ts'
 import type { MakeRef } from './reference.ts'
 
 const ITEMS = 0
@@ -84,12 +85,12 @@ function* chunks(view: ArrayBufferView, pieceBytes: number): Generator<Uint8Arra
 /** Rebuilds a value from its pieces, which must arrive in order. */
 export class Builder {
   readonly #makeRef: MakeRef | undefined
-  readonly #most: number
+  #most: number
   readonly #open: Container[] = []
   #bytes: { readonly type: string; readonly bytes: Uint8Array<ArrayBuffer>; at: number } | undefined
   #value: { readonly value: unknown } | undefined
 
-  /** `most`: the number of bytes that all pieces together have. A typed array names its size itself, which must not exceed this. */
+  /** `most`: the number of bytes that all pieces together have. Typed arrays name their sizes themselves, whose sum must not exceed this. */
   constructor(makeRef: MakeRef | undefined, most = Number.POSITIVE_INFINITY) {
     this.#makeRef = makeRef
     this.#most = most
@@ -98,7 +99,7 @@ export class Builder {
   /** Throws if the bytes are no such piece. */
   add(bytes: Uint8Array): void {
     const piece = decodeUser(bytes, this.#makeRef) as Piece
-    if (piece[0] === ITEMS) for (const item of piece[1]) this.#put(item)
+    if (piece[0] === ITEMS) for (const item of list(anything)(piece[1])) this.#put(item)
     else if (piece[0] === OPEN) {
       const opened = containerOf(piece[1])
       this.#put(opened.value)
@@ -106,7 +107,8 @@ export class Builder {
     } else if (piece[0] === CLOSE) this.#open.pop()
     else if (piece[0] === BYTES) {
       if (!Object.hasOwn(ARRAYS, piece[1])) throw new Error(`there is no typed array ${piece[1]}`)
-      if (!(piece[2] <= this.#most)) throw new Error(`a typed array of ${piece[2]} bytes in fewer`)
+      if (count(piece[2]) > this.#most) throw new Error(`a typed array of ${piece[2]} bytes in fewer`)
+      this.#most -= piece[2]
       this.#bytes = { type: piece[1], bytes: new Uint8Array(piece[2]), at: 0 }
       this.#chunk(new Uint8Array()) // an empty array is complete at once
     } else this.#chunk(piece[1])
@@ -157,7 +159,7 @@ function containerOf(kind: Kind): Container {
   return {
     value,
     put: inPairs((key, child) => {
-      value[key as string] = child
+      value[asKey(key)] = child
     }),
   }
 }

@@ -11,8 +11,10 @@
 // the actor's history uses it; no state is restored from it.
 
 import type { ActorKey, CallerId } from '../mesh-types.ts'
-import type { AgendaChange, AgendaData } from './agenda.ts'
-import type { CallTableData, SettledCall } from './call-table.ts'
+import { bytes, count, list, nullable, number, optional, type Reader, text, tuple, where } from '../shapes.ts'
+import { reasonOf } from '../store/errors.ts'
+import { type AgendaChange, type AgendaData, agendaChange, agendaData } from './agenda.ts'
+import { type CallTableData, callTableData, type SettledCall } from './call-table.ts'
 import { decode, encode, encodeExact } from './codec.ts'
 
 /** The headers of formats 1 and 2 have neither a time nor notes. */
@@ -96,9 +98,19 @@ export function encodeSnapshot({ state, calls, agenda, unrecorded, version }: Sn
   return encode([state, calls, ...rest], state.length)
 }
 
+/** What a snapshot has besides its state. */
+export type Besides = [CallTableData, (AgendaData | null)?, (CallTableData | null)?, number?]
+export const BESIDES = [
+  callTableData,
+  optional(nullable(agendaData)),
+  optional(nullable(callTableData)),
+  optional(number),
+]
+const snapshotFields = tuple<[Uint8Array, ...Besides]>(bytes, ...BESIDES)
+
+/** Throws on other bytes. */
 export function decodeSnapshot(bytes: Uint8Array): SnapshotBody {
-  type Fields = [Uint8Array, CallTableData, (AgendaData | null)?, (CallTableData | null)?, number?]
-  const [state, calls, agenda, unrecorded, version = 0] = decode(bytes) as Fields
+  const [state, calls, agenda, unrecorded, version = 0] = snapshotFields(decode(bytes))
   return { state, calls, agenda: agenda ?? undefined, unrecorded: unrecorded ?? undefined, version }
 }
 
@@ -116,9 +128,16 @@ export function encodeDelta({ patches, calls, agenda }: DeltaBody): Uint8Array {
     : encode([patches, lines, agenda], patches.length)
 }
 
+type CallLine = [SettledCall['caller'], number, string, number, number, Uint8Array]
+const deltaFields = tuple<[Uint8Array, CallLine[], (readonly AgendaChange[])?]>(
+  bytes,
+  list(tuple(text(), number, text(), number, number, bytes)),
+  optional(list(agendaChange)),
+)
+
+/** Throws on other bytes. */
 export function decodeDelta(bytes: Uint8Array): DeltaBody {
-  type Line = [SettledCall['caller'], number, string, number, number, Uint8Array]
-  const [patches, lines, agenda = []] = decode(bytes) as [Uint8Array, Line[], (readonly AgendaChange[])?]
+  const [patches, lines, agenda = []] = deltaFields(decode(bytes))
   const calls = lines.map(([caller, n, path, own, all, result]) => ({
     caller,
     n,
@@ -247,7 +266,8 @@ export function carriedIn(
     for (const entry of readEntries(block)) {
       if (entry.kind !== 'carried' || entry.actor !== actor || entry.incarnation !== incarnation) continue
       const bytes = block.subarray(entry.offset, entry.offset + entry.length)
-      const first = readHeader(bytes)[0]!
+      const [first] = readHeader(bytes)
+      if (first === undefined) throw new UnreadableBlock('a carried block without a record')
       found.set(`${first.epoch} ${first.sequence} ${first.part}`, { first, bytes })
     }
   }
@@ -269,6 +289,25 @@ function blockOf(block: Uint8Array, own: readonly BlockEntry[]): Uint8Array {
 type AnyEntry = Omit<BlockEntry, 'kind'> & EncodedRecord['head']
 const isRecord = (entry: AnyEntry): entry is BlockEntry => entry.kind !== 'carried'
 
+const folded = list(tuple(number, text(), nullable(text())))
+const note: Reader<unknown> = (value) => (typeof value === 'string' ? value : folded(value))
+const kind = where((value) => typeof value === 'number' && value in KINDS, 'a kind of record')
+const headerLines = list(
+  tuple<HeaderLine>(text(), number, number, number, kind, count, count, count, optional(note)),
+)
+const timed = tuple<[number, ...unknown[]]>(number)
+
+function decodeHeader(header: Uint8Array, version: number): readonly [at: number, readonly HeaderLine[]] {
+  try {
+    const value = decode(header)
+    if (version < VERSION) return [0, headerLines(value)]
+    const items = timed(value)
+    return [items[0], headerLines(items.slice(1))]
+  } catch (cause) {
+    throw new UnreadableBlock(`a block whose header cannot be read: ${reasonOf(cause)}`, { cause })
+  }
+}
+
 /** Returns everything in a block, including carried records. Throws {@link UnreadableBlock}. */
 export function readEntries(block: Uint8Array): readonly AnyEntry[] {
   const version = block[0] ?? 0
@@ -281,9 +320,7 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
   const headerLength = new DataView(block.buffer, block.byteOffset, block.byteLength).getUint32(1)
   let offset = PREFIX_BYTES + headerLength
   if (offset > block.length) throw new UnreadableBlock('a block shorter than its header')
-  const header = decode(block.subarray(PREFIX_BYTES, offset)) as readonly (number | HeaderLine)[]
-  const at = version >= VERSION ? (header[0] as number) : 0
-  const lines = (version >= VERSION ? header.slice(1) : header) as readonly HeaderLine[]
+  const [at, lines] = decodeHeader(block.subarray(PREFIX_BYTES, offset), version)
   const entries = lines.map((line): AnyEntry => {
     const [actor, incarnation, epoch, sequence, kind, part, parts, length, note] = line
     const entry = {

@@ -7,6 +7,7 @@ import { Agenda } from './agenda.ts'
 import { CallTable } from './call-table.ts'
 import { isEncryptedPart } from './cipher.ts'
 import { decodeUser } from './codec.ts'
+import { MAX_HOLES } from './exact.ts'
 import type { ActorLife } from './journal-index.ts'
 import type { Keys } from './keyring.ts'
 import { decodeLarge, isLarge, type LargeSnapshot } from './large-snapshot.ts'
@@ -55,15 +56,31 @@ function assigned(state: object, patches: Patches): object {
 const setsMember = ({ op, path }: Patches[number]): boolean =>
   path.length === 1 && op !== 'remove' && String(path[0]) !== '__proto__'
 
-/** The same for a state that nobody else uses, so unchanged parts need no copy. */
-function applyInPlace(state: object, patches: Patches): object {
+/** The same for a state that nobody else uses, so unchanged parts need no copy. No list may get longer than `longest`. */
+function applyInPlace(state: object, patches: Patches, longest: number): object {
   const [first] = patches
   if (first === undefined) return state
   if (first.path.length === 0) return first.value as object
   if (isShallow(state, patches)) return assigned(state, patches)
-  apply(state, patches, { mutable: true })
+  for (const patch of patches) {
+    if (lengthens(state, patch, longest)) throw new Error('a record makes a list longer than its bytes allow')
+    apply(state, [patch], { mutable: true })
+  }
   return state
 }
+
+/** A list of 2^32 holes takes a few bytes to make, and minutes to move by one place. */
+function lengthens(state: object, { path, value }: Patches[number], longest: number): boolean {
+  if (!Array.isArray(path)) return true
+  const size: unknown = path.at(-1) === 'length' ? value : path.at(-1)
+  if (typeof size !== 'object' && !(Number(size) > longest)) return false
+  return Array.isArray(path.slice(0, -1).reduce(childOf, state))
+}
+
+const childOf = (parent: unknown, key: unknown): unknown =>
+  parent instanceof Map
+    ? parent.get(key)
+    : Object(parent instanceof Set ? [...parent] : parent)[key as string]
 
 /** The work of a small delta, expressed in bytes of a large one. */
 const DELTA_WORK = 1024
@@ -119,7 +136,8 @@ export function* replaying(
       yield undefined
       work = 0
     }
-    state = applyInPlace(state, decodeUser(delta.patches, makeRef) as Patches)
+    // Each item of a list took at least one byte.
+    state = applyInPlace(state, decodeUser(delta.patches, makeRef) as Patches, bytes + MAX_HOLES)
     for (const call of delta.calls) calls.settle(call, entry.sequence)
     for (const change of delta.agenda) agenda.apply(change) // agenda Q1
     last = entry

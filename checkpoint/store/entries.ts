@@ -29,22 +29,34 @@ export function entryHeader(kind: Buffer, number: number, payload: readonly Uint
   return header
 }
 
-/** The entry at `offset`, as a view of `bytes`. `cut`: the file ends within the entry. `bad`: a checksum is wrong. */
-export function entryAt(bytes: Buffer, kind: Buffer, offset: number): Entry | 'cut' | 'bad' {
+/** The end of the entry at `offset`, according to its header. */
+function endOf(bytes: Buffer, kind: Buffer, offset: number): number | 'cut' | 'bad' {
   if (offset + HEADER_BYTES > bytes.byteLength) return 'cut'
   const header = bytes.subarray(offset, offset + HEADER_BYTES)
   if (!header.subarray(0, 4).equals(kind) || header.readUInt32BE(16) !== crc32(header.subarray(0, 16)))
     return 'bad'
   const end = offset + HEADER_BYTES + header.readUInt32BE(8)
-  if (end > bytes.byteLength) return 'cut'
-  const payload = bytes.subarray(offset + HEADER_BYTES, end)
-  return header.readUInt32BE(12) === crc32(payload) ? { number: header.readUInt32BE(4), payload, end } : 'bad'
+  return end > bytes.byteLength ? 'cut' : end
 }
 
-/** All complete entries from `offset` on. Skips damaged bytes between them. */
+/** The entry at `offset`, as a view of `bytes`. `cut`: the file ends within the entry. `bad`: a checksum is wrong. */
+export function entryAt(bytes: Buffer, kind: Buffer, offset: number): Entry | 'cut' | 'bad' {
+  const end = endOf(bytes, kind, offset)
+  if (typeof end === 'string') return end
+  const payload = bytes.subarray(offset + HEADER_BYTES, end)
+  const isWhole = bytes.readUInt32BE(offset + 12) === crc32(payload)
+  return isWhole ? { number: bytes.readUInt32BE(offset + 4), payload, end } : 'bad'
+}
+
+/**
+ * All complete entries from `offset` on. Skips damaged bytes between them. It does not search the payload behind a good
+ * header, which may hold users' bytes that look like thousands of headers.
+ */
 export function* entriesBehind(bytes: Buffer, kind: Buffer, offset: number): Generator<Entry> {
-  for (let at = bytes.indexOf(kind, offset); at !== -1; at = bytes.indexOf(kind, at + 1)) {
+  for (let at = bytes.indexOf(kind, offset); at !== -1; ) {
     const entry = entryAt(bytes, kind, at)
     if (typeof entry === 'object') yield entry
+    const end = endOf(bytes, kind, at)
+    at = bytes.indexOf(kind, typeof end === 'number' ? end : at + 1)
   }
 }

@@ -2,6 +2,7 @@
 
 import { Encoder } from 'cbor-x'
 import type { FactsPatch, LogFacts, LogKey, StoreFacts } from '../mesh-types.ts'
+import { isSound } from '../sound.ts'
 
 export class FactsTable {
   readonly #logs: Map<string, LogFacts>
@@ -79,12 +80,15 @@ export function encodeFactsEntry(entry: FactsEntry): Buffer {
 /** Undefined for any other bytes; never throws. Call it only on bytes with a correct checksum. */
 export function decodeFactsEntry(bytes: Uint8Array): FactsEntry | undefined {
   try {
+    if (!isSound(bytes)) return undefined
     const entry = codec.decode(bytes) as FactsEntry
-    const sound =
+    const isEntry =
       entry.kind === 'snapshot'
-        ? typeof entry.facts.storeId === 'string' && Array.isArray(entry.facts.boots)
+        ? typeof entry.facts.storeId === 'string' &&
+          Array.isArray(entry.facts.boots) &&
+          [entry.facts.logs, entry.facts.peers].every((each) => typeof each === 'object' && each !== null)
         : entry.kind === 'patches' && Array.isArray(entry.patches)
-    return sound ? entry : undefined
+    return isEntry ? entry : undefined
   } catch {
     return undefined
   }

@@ -33,6 +33,7 @@ export class BlockReader {
   next(bytes: Uint8Array): { table: RegistryTable } | { commands: readonly IssuedCommand[] } | undefined {
     const block = this.#codec.decode(bytes) as RegistryBlock
     if (block.kind === 'commands') return { commands: block.commands }
+    if (!ArrayBuffer.isView(block.data)) throw new Error('a part of a snapshot without bytes')
     this.#parts.push(block.data)
     if (this.#parts.length < block.parts) return undefined
     const size = this.#parts.reduce((sum, part) => sum + part.byteLength, 0)

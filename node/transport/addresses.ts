@@ -4,6 +4,7 @@ import { isIPv6 } from 'node:net'
 import { type Multiaddr, multiaddr } from '@multiformats/multiaddr'
 import type { PeerId } from '../../mesh/ids.ts'
 import { messageOf, TransportError } from './errors.ts'
+import { MAX_TEXT } from './limits.ts'
 import { addressesOf } from './names.ts'
 
 export interface TcpTarget {
@@ -19,6 +20,7 @@ const bad = (text: string, why: string): TransportError =>
 
 /** Accepts `host:port`, `[ipv6]:port` and TCP multiaddrs with or without a peer ID. Throws BAD_ADDRESS. */
 export const parseAddress = (text: string): Multiaddr => {
+  if (text.length > MAX_TEXT) throw bad(`${text.slice(0, 32)}…`, 'it is far too long')
   const trimmed = text.trim()
   let parsed: Multiaddr
   try {

@@ -17,7 +17,8 @@ import {
   encodeService,
   laneOf,
 } from './codec.ts'
-import { boot, fact, log, peer, samples } from './test-support/samples.ts'
+import * as schemas from './schemas.ts'
+import { boot, commands, fact, log, peer, samples } from './test-support/samples.ts'
 
 const over = (value: unknown): unknown => {
   const decoded = decodePlain(encodeMessage(value as MeshMessage) as Uint8Array)
@@ -34,6 +35,12 @@ describe('decodeMeshMessage', () => {
     ]),
   )('carries %s over unchanged', (_name, sample) => {
     expect(over(sample)).toEqual(sample)
+  })
+
+  it('has a sample of every kind of message and command, which the fuzzer needs as seeds', () => {
+    const kinds = (all: readonly { readonly kind: string }[]) => new Set(all.map(({ kind }) => kind))
+    expect(kinds(samples)).toEqual(new Set(Object.keys(schemas.messages)))
+    expect(kinds(commands)).toEqual(new Set(Object.keys(schemas.commands)))
   })
 
   it('refuses to relay messages that prove a link, and relayed ones', () => {

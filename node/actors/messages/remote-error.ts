@@ -147,12 +147,20 @@ type Rebuild = (frame: ErrorFrame, data: Readonly<Record<string, unknown>>) => M
 const because = (frame: ErrorFrame): { readonly executed?: Executed } =>
   frame.executed === undefined ? {} : { executed: frame.executed }
 
+/** Leaves objects out: converting one from another peer could throw, or make a text of any length. */
+const simple = (value: unknown): unknown => (typeof value === 'object' ? undefined : value)
+
 /** A Map, because the codes come from other peers. */
 const CATALOGUE: ReadonlyMap<string | undefined, Rebuild> = new Map<string, Rebuild>(
   Object.entries({
     ACTOR_DIED: (frame) => new ActorDiedError(frame.message, because(frame)),
     ACTOR_UNAVAILABLE: (frame, data) =>
-      new ActorUnavailableError(frame.message, String(data['why']), Number(data['since']), because(frame)),
+      new ActorUnavailableError(
+        frame.message,
+        String(simple(data['why'])),
+        Number(simple(data['since'])),
+        because(frame),
+      ),
     CALL_TIMEOUT: (frame) => new CallTimeoutError(frame.message, because(frame)),
     CALL_CANCELLED: (frame) => new CallCancelledError(frame.message, because(frame)),
     BAD_INPUT: (frame) => new BadInputError(frame.message, because(frame)),
@@ -163,7 +171,8 @@ const CATALOGUE: ReadonlyMap<string | undefined, Rebuild> = new Map<string, Rebu
     REENTRANT_CALL: (frame) => new ReentrantCallError(frame.message),
     UNKNOWN_TYPE: (frame) => new UnknownTypeError(frame.message),
     UNKNOWN_METHOD: (frame) => new UnknownMethodError(frame.message),
-    UNSERIALISABLE_STATE: (frame, data) => new UnserialisableStateError(frame.message, String(data['path'])),
+    UNSERIALISABLE_STATE: (frame, data) =>
+      new UnserialisableStateError(frame.message, String(simple(data['path']))),
     BAD_STATE_CHANGE: (frame) => new StateError(frame.message),
     TOO_LARGE: (frame) => new TooLargeError(frame.message),
     MESH_UNAVAILABLE: (frame) => new MeshUnavailableError(frame.message, because(frame)),
@@ -193,4 +202,4 @@ function alone(frame: ErrorFrame, makeRef: MakeRef): MeshError {
 
 /** If the data is unreadable, the error still has its message. */
 const dataOf = ({ data }: ErrorFrame, makeRef: MakeRef): Readonly<Record<string, unknown>> =>
-  attempt(() => decodeUser(data, makeRef) as Readonly<Record<string, unknown>>, {})
+  attempt(() => Object(decodeUser(data, makeRef)) as Readonly<Record<string, unknown>>, {})

@@ -3,7 +3,7 @@
 import { Encoder } from 'cbor-x'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { decodeUser, encode } from './codec.ts'
+import { decodeUser, encode } from './records/codec.ts'
 import { isSound } from './sound.ts'
 
 const plain = new Encoder({ useRecords: false, mapsAsObjects: true })
@@ -27,6 +27,15 @@ test('all values that this project encodes are sound, even at the greatest allow
   expect(isSound(encode(deep))).toBe(true)
 })
 
+test('more kinds of objects than there are tags for them are sound, and come back', () => {
+  const kinds = Array.from({ length: 700 }, (_, n) => ({
+    ...Object.fromEntries(Array.from({ length: n % 30 }, (_, key) => [`k${key}`, key])),
+    [`kind ${n}`]: { [`inner ${n % 300}`]: n },
+  }))
+  const value = [...kinds, ...kinds.toReversed()]
+  expect(decodeUser(encode(value), undefined)).toEqual(value)
+})
+
 /** Each list contains the next one twice, by a reference. So each level has 15 more bytes, and twice as many items. */
 const doubled = (depth: number): readonly number[] =>
   depth === 0 ? [0x80] : [0xd8, 28, 0x82, ...doubled(depth - 1), 0xd8, 29, depth]
@@ -42,6 +51,13 @@ test.each([
   ['100,000 levels', [...Array.from({ length: 100_000 }, () => 0x81), 1]],
   ['a regular expression', [...new Encoder({ structuredClone: true }).encode(/(a+)+b/)]],
   ['a tag that nobody here writes', [0xd9, 0x12, 0x34, 1]],
+  ['a number whose bytes are an object with a length', [0xc2, ...plain.encode({ length: 9 })]],
+  ['a set of a set', [0xd9, 1, 2, 0xd9, 1, 2, 0x80]],
+  ['a length of 8 bytes', [0x9b, 0, 0, 0, 0, 0, 0, 0, 0]],
+  ['an object whose keys were never defined', [0xd9, 0xe0, 0, 0x81, 1]],
+  ['an object with fewer values than keys', [0x82, ...encode({ a: 1 }), 0xd9, 0xe0, 0, 0x80]],
+  ['an object whose values are a byte string', [0x82, ...encode({ a: 1 }), 0xd9, 0xe0, 0, 0x41, 1]],
+  ['a definition without keys', [0xd9, 0xdf, 0xff, 0x81, 0x19, 0xe0, 0]],
 ])('%s is not', (_name, bytes) => {
   expect(isSound(Uint8Array.from(bytes))).toBe(false)
   expect(() => decodeUser(Uint8Array.from(bytes), undefined)).toThrow()
@@ -58,6 +74,9 @@ test('the exact forms of lists and objects cannot express impossible ones', () =
     ['list', 2 ** 32 - 1],
     ['list', 2 ** 32 - 1, 0, 'x'],
     ['list', 1, 'map', 'x'],
+    ['list', 1, -1, 'x'],
+    ['list', 1, 1, 'x'],
+    ['record', ['__proto__'], 1],
     ['list', 1, '__proto__', { polluted: 1 }],
     ['record', '__proto__', { polluted: 1 }],
     ['class', 'Money'],

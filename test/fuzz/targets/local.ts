@@ -1,0 +1,78 @@
+// What people and programs on this machine give to a peer.
+
+import { deepStrictEqual, doesNotMatch } from 'node:assert/strict'
+import { mkdtempSync } from 'node:fs'
+import { createConnection } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { KV_WATCH_ROUTE, kvHandlers } from '../../../node/control/kv.ts'
+import { startControlServer } from '../../../node/control/server.ts'
+import { fakeKv } from '../../../node/control/test-support/fake-kv.ts'
+import { FakeNode } from '../../../node/control/test-support/fake-node.ts'
+import { TransportError } from '../../../node/transport/errors.ts'
+import { decodeInvite, encodeInvite } from '../../../node/transport/invite.ts'
+import * as envelopes from '../envelopes.ts'
+import { type Targets, target } from '../target.ts'
+
+const node = new FakeNode(mkdtempSync(join(tmpdir(), 'node-')))
+node.onCall = (_type, _name, _method, args) => args
+for (const method of ['withdrawInvite', 'rotateSecret', 'expel']) Reflect.set(node, method, () => ({}))
+const { socket } = await startControlServer(node)
+
+/** Has the fields of all requests. */
+const body = Buffer.from(
+  JSON.stringify({
+    ...{ type: 'A', name: 'b', method: 'm', args: [{ a: [1] }], init: [], options: { a: 1 }, timeoutMs: 1 },
+    ...{ restart: true, limit: 1, before: 1, record: 1, file: 'f', as: 'c', target: 'p', acceptLoss: false },
+    ...{ id: '0badcafe', peer: 'p', uses: 1, graceMs: 1 },
+    ...{ key: 'k', value: { a: 1 }, expected: null, ifVersion: 1, prefix: '', after: 0 },
+  }),
+)
+const routes = [
+  'GET /v1/status',
+  ...[
+    'call create stop kill delete history state explain restore fork rescue recover backup restore-actor',
+    'invite withdraw rotate expel',
+  ]
+    .flatMap((names) => names.split(' '))
+    .map((name) => `POST /v1/${name}`),
+  ...Object.keys(kvHandlers(node.kv)),
+  KV_WATCH_ROUTE,
+]
+
+/** Resolves with all that the socket answers. */
+function ask(request: Buffer): Promise<string> {
+  node.asked.length = 0
+  Object.assign(node.kv, fakeKv())
+  let answer = ''
+  return new Promise((resolve) =>
+    createConnection(socket)
+      .on('data', (bytes) => {
+        answer += bytes
+      })
+      .on('error', () => {})
+      .on('close', () => resolve(answer))
+      .end(request),
+  )
+}
+
+const invite = { meshId: 'm', secret: new Uint8Array(32), addresses: ['/ip4/1.2.3.4/tcp/1', 'a.example:1'] }
+
+export const local: Targets = {
+  invites: target({
+    seeds: [invite, { ...invite, id: '0badcafe' }].map((each) => Buffer.from(encodeInvite(each))),
+    envelope: envelopes.invite,
+    share: 50,
+    refusal: TransportError,
+    read: (bytes) => decodeInvite(bytes.toString()),
+    check: (read, { length }) => length > 8192 || deepStrictEqual(decodeInvite(encodeInvite(read)), read),
+  }),
+  'control-socket': target({
+    seeds: routes.map((route) => envelopes.request(route, body)),
+    envelope: envelopes.http,
+    share: 10,
+    read: ask,
+    // This node never fails, so every error is one of the request.
+    check: (answer) => doesNotMatch(answer, /^HTTP\/1.1 500/),
+  }),
+}

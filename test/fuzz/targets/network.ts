@@ -1,0 +1,337 @@
+// What arrives over the network, from the first byte of a connection to a command of the registry.
+
+import { deepStrictEqual, equal, ok } from 'node:assert/strict'
+import { once } from 'node:events'
+import type { MessageStream } from '@libp2p/interface'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { FEATURES } from '../../../mesh/features.ts'
+import type { BootId, LogKey, PeerId } from '../../../mesh/ids.ts'
+import type { MeshMessage } from '../../../mesh/messages.ts'
+import { applyIssued } from '../../../mesh/registry/apply.ts'
+import { BlockReader, snapshotBlocks } from '../../../mesh/registry/blocks.ts'
+import { emptyRegistry, encodeRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
+import type { IssuedCommand } from '../../../mesh/registry/types.ts'
+import { readAnswer, readQuestion } from '../../../node/actors/messages/journal-frames.ts'
+import { pack, readBody } from '../../../node/actors/messages/packed.ts'
+import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.ts'
+import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
+import { readFigures } from '../../../node/measure/figures-schema.ts'
+import { dialable, isOfOneMachine, probeTargets } from '../../../node/transport/addresses.ts'
+import { ChunkReader, LANES, type Lane } from '../../../node/transport/chunks.ts'
+import {
+  decodeFacts,
+  decodeMeshMessage,
+  decodePlain,
+  decodeRelayedFrame,
+  decodeServiceFrame,
+  encodeMessage,
+  encodeService,
+  readBytesFrame,
+} from '../../../node/transport/codec.ts'
+import { decodeHandshake, encodeHandshake, type HandshakeMessage } from '../../../node/transport/handshake.ts'
+import { FrameQueue } from '../../../node/transport/links/frame-queue.ts'
+import { connect, encrypter, secure } from '../../../node/transport/test-support/noise-pair.ts'
+import { boot, commands, fact, log, peer, samples } from '../../../node/transport/test-support/samples.ts'
+import { json } from '../envelopes.ts'
+import { type Targets, target } from '../target.ts'
+
+const plain = (value: unknown): Uint8Array => Buffer.from(encodeMessage(value as MeshMessage)!)
+function fromPlain(bytes: Uint8Array): unknown {
+  const decoded = decodePlain(bytes)
+  return decoded.ok ? decoded.value : undefined
+}
+
+/** Equal, except that bytes may have another class and that CBOR has no -0. */
+const same = (one: unknown, other: unknown): void =>
+  deepStrictEqual(fromPlain(plain(one)), fromPlain(plain(other)))
+
+/** A reader of plain data. What it accepts must arrive unchanged when this peer passes it on. */
+const passedOn = (seeds: readonly unknown[], read: (value: unknown) => unknown) =>
+  target({
+    seeds: seeds.map(plain),
+    read: (bytes) => read(fromPlain(bytes)),
+    check: (value) => value === undefined || same(read(fromPlain(plain(value))), value),
+  })
+
+/** Sends the bytes and ends the connection. Resolves with the number of messages that the other end delivered. */
+async function deliveries(from: MessageStream, to: MessageStream, bytes: Buffer): Promise<number> {
+  let count = 0
+  to.addEventListener('message', () => count++)
+  const closed = once(to, 'close')
+  from.send(bytes)
+  await from.close().catch(() => {})
+  await closed
+  return count
+}
+
+async function connected<Value>(use: (ends: (() => unknown)[]) => Promise<Value>): Promise<Value> {
+  const ends: (() => unknown)[] = []
+  return use(ends).finally(() => Promise.all(ends.map((end) => end())))
+}
+
+const packet = (length: number): Buffer =>
+  Buffer.concat([Buffer.of(length >> 8, length), Buffer.alloc(length, 9)])
+
+function chunksOf(frames: readonly (readonly [Lane, Uint8Array])[]): Uint8Array {
+  const queue = new FrameQueue()
+  for (const [lane, payload] of frames) queue.push(lane, payload)
+  return Buffer.from(queue.take(1024)!)
+}
+
+function framesIn(parts: readonly Uint8Array[]): unknown {
+  const frames: unknown[] = []
+  const reader = new ChunkReader((lane, payload) => frames.push([lane, payload]))
+  return { frames, wrong: parts.map((part) => reader.push(part)).at(-1), held: reader.held }
+}
+
+const nonce = '0f'.repeat(32)
+const self = { boot, meshId: log, name: 'n', addresses: ['/ip4/1.2.3.4/tcp/1'] }
+const handshakes = [
+  { kind: 'hello', version: 2, nonce },
+  { kind: 'challenge', version: 2, nonce, proof: nonce },
+  { kind: 'proof', proof: nonce, self },
+  { kind: 'hello', version: 2, nonce, invite: '0badcafe' },
+  { kind: 'proof', proof: nonce, more: [nonce], self },
+  { kind: 'welcome', self },
+  { kind: 'open' },
+  { kind: 'reject', code: 'DUPLICATE' },
+]
+
+const actor = 'A/b'
+const token = 't'
+const args = Buffer.from(encode([1, { a: 'b' }]))
+const id = { caller: boot, n: 1, path: '' }
+const life = { actor, incarnation: 1, epoch: 2 }
+const call = {
+  t: 'call',
+  token,
+  id,
+  floors: { own: 1, all: 1 },
+  chain: [],
+  ...life,
+  method: 'm',
+  args,
+  leftMs: 9,
+}
+const edge = { actor, at: boot, id, token, from: actor, by: 'm' }
+/** Without stacks, which have the paths of this machine. */
+const bare = <Thrown extends Error>(error: Thrown): Thrown => Object.assign(error, { stack: '' })
+const errors = [
+  bare(
+    new AggregateError([bare(new ActorUnavailableError('m', 'why', 1)), 7], 'm', {
+      cause: bare(new Error('m')),
+    }),
+  ),
+  bare(new UnserialisableStateError('m', 'state.a')),
+].map(toFrame)
+const receipt = { record: 1, journal: log, block: 0, keepers: [peer], durability: 'synced' }
+const callFrames = [
+  call,
+  { ...call, lost: 1 },
+  {
+    ...call,
+    chain: [actor],
+    series: true,
+    system: true,
+    durability: 'synced',
+    receipt: true,
+    trace: { a: 'b' },
+  },
+  { t: 'cancel', token, id, actor },
+  { t: 'more', token, actor, taken: 1, again: false },
+  { t: 'create', token, type: 'A', name: 'b', init: args },
+  { t: 'created', token, why: '' },
+  {
+    t: 'probe',
+    token,
+    found: '',
+    todo: [edge],
+    start: [],
+    seen: [{ ...edge, run: 'r', isQueued: true, isStart: false }],
+  },
+  { t: 'refuse', token, actor, id, run: 'r', cycle: [actor] },
+  ...[
+    { kind: 'result', result: args },
+    { kind: 'result', result: args, receipt },
+    ...errors.map((error) => ({ kind: 'error', error })),
+    { kind: 'items', first: 0, items: [args] },
+    { kind: 'end', count: 1, error: errors[1] },
+    { kind: 'moved', incarnation: 1, epoch: 2 },
+    { kind: 'expired', why: 'w', executed: 'no' },
+    ...['retry', 'lost', 'waiting'].map((kind) => ({ kind, why: 'w' })),
+  ].map((answer) => ({ t: 'answer', token, answer })),
+]
+
+const line = {
+  sequence: 1,
+  epoch: 1,
+  kind: 'delta',
+  at: 1,
+  bytes: 1,
+  method: 'm',
+  caller: null,
+  folded: [[1, 'm', boot]],
+}
+const journalFrames = [
+  { q: 'find', length: 3, wanted: [{ ...life, sequence: 1, all: true }] },
+  { q: 'length' },
+  { q: 'newest', ...life },
+  { q: 'history', ...life, length: 3, before: 9, limit: 5 },
+  { q: 'blocks', indexes: [1] },
+  { a: 'found', found: [[1], 'why'] },
+  { a: 'blocks', proofs: [args] },
+  { a: 'length', length: 1 },
+  { a: 'newest', sequence: 1, index: 1 },
+  { a: 'history', lines: [line] },
+  { a: 'no', why: 'w' },
+].map((frame) => ({ id: 'i', journal: log, ...frame }))
+
+const figures = {
+  peer: { peerId: peer, name: 'n' },
+  sinceMs: 1,
+  methods: [
+    {
+      type: 'A',
+      method: 'm',
+      calls: 1,
+      errors: { E: 1 },
+      running: 0,
+      times: { sumMs: 1, maxMs: 1, buckets: [1] },
+    },
+  ],
+  actors: [{ type: 'A', name: 'b', waiting: 1, waitingMs: 1, saving: 0, running: { method: 'm', forMs: 1 } }],
+  warnings: ['w'],
+  eventLoop: { p50Ms: 1, p99Ms: 1, maxMs: 1 },
+  processor: 1,
+  memory: { rss: 1, heapUsed: 1 },
+  disk: { used: { journals: 1, registry: 1, other: 1 }, free: 1 },
+}
+
+const sample = (kind: string) => commands.find((command) => command.kind === kind)!
+const other = { peer: '12D3KooWB', boot: '12D3KooWB/1', store: 't' }
+/** Two peers, an invite, a journal, and an actor at the first peer. */
+const beginning = [
+  ...[{}, other].map((who) => ({
+    ...sample('admit'),
+    entry: { ...sample('admit').entry, ...who, features: FEATURES },
+  })),
+  sample('invite'),
+  { ...sample('open'), keepers: [other] },
+  { ...sample('create'), home: boot },
+]
+
+/** Applies commands as the head gets them: after the reader of messages has accepted them. */
+function tableAfter(given: unknown): RegistryTable {
+  const table = emptyRegistry(log as LogKey)
+  for (const [n, command] of (Array.isArray(given) ? given.slice(0, 1000) : []).entries()) {
+    const message = decodeMeshMessage({ kind: 'cmd', issued: { boot, n, floor: n, command } })
+    if (message?.kind === 'cmd') applyIssued(table, message.issued)
+  }
+  return table
+}
+
+equal(tableAfter(beginning).actors.at(boot as BootId).load, 1, 'the first commands were refused')
+
+const codec = { encode, decode }
+export const registry = tableAfter([...beginning, sample('trying'), sample('recover')])
+const issued = commands.map((command, n) => ({ boot, n, floor: 0, command }) as IssuedCommand)
+
+export const network: Targets = {
+  'noise-handshake': target({
+    seeds: [packet(32), Buffer.concat([packet(32), packet(168)])],
+    share: 1,
+    read: (bytes) =>
+      connected(async (ends) => {
+        const [near, far] = await connect(ends)
+        const secured = (await encrypter('cheaper')).secureInbound(far).catch(() => undefined)
+        await deliveries(near, far, bytes)
+        return secured
+      }),
+    check: (secured) => equal(secured, undefined),
+  }),
+  'noise-packets': target({
+    seeds: [packet(0), packet(16), packet(1300)],
+    share: 1,
+    read: (bytes) =>
+      connected(async (ends) => {
+        const { raw, far } = await secure(ends, 'cheaper', 'cheaper')
+        return deliveries(raw, far, bytes)
+      }),
+    check: (delivered) => equal(delivered, 0),
+  }),
+  chunks: target({
+    seeds: [
+      chunksOf(LANES.map((lane) => [lane, args])),
+      Buffer.of(3, 0, 0, 1, 7, 0x84, 0, 0, 0, 0x83, 0, 0, 1, 8),
+    ],
+    read: (bytes) => framesIn([bytes]),
+    check: (whole, bytes) =>
+      deepStrictEqual(
+        framesIn([bytes.subarray(0, bytes.length >> 1), bytes.subarray(bytes.length >> 1)]),
+        whole,
+      ),
+  }),
+  handshake: target({
+    seeds: handshakes.map((message) => encodeHandshake(message as HandshakeMessage)),
+    envelope: json,
+    read: decodeHandshake,
+    check: (message) => message === undefined || same(decodeHandshake(encodeHandshake(message)), message),
+  }),
+  messages: passedOn(samples, decodeMeshMessage),
+  gossip: passedOn([[fact], [fact, { ...fact, liveness: 'suspect', unreached: [peer] }]], decodeFacts),
+  addresses: target({
+    seeds: [
+      'a.example:1',
+      '[::1]:65535',
+      '/dns4/a.example/tcp/1',
+      '/ip6zone/a/ip6/fe80::1/tcp/1/tls/ws',
+      '/ip4/1.2.3.4/tcp/1/p2p/12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA',
+    ].map((text) => Buffer.from(text)),
+    read: (bytes) => {
+      const text = bytes.toString()
+      isOfOneMachine(text)
+      dialable('12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA' as PeerId, [text])
+      return probeTargets([text], '127.0.0.1')
+    },
+    // `net.connect` throws for any other port.
+    check: (targets) => ok(targets.every(({ port }) => Number.isInteger(port) && port > 0 && port < 65_536)),
+  }),
+  'service-frames': target({
+    seeds: [{}, { to: peer as PeerId }].flatMap((way) =>
+      [args, { a: args }].map((body) => Buffer.from(encodeService({ service: 'call', body, ...way })!)),
+    ),
+    read: (bytes) =>
+      readBytesFrame(bytes) ?? decodeRelayedFrame(fromPlain(bytes)) ?? decodeServiceFrame(fromPlain(bytes)),
+  }),
+  calls: passedOn(callFrames, (body) => {
+    const frame = readBody(body)
+    if (frame?.t === 'answer' && 'error' in frame.answer && frame.answer.error !== undefined)
+      fromFrame(frame.answer.error, () => undefined)
+    return frame
+  }),
+  'packed-calls': target({
+    seeds: callFrames.flatMap((frame) => pack(frame) ?? []),
+    read: readBody,
+    check: (frame) => frame === undefined || same(readBody(pack(frame) ?? frame), frame),
+  }),
+  'journal-frames': passedOn(journalFrames, (body) => readQuestion(body) ?? readAnswer(body)),
+  figures: passedOn([figures], readFigures),
+  commands: target({
+    seeds: [...commands.map((command) => [command]), commands].map(plain),
+    share: 50,
+    read: (bytes) => tableAfter([beginning, fromPlain(bytes)].flat()),
+    check: (table) => {
+      const reader = new BlockReader(codec)
+      const read = snapshotBlocks(table, codec).map((block) => reader.next(block))
+      same(encodeRegistry((read.at(-1) as { table: RegistryTable }).table), encodeRegistry(table))
+    },
+  }),
+  'registry-blocks': target({
+    seeds: [...snapshotBlocks(registry, codec), encode({ kind: 'commands', commands: issued })].map((block) =>
+      Buffer.from(block),
+    ),
+    share: 50,
+    refusal: Error,
+    read: (bytes) => new BlockReader(codec).next(bytes),
+  }),
+}

@@ -1,0 +1,281 @@
+// Users' values, and what journals and files hold.
+
+import { deepStrictEqual, ok } from 'node:assert/strict'
+import { ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { inspect } from 'node:util'
+import Hypercore from 'hypercore'
+import Verifier from 'hypercore/lib/verifier.js'
+import type { AgendaChange, AgendaData } from '../../../checkpoint/records/agenda.ts'
+import {
+  BackupUnreadable,
+  type PeerHead,
+  readBackup,
+  writeBackup,
+} from '../../../checkpoint/records/backup-file.ts'
+import type { CallTableData } from '../../../checkpoint/records/call-table.ts'
+import { Cipher } from '../../../checkpoint/records/cipher.ts'
+import {
+  checkUser,
+  decodeUser,
+  encode,
+  encodeUser,
+  UnserialisableValue,
+} from '../../../checkpoint/records/codec.ts'
+import { decodeLarge, encodeLarge } from '../../../checkpoint/records/large-snapshot.ts'
+import {
+  carriedIn,
+  cut,
+  type EncodedRecord,
+  encodeBlock,
+  encodeDelta,
+  encodeSnapshot,
+  piecesOf,
+  UnreadableBlock,
+} from '../../../checkpoint/records/records.ts'
+import { type MakeRef, Reference } from '../../../checkpoint/records/reference.ts'
+import { replay } from '../../../checkpoint/records/replay.ts'
+import { atOnce } from '../../../checkpoint/records/slices.ts'
+import { entryHeader } from '../../../checkpoint/store/entries.ts'
+import { InvalidProofError, StoreDamagedError } from '../../../checkpoint/store/errors.ts'
+import { FactsJournal } from '../../../checkpoint/store/facts-journal.ts'
+import {
+  decodeProof,
+  encodeProof,
+  manifestOf,
+  treeOf,
+  verifyProofs,
+} from '../../../checkpoint/store/hypercore-proof.ts'
+import { readAhead } from '../../../checkpoint/store/write-ahead-file.ts'
+import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
+import type { Pointer } from '../../../mesh/log-types.ts'
+import { encodeRegistry } from '../../../mesh/registry/state.ts'
+import * as samples from '../../../node/transport/test-support/samples.ts'
+import * as envelopes from '../envelopes.ts'
+import { type Targets, target } from '../target.ts'
+import { registry } from './network.ts'
+
+const log = samples.log as LogKey
+const boot = samples.boot as BootId
+const pointer = samples.pointer as unknown as Pointer
+const makeRef: MakeRef = (referent) => new Reference(referent)
+const copy = (bytes: Uint8Array): Buffer => Buffer.from(bytes)
+
+const state = {
+  list: [1, 'two', { three: 3 }, { three: 4 }],
+  map: new Map([['a', { b: 1 }]]),
+  set: new Set([{ c: 1 }]),
+  date: new Date(1500),
+  bytes: Uint8Array.of(1, 2),
+  floats: Float64Array.of(1, 2, 3, 4, 5, 6, 7, 8, 9),
+}
+const values = [
+  state,
+  [-0, 1.5, -1, 2n ** 40n, -(2n ** 70n), '\ud800', 'ä', undefined, null, true, Buffer.of(1)],
+  [
+    new Array(3).fill(1, 1, 2),
+    { __keys__: 1 },
+    new Reference({ type: 'A', name: 'b', init: Uint8Array.of(0x80) }),
+  ],
+]
+
+/** A value that was read is one that may be written, unless it is a little beyond a limit, and it comes back unchanged. */
+function checkValue(value: unknown, { length }: Buffer): void {
+  try {
+    checkUser(value, 'value')
+  } catch (error) {
+    if (error instanceof UnserialisableValue && /^nested| holes$/.test(error.what)) return
+    throw error
+  }
+  if (length > 2048) return // comparing takes longer than everything else
+  const shown = (each: unknown): string =>
+    inspect(each, { depth: null, maxArrayLength: null, maxStringLength: null })
+  deepStrictEqual(shown(decodeUser(encodeUser(value, 'value'), makeRef)), shown(value))
+}
+
+const life = { actor: 'A/b' as ActorKey, incarnation: 1, epoch: 2 }
+const none = Uint8Array.of(0x80)
+const calls: CallTableData = [[boot, 1, 1, [[1, '', none, 1]]]]
+const agenda: AgendaData = [
+  2,
+  [[1, life.actor, 0, 'm', none, none]],
+  [['a', 9, 0, 'm', none, 0, 0, { a: 'b' }]],
+]
+const changes: readonly AgendaChange[] = [
+  ['send', 3, life.actor, 0, 'm', none, none],
+  ['answered', 1],
+  ['set', 'b', 9, 0, 'm', none, 0],
+  ['begun', 'a', 4],
+  ['failed', 'a', 10],
+  ['gone', 'b'],
+]
+const patches = [
+  [{ op: 'replace', path: ['date'], value: 1 }],
+  [
+    { op: 'add', path: ['list', 1], value: { a: 1 } },
+    { op: 'replace', path: ['list', 'length'], value: 2 },
+    { op: 'remove', path: ['list', 0] },
+    { op: 'replace', path: ['map', 'a', 'b'], value: 2 },
+    { op: 'add', path: ['set', 1], value: 2 },
+  ],
+]
+const rest = { calls, agenda, unrecorded: calls, version: 1 }
+const large = Buffer.concat(atOnce(encodeLarge({ state, ...rest }, 64)))
+const record = (sequence: number, kind: EncodedRecord['head']['kind'], body: Uint8Array): EncodedRecord => ({
+  head: { ...life, sequence, kind },
+  body: copy(body),
+  note: kind === 'delta' ? 'm' : [[sequence, 'm', boot]],
+})
+const snapshot = record(1, 'snapshot', encodeSnapshot({ state: encode(state), ...rest }))
+const deltas = patches.map((each, at) => {
+  const call = { caller: boot, n: 2 + at, path: '', floors: { own: 2, all: 2 }, result: none }
+  return record(2 + at, 'delta', encodeDelta({ patches: encode(each), calls: [call], agenda: changes }))
+})
+const blockOf = (records: readonly EncodedRecord[], partBytes?: number): Uint8Array =>
+  encodeBlock(
+    records.flatMap((each) => cut(each, partBytes)),
+    1000,
+  )
+const blocks = [
+  blockOf([snapshot, ...deltas]),
+  blockOf([record(1, 'release', large)], 200),
+  blockOf([record(1, 'carried', blockOf(deltas)), snapshot]),
+]
+
+const cipher = new Cipher(new Uint8Array(32), (bytes) => new Uint8Array(bytes))
+const place = { what: 'init', actor: life.actor } as const
+
+/** The Ed25519 key whose seed is all zeros. */
+const publicKey = Buffer.from('3b6a27bcceb6a42d62a3a8d02a6f0d73653215771de243a63ac048a18b59da29', 'hex')
+const keyPair = { publicKey, secretKey: Buffer.concat([Buffer.alloc(32), publicKey]) }
+const tree = treeOf([], 0)
+const signed = Array.from({ length: 4 }, (_, index) => {
+  const roots = [...tree.roots]
+  const stored = Buffer.alloc(80, index)
+  tree.append(stored)
+  const signature = Verifier.fromManifest(manifestOf(publicKey)).sign(tree, keyPair)
+  return { publicKey, index, signature, roots, stored }
+})
+const proofs = signed.map(encodeProof)
+
+const path = join(tmpdir(), 'input')
+const descriptor = openSync(path, 'w')
+function asFile(bytes: Buffer): string {
+  writeSync(descriptor, bytes, 0, bytes.length, 0)
+  ftruncateSync(descriptor, bytes.length)
+  return path
+}
+
+async function written(write: (path: string) => Promise<unknown>): Promise<Buffer> {
+  const seed = join(tmpdir(), 'seed')
+  await write(seed)
+  return readFileSync(seed)
+}
+
+const peers = pointer.addresses
+const facts = await written(async (file) => {
+  const journal = await FactsJournal.create(file, { storeId: 's' as StoreId, boots: [boot], logs: {}, peers })
+  await journal.append([
+    { pointer, logs: { [log]: { key: log, class: 'synced', systemBoot: 'b', order: 1 } } },
+  ])
+  await journal.append([
+    { logs: { [log]: null }, peers },
+    { journalFloor: 2, copied: 'torn' },
+  ])
+  await journal.close()
+})
+
+/** By hand, because a real file names the start of this machine, and would differ from run to run. */
+const key = Buffer.from(log, 'hex')
+const ahead = Buffer.concat(
+  [[Buffer.from('a start')], [key, proofs[0]!], [key]].flatMap((payload, at) => [
+    entryHeader(Buffer.from('AMW1'), 30 * at, payload),
+    ...payload,
+  ]),
+)
+
+const ofPeer = { at: 1, identity: none, secret: none, keyId: 'k', pointer, peers } as PeerHead
+const backups = [
+  await written((file) =>
+    writeBackup(file, { at: 1, registry: encodeRegistry(registry), logs: [[log, 4]] }, [{ log, proofs }]),
+  ),
+  await written((file) => writeBackup(file, ofPeer, [])),
+]
+
+export const stored: Targets = {
+  values: target({
+    seeds: values.map((value) => copy(encodeUser(value, 'value'))),
+    refusal: Error,
+    read: (bytes) => decodeUser(bytes, makeRef),
+    check: checkValue,
+  }),
+  'journal-blocks': target({
+    seeds: blocks,
+    envelope: envelopes.block,
+    share: 50,
+    refusal: UnreadableBlock,
+    read: (bytes) => {
+      carriedIn([bytes], life)
+      return piecesOf(bytes).map((piece) => piece.bytes())
+    },
+  }),
+  replay: target({
+    seeds: blocks,
+    envelope: envelopes.block,
+    leeway: 20, // mutative copies the values of patches, and the copy of a list has room for its holes
+    refusal: Error,
+    read: (bytes) => replay(life, [bytes], makeRef),
+  }),
+  'large-snapshots': target({
+    seeds: [large],
+    envelope: envelopes.frames(1, false),
+    share: 50,
+    refusal: Error,
+    read: (bytes) => atOnce(decodeLarge([bytes.subarray(0, 50), bytes.subarray(50)], makeRef)).state,
+    check: checkValue,
+  }),
+  ciphertexts: target({
+    seeds: [cipher.encrypt(place, none)],
+    share: 10,
+    refusal: Error,
+    read: (bytes) => cipher.decrypt(place, bytes),
+    check: (_text, bytes) => deepStrictEqual(bytes, cipher.encrypt(place, none)),
+  }),
+  proofs: target({
+    seeds: proofs,
+    share: 20,
+    refusal: InvalidProofError,
+    read: (bytes) => verifyProofs(Hypercore.key(manifestOf(publicKey)), [decodeProof(bytes)]),
+    check: (_nothing, bytes) => {
+      const { index, stored } = decodeProof(bytes)
+      ok(signed[index]?.stored.equals(stored), 'a block that nobody signed was accepted')
+    },
+  }),
+  'facts-file': target({
+    seeds: [facts],
+    envelope: envelopes.entries,
+    share: 20,
+    refusal: StoreDamagedError,
+    read: (bytes) => FactsJournal.read(asFile(bytes)),
+  }),
+  'write-ahead-file': target({
+    seeds: [ahead],
+    envelope: envelopes.entries,
+    share: 10,
+    refusal: StoreDamagedError,
+    read: (bytes) => readAhead(asFile(bytes)),
+  }),
+  backups: target({
+    seeds: backups,
+    envelope: envelopes.frames(backups[0]!.indexOf('\n') + 1, true),
+    share: 10,
+    refusal: BackupUnreadable,
+    read: (bytes) =>
+      readBackup(asFile(bytes), {
+        head: ({ logs }) => new Map(logs),
+        peer: ({ identity, secret }) => Buffer.concat([identity, secret]),
+        piece: ({ proofs }) => Buffer.concat(proofs),
+      }),
+  }),
+}
