@@ -308,7 +308,7 @@ export class Candidate {
       progressed: () => {
         this.#startedAt = this.#env.now
       },
-      done: (blocks) => this.#write(ballot, best, pointer, this.#follower.replay(blocks)),
+      done: (blocks) => this.#write(ballot, best, pointer, this.#follower.replay(pointer.key, blocks)),
     })
     this.#become({ kind: 'reading', ballot, reading, holder })
   }

@@ -3,7 +3,7 @@ import { logKey } from '../ids.ts'
 import { Bench, peer, pointerOf } from '../role.testing.ts'
 import { snapshotBlocks } from './blocks.ts'
 import { Follower } from './follower.ts'
-import { emptyRegistry } from './state.ts'
+import { emptyRegistry, encodeRegistry } from './state.ts'
 
 test('F2 applyForeignRecords: blocks of the term before are no part of this one', () => {
   const { env } = new Bench('z', ['a'])
@@ -109,4 +109,41 @@ test('a peer that was cut off asks the first peer that it meets for the new term
   follower.moveTo({ ...pointerOf('a', ['a']), term: before.term + 1, key: logKey('next') })
   bench.settle()
   expect(bench.sent.at(-1)).toMatchObject({ to: 'b', message: { kind: 'follow', log: 'next' } })
+})
+
+/** A follower of a log whose blocks after the snapshot each create one actor. */
+function following(applied: number) {
+  const { env } = new Bench('z', ['a'])
+  const pointer = pointerOf('a', ['a'])
+  const options = { maxRestarts: -1, class: { level: 'replicated', keepers: 1 }, labels: {} }
+  const creates = [1, 2, 3].map((n) => {
+    const command = { kind: 'create', actor: `T/${n}`, options, init: new Uint8Array(), home: null }
+    return env.codec.encode({ kind: 'commands', commands: [{ boot: env.boot, n, floor: 1, command }] })
+  })
+  const blocks = [...snapshotBlocks(emptyRegistry(logKey('log-0')), env.codec), ...creates]
+  const follower = new Follower(env)
+  follower.moveTo(pointer)
+  for (const block of blocks.slice(0, applied)) follower.apply(block)
+  const whole = (length: number) => new Follower(env).replay(pointer.key, blocks.slice(0, length))!
+  return { env, follower, pointer, blocks, whole }
+}
+
+test('a replay applies only the blocks that the follower lacks, and leaves its table as it is', () => {
+  const { follower, pointer, blocks, whole } = following(2)
+  const table = follower.replay(pointer.key, blocks.with(1, new Uint8Array()))!
+  expect(encodeRegistry(table)).toEqual(encodeRegistry(whole(4)))
+  expect(follower.state).toEqual({ ...whole(2) })
+})
+
+test("a replay does not use the follower's table for another log, a shorter one, or before the log's snapshot", () => {
+  const { env, follower, pointer, blocks } = following(3)
+  const actors = (log: string, some: readonly Uint8Array[]) => [
+    ...follower.replay(logKey(log), some)!.actors.keys(),
+  ]
+  const other = [blocks[0]!, blocks[3]!, blocks[3]!]
+  expect(actors('next', other)).toEqual(['T/3'])
+  expect(actors(pointer.key, blocks.slice(0, 2))).toEqual(['T/1'])
+  follower.moveTo({ ...pointer, term: pointer.term + 1, key: logKey('next') })
+  follower.apply(env.codec.encode({ kind: 'snapshot', part: 0, parts: 2, data: other[0] }))
+  expect(actors('next', other)).toEqual(['T/3'])
 })

@@ -19,7 +19,7 @@ import type { Pointer } from '../log-types.ts'
 import type { RegistryMessage } from '../messages.ts'
 import { applyIssued } from './apply.ts'
 import { BlockReader } from './blocks.ts'
-import type { RegistryTable } from './state.ts'
+import { decodeRegistry, encodeRegistry, type RegistryTable } from './state.ts'
 import type { CommandResult, IssuedCommand, RegistryState } from './types.ts'
 
 export interface Applied {
@@ -35,6 +35,7 @@ export class Follower {
   #reader: BlockReader
   #blocks: Uint8Array[] = []
   #bytes = 0
+  /** 0 until the snapshot of the present log is applied. */
   #snapshotBytes = 0
   #knownCommit = 0
   #askedAt = Number.NEGATIVE_INFINITY
@@ -122,6 +123,7 @@ export class Follower {
     this.#pointer = pointer
     this.#blocks = []
     this.#bytes = 0
+    this.#snapshotBytes = 0
     this.#knownCommit = 0
     this.#round = -1
     this.#reader = new BlockReader(this.#env.codec)
@@ -169,12 +171,14 @@ export class Follower {
 
   /**
    * A separate table from all blocks of a registry log, committed or not, for a candidate to propose. Undefined while
-   * the snapshot at the beginning is incomplete.
+   * the snapshot at the beginning is incomplete. It begins with a copy of this peer's table if that is from the same log
+   * (F1), because the whole mesh waits for the next term.
    */
-  replay(blocks: readonly Uint8Array[]): RegistryTable | undefined {
+  replay(log: LogKey, blocks: readonly Uint8Array[]): RegistryTable | undefined {
     const reader = new BlockReader(this.#env.codec)
-    let table: RegistryTable | undefined
-    for (const block of blocks) {
+    const isBegun = log === this.log && this.#snapshotBytes > 0 && this.applied <= blocks.length
+    let table = isBegun && this.#table ? decodeRegistry(encodeRegistry(this.#table)) : undefined
+    for (const block of table ? blocks.slice(this.applied) : blocks) {
       const read = reader.next(block)
       if (!read) continue
       if ('table' in read) table = read.table

@@ -304,7 +304,7 @@ export class Rescue {
     { log, length, holder, follower }: Found,
   ): void {
     const done = (blocks: readonly Uint8Array[]) => {
-      const table = this.#follower.replay(blocks)
+      const table = this.#follower.replay(log, blocks)
       if (table) return this.#rescue(order, account, table)
       this.#parts.add(`${holder} ${log}`) // X5
       const state = this.#state
