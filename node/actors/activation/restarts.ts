@@ -77,7 +77,12 @@ export class Restarts {
     const now = this.#present(entry)
     if (this.#stopped || now?.failures === undefined) return
     if (now.failures.cause !== '') this.#batches.add(false, now).catch(() => {})
-    this.#since.set(entry.key, { entry: now, at: this.#init.clock.now() })
+    this.#watch(now, this.#init.clock.now())
+  }
+
+  #watch(entry: ActorEntry, at: number): void {
+    if (this.#stopped) return
+    this.#since.set(entry.key, { entry, at })
     this.#look.ask()
   }
 
@@ -89,11 +94,16 @@ export class Restarts {
   }
 
   #lookThrough(): void {
+    const before = this.#init.clock.now() - STEADY_MS
     for (const [key, { entry, at }] of this.#since) {
+      if (at > before) continue
+      this.#since.delete(key)
       const now = this.#present(entry)
-      if (now?.failures === undefined || now.home !== this.#init.boot) this.#since.delete(key)
-      // A report that fails now is repeated at the next look.
-      else if (this.#init.clock.now() - at >= STEADY_MS) this.#batches.add(true, now).catch(() => {})
+      if (now?.failures === undefined || now.home !== this.#init.boot) continue
+      // Only a report that has failed is repeated. Copies of a slow one would make the registry slower still.
+      this.#batches.add(true, now).catch(() => {
+        if (!this.#since.has(key)) this.#watch(now, at)
+      })
     }
     if (this.#since.size > 0) this.#look.ask()
   }

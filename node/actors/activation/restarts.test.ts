@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest'
+import { actorKey, bootId, peerId } from '../../../mesh/ids.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { VirtualClock } from '../test-support/virtual-clock.ts'
+import { Restarts, type RestartsInit, STEADY_MS } from './restarts.ts'
+
+const boot = bootId(peerId('a'), '1')
+
+test('steady actors are reported once while the registry is slow, and again if the report fails', async () => {
+  const clock = new VirtualClock()
+  // These fill a command, which does not wait for the one before.
+  const entries = Array.from({ length: 500 }, (_, n) => {
+    const failures = { count: 1, cause: '' }
+    return { key: actorKey('T', `${n}`), incarnation: 1, epoch: 2, home: boot, failures } as ActorEntry
+  })
+  const registry = { actors: new Map(entries.map((entry) => [entry.key, entry])) }
+  const reports: ((error: Error) => void)[] = []
+  const command = () => new Promise((_resolve, reject) => reports.push(reject))
+  const restarts = new Restarts({ mesh: { registry, command }, clock, boot } as unknown as RestartsInit)
+  for (const entry of entries) restarts.succeeded(entry)
+  await clock.run(STEADY_MS - 1)
+  expect(reports).toHaveLength(0)
+  await clock.run(2 * STEADY_MS)
+  expect(reports).toHaveLength(1)
+  reports[0]!(new Error('no head'))
+  await clock.run(STEADY_MS / 2)
+  expect(reports).toHaveLength(2)
+  restarts.stop()
+})
