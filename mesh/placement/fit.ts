@@ -64,7 +64,8 @@ export function hasRoom(
   there: Occupancy,
 ): boolean {
   if (there.shuns(type) || placement?.apartFrom?.some((other) => there.hosts(other))) return false
-  return Object.entries(placement?.resources ?? {}).every(
+  if (placement?.resources === undefined) return true
+  return Object.entries(placement.resources).every(
     ([name, amount]) => there.used(name) + thousandths(amount) <= thousandths(amountOf(offered, name)),
   )
 }

@@ -28,9 +28,9 @@ export interface Place {
 
 /** The items with the smallest measure, in their order. */
 function smallest<Item>(items: readonly Item[], measure: (item: Item) => number): readonly Item[] {
-  const measured = items.map((item) => ({ item, size: measure(item) }))
-  const least = Math.min(...measured.map(({ size }) => size))
-  return measured.filter(({ size }) => size === least).map(({ item }) => item)
+  const sizes = items.map(measure)
+  const least = Math.min(...sizes)
+  return sizes.every((size) => size === least) ? items : items.filter((_, at) => sizes[at] === least)
 }
 
 /** The least busy place; rendezvous hashing decides among equals, so that equal peers share the actors. */

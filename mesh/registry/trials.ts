@@ -36,9 +36,10 @@ export function trying(table: RegistryTable, { boot, works }: Command & { kind: 
     if (!actor || actor.home !== boot || actor.epoch !== epoch) continue
     const trials = actor.trials ?? []
     const known = trials.find((trial) => isSame(trial, work))
-    const others = trials.filter((trial) => trial !== known)
+    const others = known ? trials.filter((trial) => trial !== known) : trials
     const trial: Trial = { method, args, lost: known?.lost ?? 0, lostAt: known?.lostAt ?? 0, epoch }
-    table.actors.set(key, withTrials(actor, newest([...others, trial])))
+    // A spread would leave room for 16 more in each of thousands of lists.
+    table.actors.set(key, withTrials(actor, newest(others.concat(trial))))
   }
   return done
 }

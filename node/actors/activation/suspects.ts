@@ -35,8 +35,9 @@ export async function putOnRecord(
     if (isOver()) end?.()
     else if (end !== undefined) each.endTrial = end
   }
-  const others = isBlamed(actor, job) ? [] : [...waiting].slice(0, MAX_TRIED_TOGETHER)
+  const others = [...waiting].slice(0, MAX_TRIED_TOGETHER)
   const together = others.filter((other) => isSuspect(actor, other) && !isBlamed(actor, other))
-  await Promise.all([job, ...together].map(tryIt))
+  if (together.length === 0 || isBlamed(actor, job)) await tryIt(job)
+  else await Promise.all([job, ...together].map(tryIt))
   return job.endTrial === undefined ? setAsideError(entry, workOf(entry, job.frame)) : undefined
 }

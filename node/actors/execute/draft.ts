@@ -180,7 +180,8 @@ class Undrafting {
   /** Undefined if none holds a draft. */
   #items(items: readonly unknown[]): unknown[] | undefined {
     let real: unknown[] | undefined
-    for (const [at, item] of items.entries()) {
+    for (let at = 0; at < items.length; at++) {
+      const item = items[at]
       if (typeof item !== 'object') continue
       const own = this.value(item)
       if (own === item) continue

@@ -79,6 +79,7 @@ export class Copier {
     position: Pick<Position, 'journal'> | undefined,
     registry: RegistryState,
   ): void {
+    if (this.#wanted.has(entry.key)) return
     const stale = position !== undefined && registry.journals.get(position.journal)?.status.kind !== 'open'
     if (entry.sources.length === 0) this.#reported.delete(entry.key)
     if (entry.sources.length === 0 && !stale) return

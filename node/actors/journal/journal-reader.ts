@@ -243,15 +243,11 @@ export class JournalReader {
   }
 
   async #fetch(peer: PeerId, journal: LogKey, wanted: readonly number[]): Promise<readonly Uint8Array[]> {
-    const have = new Map<number, Uint8Array>()
-    for (const index of wanted) {
-      const block = this.#cache.get(journal, index)
-      if (block !== undefined) have.set(index, block)
-    }
-    const missing = wanted.filter((index) => !have.has(index))
+    const cached = wanted.map((index) => this.#cache.get(journal, index))
+    const missing = wanted.filter((_, n) => cached[n] === undefined)
     const fetched = missing.length === 0 ? [] : await this.#blocksOf(peer, journal).get(missing)
-    for (const [n, block] of fetched.entries()) have.set(missing[n]!, block)
-    return wanted.map((index) => have.get(index)!)
+    let next = 0
+    return cached.map((block) => block ?? fetched[next++]!)
   }
 
   #blocksOf(peer: PeerId, journal: LogKey): CombinedFetch<number, Uint8Array> {
