@@ -4,7 +4,7 @@ import { Encoder } from 'cbor-x'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { decodeUser, encode } from './records/codec.ts'
-import { isSound } from './sound.ts'
+import { isSound, isSoundPlain } from './sound.ts'
 
 const plain = new Encoder({ useRecords: false, mapsAsObjects: true })
 
@@ -19,7 +19,7 @@ test('all values that this project encodes are sound, even at the greatest allow
   fc.assert(
     fc.property(value, (original) => {
       expect(isSound(encode(original))).toBe(true)
-      expect(isSound(plain.encode(original))).toBe(true)
+      expect(isSoundPlain(plain.encode(original))).toBe(true)
     }),
   )
   let deep: unknown = new Set([1])
@@ -61,6 +61,10 @@ test.each([
 ])('%s is not', (_name, bytes) => {
   expect(isSound(Uint8Array.from(bytes))).toBe(false)
   expect(() => decodeUser(Uint8Array.from(bytes), undefined)).toThrow()
+})
+
+test("plain data has none of the forms that only users' values have", () => {
+  for (const value of [{ a: 1 }, '\ud800', new Array(3)]) expect(isSoundPlain(encode(value))).toBe(false)
 })
 
 const tagged = (content: unknown): Uint8Array =>

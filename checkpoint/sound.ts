@@ -61,7 +61,7 @@ function fits(tag: number, bytes: Uint8Array, at: number, keys: number[]): boole
 }
 
 /** Whether the bytes are exactly one item, as the encoders here write it. Visits each item once. */
-export function isSound(bytes: Uint8Array): boolean {
+export function isSound(bytes: Uint8Array, lastTag = FIRST_RECORD + RECORDS): boolean {
   const { length } = bytes
   /** Items still to come, in the innermost list and in those around it. */
   let left = 1
@@ -85,6 +85,7 @@ export function isSound(bytes: Uint8Array): boolean {
     if (major === SIMPLE) {
       if (first < 0xf4 || first === 0xf8) return false
     } else if (major > TEXT) {
+      if (major === TAG && count > lastTag) return false
       if (major === TAG && !fits(count, bytes, at, keys)) return false
       if (around.length === MAX_DEPTH) return false
       around.push(left)
@@ -92,3 +93,6 @@ export function isSound(bytes: Uint8Array): boolean {
     }
   }
 }
+
+/** The same for messages, invites and facts. Their encoders write no references, no special forms and no records. */
+export const isSoundPlain = (bytes: Uint8Array): boolean => isSound(bytes, 259)

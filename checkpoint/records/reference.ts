@@ -46,6 +46,9 @@ export function reading<T>(makeRef: MakeRef | undefined, decode: () => T): T {
   }
 }
 
+/** The encoder cannot write half of a surrogate pair here, so such a name would change when it is passed on. */
+const isName = (value: unknown): value is string => typeof value === 'string' && value.isWellFormed()
+
 addExtension({
   Class: Reference,
   tag: TAG,
@@ -55,7 +58,7 @@ addExtension({
   },
   decode: (value: unknown): unknown => {
     const [type, name, init = new Uint8Array()] = Array.isArray(value) ? (value as unknown[]) : []
-    if (typeof type !== 'string' || typeof name !== 'string' || !isBytes(init))
+    if (!isName(type) || !isName(name) || !isBytes(init))
       throw new Error('a reference to an actor that names none')
     if (reader === undefined) throw new Error(`a reference to ${type}/${name} where none belongs`)
     return reader({ type, name, init })

@@ -2,7 +2,7 @@
 
 import { Encoder } from 'cbor-x'
 import type { FactsPatch, LogFacts, LogKey, StoreFacts } from '../mesh-types.ts'
-import { isSound } from '../sound.ts'
+import { isSoundPlain } from '../sound.ts'
 
 export class FactsTable {
   readonly #logs: Map<string, LogFacts>
@@ -80,7 +80,7 @@ export function encodeFactsEntry(entry: FactsEntry): Buffer {
 /** Undefined for any other bytes; never throws. Call it only on bytes with a correct checksum. */
 export function decodeFactsEntry(bytes: Uint8Array): FactsEntry | undefined {
   try {
-    if (!isSound(bytes)) return undefined
+    if (!isSoundPlain(bytes)) return undefined
     const entry = codec.decode(bytes) as FactsEntry
     const isEntry =
       entry.kind === 'snapshot'

@@ -5,7 +5,7 @@ import { Encoder } from 'cbor-x'
 import { isBytes } from '../../checkpoint/realms.ts'
 import { encodeWith } from '../../checkpoint/records/encode-with.ts'
 import { tryRead } from '../../checkpoint/shapes.ts'
-import { isSound } from '../../checkpoint/sound.ts'
+import { isSoundPlain } from '../../checkpoint/sound.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { ServiceFrame } from '../ports.ts'
@@ -28,7 +28,7 @@ type Decoded = { readonly ok: true; readonly value: unknown } | { readonly ok: f
 /** Not ok if the bytes are not CBOR, or CBOR that no peer writes. */
 export const decodePlain = (bytes: Uint8Array): Decoded => {
   try {
-    return isSound(bytes) ? { ok: true, value: plain.decode(bytes) } : { ok: false }
+    return isSoundPlain(bytes) ? { ok: true, value: plain.decode(bytes) } : { ok: false }
   } catch {
     return { ok: false }
   }

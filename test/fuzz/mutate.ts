@@ -1,6 +1,7 @@
 // Changes an input by chance. Nearly all inputs are CBOR, and a changed byte rarely leaves valid CBOR. So most changes
 // replace, add, repeat or remove whole items, also in the CBOR that lies in a byte string of another.
 
+import { Encoder } from 'cbor-x'
 import { encode } from '../../checkpoint/records/codec.ts'
 
 export const MOST_BYTES = 64 * 1024
@@ -26,7 +27,8 @@ const NAMES = [
   'byteLength',
   'buffer',
 ]
-/** Values that decoders tend to forget. */
+const plain = new Encoder({ useRecords: false })
+/** Values that decoders tend to forget, as users' values and as plain data. */
 const ODD: readonly Buffer[] = [
   ...[undefined, null, true, false, '', '/', '\ud800', ...NAMES],
   ...[
@@ -62,7 +64,7 @@ const ODD: readonly Buffer[] = [
     { byteLength: 2 ** 24 },
     { buffer: 2 ** 24, byteOffset: 0 },
   ],
-].map((value) => Buffer.from(encode(value)))
+].flatMap((value) => [Buffer.from(encode(value)), Buffer.from(plain.encode(value))])
 /** What may stand before any item: tags, a list of it alone, and an object with it. */
 const WRAPPERS = [
   ...[0, 1, 2, 3, 4, 27, 28, 29, 51, 64, 65, 68, 86, 258, 259, 43_121, 43_122, 0xdfff, 0xe000].map((tag) =>
