@@ -20,6 +20,7 @@ const SIDE_BY_SIDE = [
 const ALONE = [
   'testnet/twenty-peers.test.ts',
   'testnet/large-state.test.ts',
+  'test/releases/rolling.test.ts',
   'testnet/chaos/**/*.test.ts',
   'testnet/demo/**/*.test.ts',
 ]
@@ -49,7 +50,7 @@ export default defineConfig({
         test: {
           name: 'side by side',
           include: SIDE_BY_SIDE,
-          exclude: WITH_MOCKS,
+          exclude: [...WITH_MOCKS, ...ALONE],
           // Files share a process: it starts, loads and compiles once.
           isolate: false,
           maxWorkers: availableParallelism(),

@@ -18,13 +18,15 @@ test('all values that this project encodes are sound, even at the greatest allow
   })
   fc.assert(
     fc.property(value, (original) => {
-      expect(isSound(encode(original))).toBe(true)
+      expect(isSound(encode(original), [])).toBe(true)
       expect(isSoundPlain(plain.encode(original))).toBe(true)
     }),
   )
   let deep: unknown = new Set([1])
   for (let level = 0; level < 499; level++) deep = level % 2 === 0 ? new Map([[1, deep]]) : { deep }
-  expect(isSound(encode(deep))).toBe(true)
+  expect(isSound(encode(deep), [])).toBe(true)
+  for (let level = 0; level < 100; level++) deep = { __keys__: level === 0 ? -0 : deep }
+  expect(decodeUser(encode(deep), undefined)).toEqual(deep)
 })
 
 test('more kinds of objects than there are tags for them are sound, and come back', () => {
@@ -59,7 +61,7 @@ test.each([
   ['an object whose values are a byte string', [0x82, ...encode({ a: 1 }), 0xd9, 0xe0, 0, 0x41, 1]],
   ['a definition without keys', [0xd9, 0xdf, 0xff, 0x81, 0x19, 0xe0, 0]],
 ])('%s is not', (_name, bytes) => {
-  expect(isSound(Uint8Array.from(bytes))).toBe(false)
+  expect(isSound(Uint8Array.from(bytes), [])).toBe(false)
   expect(() => decodeUser(Uint8Array.from(bytes), undefined)).toThrow()
 })
 
@@ -67,25 +69,22 @@ test("plain data has none of the forms that only users' values have", () => {
   for (const value of [{ a: 1 }, '\ud800', new Array(3)]) expect(isSoundPlain(encode(value))).toBe(false)
 })
 
-const tagged = (content: unknown): Uint8Array =>
-  Uint8Array.from([0xd9, 43_122 >> 8, 43_122 & 0xff, ...plain.encode(content)])
+const special = (note: unknown, value: unknown): Uint8Array =>
+  Uint8Array.from([0xd8, 51, ...encode([[note], [], [], value])])
 
-test('the exact forms of lists and objects cannot express impossible ones', () => {
-  const read = (...content: unknown[]): unknown => decodeUser(tagged(content), undefined)
-  expect(read('list', 3, 1, 'x')).toEqual(new Array(3).fill('x', 1, 2))
-  expect(read('record', '__keys__', 1)).toEqual({ __keys__: 1 })
-  for (const content of [
-    ['list', 2 ** 32 - 1],
-    ['list', 2 ** 32 - 1, 0, 'x'],
-    ['list', 1, 'map', 'x'],
-    ['list', 1, -1, 'x'],
-    ['list', 1, 1, 'x'],
-    ['record', ['__proto__'], 1],
-    ['list', 1, '__proto__', { polluted: 1 }],
-    ['record', '__proto__', { polluted: 1 }],
-    ['class', 'Money'],
+test('the special forms of lists and objects cannot express impossible ones', () => {
+  const read = (note: unknown, value: unknown): unknown => decodeUser(special(note, value), undefined)
+  expect(read(['holes', 0, 2, 2 ** 32 - 2], [1, 'x', 1])).toStrictEqual(new Array(3).fill('x', 1, 2))
+  expect(read(['keys', '__keys__'], { a: 1 })).toEqual({ __keys__: 1 })
+  for (const [note, value] of [
+    [['holes', 'length'], [1]],
+    [['holes', 0], { 0: 1 }],
+    [['keys', '__proto__'], { a: { polluted: 1 } }],
+    [['keys', ['__proto__']], { a: 1 }],
+    [['class', 'Money'], {}],
+    ['-0', 0],
   ])
-    expect(() => read(...content)).toThrow()
+    expect(() => read(note, value)).toThrow()
 })
 
 test('sound bytes never decode to more items than there are bytes', () => {
@@ -95,7 +94,7 @@ test('sound bytes never decode to more items than there are bytes', () => {
       : 1
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
-      if (!isSound(bytes)) return
+      if (!isSound(bytes, [])) return
       try {
         expect(count(decodeUser(bytes, undefined))).toBeLessThanOrEqual(bytes.length)
       } catch (error) {

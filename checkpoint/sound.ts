@@ -20,16 +20,20 @@ const TAGS: ReadonlyMap<number, readonly number[]> = new Map([
   [258, [LIST]], // sets
   [259, [MAP]], // Maps among objects
   [43_121, [LIST]], // reference.ts
-  [43_122, [LIST]], // exact.ts
 ])
+const LAST_PLAIN_TAG = 259
 
 /** The tag of an object that defines its keys: `[tag, keys, ...values]`. Later objects have that tag, and only values. */
 const DEFINITION = 0xdfff
 const FIRST_RECORD = 0xe000
 const RECORDS = 256
 
-/** 500 levels of a user's value, each of which is at most a tag, a list and another tag, plus the structures around it. */
-const MAX_DEPTH = 2000
+/** 500 levels of a user's value, each of which is at most two tags and two lists, plus the structures around it. */
+const MAX_DEPTH = 2100
+
+/** A special form of exact.ts begins with tag 51, a list of four items and a list of one. */
+const isSpecial = (bytes: Uint8Array, at: number): boolean =>
+  bytes[at] === 0xd8 && bytes[at + 1] === 51 && bytes[at + 2] === 0x84 && bytes[at + 3] === 0x81
 
 /** The end of the head of the item at `at`. */
 function headEnd(bytes: Uint8Array, at: number): number {
@@ -60,8 +64,11 @@ function fits(tag: number, bytes: Uint8Array, at: number, keys: number[]): boole
   return items - 2 === keys[record]
 }
 
-/** Whether the bytes are exactly one item, as the encoders here write it. Visits each item once. */
-export function isSound(bytes: Uint8Array, lastTag = FIRST_RECORD + RECORDS): boolean {
+/**
+ * Whether the bytes are exactly one item, as the encoders here write it. Visits each item once. `special` gets the offsets
+ * of special forms, which must not be decoded as they are. Without it, only plain data is accepted.
+ */
+export function isSound(bytes: Uint8Array, special: number[] | undefined): boolean {
   const { length } = bytes
   /** Items still to come, in the innermost list and in those around it. */
   let left = 1
@@ -85,8 +92,9 @@ export function isSound(bytes: Uint8Array, lastTag = FIRST_RECORD + RECORDS): bo
     if (major === SIMPLE) {
       if (first < 0xf4 || first === 0xf8) return false
     } else if (major > TEXT) {
-      if (major === TAG && count > lastTag) return false
-      if (major === TAG && !fits(count, bytes, at, keys)) return false
+      if (major === TAG && count > LAST_PLAIN_TAG && special === undefined) return false
+      if (first === 0xd8 && special !== undefined && isSpecial(bytes, at - 2)) special.push(at - 2)
+      else if (major === TAG && !fits(count, bytes, at, keys)) return false
       if (around.length === MAX_DEPTH) return false
       around.push(left)
       left = major === LIST ? count : major === MAP ? 2 * count : 1
@@ -95,4 +103,4 @@ export function isSound(bytes: Uint8Array, lastTag = FIRST_RECORD + RECORDS): bo
 }
 
 /** The same for messages, invites and facts. Their encoders write no references, no special forms and no records. */
-export const isSoundPlain = (bytes: Uint8Array): boolean => isSound(bytes, 259)
+export const isSoundPlain = (bytes: Uint8Array): boolean => isSound(bytes, undefined)

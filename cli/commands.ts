@@ -8,6 +8,7 @@ import { createCommand } from './create.ts'
 import { dashCommand } from './dash.ts'
 import { deleteCommand } from './delete.ts'
 import { doctorCommand } from './doctor.ts'
+import { downgradeCommand } from './downgrade.ts'
 import { expelCommand } from './expel.ts'
 import { explainCommand } from './explain.ts'
 import { forkCommand } from './fork.ts'
@@ -62,6 +63,7 @@ export const COMMANDS: readonly CommandSpec[] = [
   leaveCommand,
   expelCommand,
   rotateCommand,
+  downgradeCommand,
   testnetCommand,
   chaosCommand,
   doctorCommand,

@@ -39,8 +39,8 @@ import { typesWithoutClass } from './types-without-class.ts'
 /**
  * Starts a peer. Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
  * admitted, and a returning peer at once (its mesh may still be starting). Rejects with DATA_DIR_IN_USE,
- * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, WRONG_SECRET, WRONG_KEY, PORT_IN_USE, JOIN_FAILED or
- * BAD_INPUT.
+ * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_TOO_NEW, WRONG_SECRET, WRONG_KEY, PORT_IN_USE,
+ * JOIN_FAILED or BAD_INPUT.
  */
 export async function createNode(options: NodeOptions): Promise<MeshNode> {
   checkOptions(options)
@@ -120,6 +120,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
           deny: options.deny,
           trust: doorkeeper,
           meshId: () => driver.pointer?.meshId ?? joining.meshId,
+          usedFeatures: () => directory.usedFeatures,
           mdns: options.mdns === true,
           name,
           logger,
@@ -144,6 +145,9 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     let isCompared = false
     driver.onRegistry((state) => {
       events.registry(state)
+      directory
+        .rememberFeatures(state.usedFeatures)
+        .catch((err) => logger.warn({ err }, 'cannot write features.json'))
       if (isCompared || !driver.admitted) return
       isCompared = true
       const text = typesWithoutClass(state, self, runtime.types)

@@ -1,12 +1,16 @@
 // The files in a peer's data directory, and errors about the directory in words.
 
+import { existsSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isError } from '../checkpoint/realms.ts'
-import { count, record, text } from '../checkpoint/shapes.ts'
-import { StoreError, type StoreErrorCode } from '../checkpoint/store/errors.ts'
+import { count, list, record, text } from '../checkpoint/shapes.ts'
+import { removeAdditions } from '../checkpoint/store/directory.ts'
+import { codeOf, reasonOf, StoreError, type StoreErrorCode } from '../checkpoint/store/errors.ts'
+import { replaceFile } from '../checkpoint/store/files.ts'
 import { openHypercoreStore } from '../checkpoint/store/hypercore-store.ts'
 import type { LogStore } from '../checkpoint/store/port.ts'
+import { FEATURES, titlesOf } from '../mesh/features.ts'
 import { type DataDirectoryCode, DataDirectoryError } from './api/errors.ts'
 import { realRandom } from './real-world.ts'
 
@@ -19,12 +23,17 @@ export interface DataDirectory {
   /** The file with the IDs of the encryption keys with which the peer was last admitted. */
   readonly keyId: string
   readonly store: LogStore
+  /** Features that a release needs to read this directory, and to take part in its mesh. */
+  readonly usedFeatures: readonly string[]
+  /** Adds to them, for good. */
+  rememberFeatures(used: readonly string[]): Promise<void>
   /** The last ports, by the configured listen address. */
   lastPorts(): Promise<Readonly<Record<string, number>>>
   rememberPorts(ports: Readonly<Record<string, number>>): Promise<void>
 }
 
 const byAddress = record(text(), count)
+const FEATURES_FILE = 'features.json'
 
 /** Creates or opens the directory, and holds the store's lock from then on. Throws {@link DataDirectoryError}. */
 export async function openDataDirectory(path: string, moved = false): Promise<DataDirectory> {
@@ -38,6 +47,8 @@ export async function openDataDirectory(path: string, moved = false): Promise<Da
       { cause },
     )
   }
+  let used = await readFeatures(path)
+  let written = Promise.resolve()
   const store = await openStore(path, moved)
   const ports = join(path, 'listen.json')
   return {
@@ -47,6 +58,17 @@ export async function openDataDirectory(path: string, moved = false): Promise<Da
     access: join(path, 'access.json'),
     keyId: join(path, 'key.id'),
     store,
+    get usedFeatures() {
+      return used
+    },
+    rememberFeatures: async (features) => {
+      if (features.every((feature) => used.includes(feature))) return
+      used = [...new Set([...used, ...features])]
+      const write = async (): Promise<void> =>
+        (await replaceFile(join(path, FEATURES_FILE), Buffer.from(`${JSON.stringify(used)}\n`))).close()
+      written = written.then(write, write)
+      await written
+    },
     lastPorts: async () => {
       try {
         return byAddress(JSON.parse(await readFile(ports, 'utf8')))
@@ -57,6 +79,55 @@ export async function openDataDirectory(path: string, moved = false): Promise<Da
     },
     rememberPorts: (value) => writeFile(ports, `${JSON.stringify(value)}\n`),
   }
+}
+
+/** Runs before anything else in the directory is touched, because a newer release may have changed any format. */
+async function readFeatures(path: string): Promise<readonly string[]> {
+  const file = join(path, FEATURES_FILE)
+  let used: readonly string[]
+  try {
+    used = list(text())(JSON.parse(await readFile(file, 'utf8')))
+  } catch (cause) {
+    if (codeOf(cause) === 'ENOENT') return []
+    throw new DataDirectoryError(
+      'DATA_DIR_UNREADABLE',
+      `cannot read ${file}: ${reasonOf(cause)}. Make it readable, or copy it from another peer of the mesh`,
+      { cause },
+    )
+  }
+  const unknown = used.filter((feature) => !FEATURES.some((known) => known === feature))
+  if (unknown.length === 0) return used
+  throw new DataDirectoryError(
+    'DATA_DIR_TOO_NEW',
+    `${path} was written by a newer release of actor-mesh, and needs ${titlesOf(unknown)}, which this release lacks. Nothing was changed. Start the peer with that release or a later one`,
+  )
+}
+
+/**
+ * Makes the directory of a stopped peer readable for release 0.1.0, which refuses a store with files that it does not
+ * know. Throws {@link DataDirectoryError}.
+ */
+export async function downgradeDataDirectory(path: string): Promise<void> {
+  if (!existsSync(join(path, 'store')))
+    throw new DataDirectoryError(
+      'DATA_DIR_UNREADABLE',
+      `${path} is no data directory. Name one with --data-dir`,
+    )
+  const used = await readFeatures(path)
+  if (used.length > 0)
+    throw new DataDirectoryError(
+      'DATA_DIR_TOO_NEW',
+      `the mesh of ${path} has used ${titlesOf(used)}, which release 0.1.0 lacks. Its peers have to stay with this release or a later one`,
+    )
+  // An orderly stop moves all blocks of the write-ahead file into the logs, also after a crash.
+  const store = await openStore(path, false)
+  await store.close()
+  if (store.facts.copied)
+    throw new DataDirectoryError(
+      'DATA_DIR_COPIED',
+      `${path} is a copy that its mesh has not admitted yet. Start the peer with this release once`,
+    )
+  await removeAdditions(join(path, 'store'))
 }
 
 const CODES: Partial<Record<StoreErrorCode, DataDirectoryCode>> = {

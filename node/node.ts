@@ -205,7 +205,8 @@ export class Node implements MeshNode {
     return this.#parts.runtime.delete(type, name)
   }
 
-  backup(file: string): Promise<BackupOutcome> {
+  async backup(file: string): Promise<BackupOutcome> {
+    this.#checkBackups()
     return this.#parts.runtime.backups.write(resolve(file))
   }
   async backupPeer(file: string): Promise<void> {
@@ -225,8 +226,13 @@ export class Node implements MeshNode {
     }
     await writeBackup(resolve(file), head, [])
   }
-  restoreActor(backup: string, type: string, name: string): Promise<void> {
+  async restoreActor(backup: string, type: string, name: string): Promise<void> {
+    this.#checkBackups()
     return this.#parts.runtime.backups.restoreActor(resolve(backup), type, name)
+  }
+  #checkBackups(): void {
+    const lacking = this.#parts.driver.whoLacks('backups')
+    if (lacking !== undefined) throw new MeshUnavailableError(lacking)
   }
   rescue({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RescueOutcome> {
     return rescueMesh(this.#parts.driver, acceptLoss)

@@ -6,7 +6,7 @@ import { Encoder } from 'cbor-x'
 import { isSound } from '../sound.ts'
 import { type Checked, checkUser } from './checked.ts'
 import { encodeWith } from './encode-with.ts'
-import { exactly, isExact } from './exact.ts'
+import { exactly, isExact, withNotes } from './exact.ts'
 import { type MakeRef, reading } from './reference.ts'
 
 export { checkUser, memberPath, UnserialisableValue } from './checked.ts'
@@ -28,8 +28,9 @@ export const encodeExact = (value: unknown, bytes: number): Uint8Array => encode
 
 /** Decodes bytes of {@link encode}. Throws on other bytes, which may come from another peer. */
 export function decode(bytes: Uint8Array): unknown {
-  if (!isSound(bytes)) throw new Error('bytes that hold no value')
-  return encoder.decode(bytes)
+  const special: number[] = []
+  if (!isSound(bytes, special)) throw new Error('bytes that hold no value')
+  return encoder.decode(special.length === 0 ? bytes : withNotes(bytes, special))
 }
 
 /** Decodes a user's value. `makeRef` makes the references to actors in it usable. Throws like {@link decode}. */

@@ -1,25 +1,36 @@
 // Some values would change on their way through CBOR or cbor-x. They are written in a special form that keeps them as
 // they are. They are rare, so only a value that contains one is copied.
 
-import { addExtension } from 'cbor-x'
+import { addExtension, Tag } from 'cbor-x'
 import { asOfHere, isBytes } from '../realms.ts'
 
-/** A CBOR tag from the first-come range, next to that of references. It is on disk and on the wire, so it never changes. */
+/**
+ * The special form is a table of packed CBOR, `51([[note], [], [], plain])`, whose value does not refer to the table.
+ * So release 0.1.0 reads the nearest plain value, which is what it would have written itself.
+ */
+const PACKED_TAG = 51
+/** The library would skip the note, so the form gets this tag from the first-come range just before it is decoded. */
 const TAG = 43_122
 
-/** `list`: its length, then index and item of each item that exists. `record`: keys and values in turn. */
-type Content =
+/** What the plain value lacks. */
+type Note =
   | readonly ['-0']
   | readonly ['text', units: Uint8Array]
-  | readonly ['whole', hex: string]
-  | readonly ['list', length: number, ...items: unknown[]]
-  | readonly ['record', ...members: unknown[]]
+  | readonly ['holes', ...indexes: number[]]
+  | readonly ['keys', ...keys: unknown[]]
 
 class Exact {
-  readonly content: Content
-  constructor(content: Content) {
-    this.content = content
+  readonly content: unknown
+  constructor(note: Note, plain: unknown) {
+    this.content = [[note], [], [], plain]
   }
+}
+
+/** Copies bytes with special forms at these offsets, each as `43122([note, [], [], plain])`. */
+export function withNotes(bytes: Uint8Array, offsets: readonly number[]): Uint8Array {
+  const copy = Buffer.isBuffer(bytes) ? Buffer.from(bytes) : new Uint8Array(bytes)
+  for (const at of offsets) copy.set([0xd9, TAG >> 8, TAG & 0xff, 0x84], at)
+  return copy
 }
 
 const LONGEST = 2n ** 64n
@@ -75,27 +86,41 @@ export function isPlain(value: object): boolean {
 export function exactly(given: unknown): unknown {
   const value = typeof given === 'object' && given !== null ? asOfHere(given) : given
   if (typeof value === 'string')
-    return value.isWellFormed() ? value : new Exact(['text', Buffer.from(value, 'utf16le')])
-  if (typeof value === 'number') return Object.is(value, -0) ? new Exact(['-0']) : value
-  if (typeof value === 'bigint') return isLong(value) ? new Exact(['whole', value.toString(16)]) : value
+    return value.isWellFormed()
+      ? value
+      : new Exact(['text', Buffer.from(value, 'utf16le')], value.toWellFormed())
+  if (typeof value === 'number') return Object.is(value, -0) ? new Exact(['-0'], 0) : value
+  if (typeof value === 'bigint') return isLong(value) ? longWhole(value) : value
   if (Array.isArray(value)) return exactList(value)
   if (value instanceof Map) return new Map([...value].map(([key, item]) => [exactly(key), exactly(item)]))
   if (value instanceof Set) return new Set([...value].map(exactly))
   if (typeof value !== 'object' || value === null || !isPlain(value)) return value
   const members = Object.entries(value).map(([key, item]) => [key, exactly(item)] as const)
-  return members.some(([key]) => isTaken(key))
-    ? new Exact(['record', ...members.flatMap(([key, item]) => [exactly(key), item])])
-    : Object.fromEntries(members)
+  return members.some(([key]) => isTaken(key)) ? exactRecord(members) : Object.fromEntries(members)
+}
+
+/** The usual form of CBOR. */
+function longWhole(value: bigint): Tag {
+  const hex = (value < 0n ? -1n - value : value).toString(16)
+  return new Tag(Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex'), value < 0n ? 3 : 2)
+}
+
+function exactRecord(members: readonly (readonly [string, unknown])[]): Exact {
+  const keys = new Set(members.map(([key]) => key))
+  const plain = members.map(([key, item], at) => {
+    if (!isTaken(key)) return [key, item]
+    let other = key.toWellFormed()
+    while (keys.has(other)) other += `\ufffd${at}`
+    keys.add(other)
+    return [other, item]
+  })
+  return new Exact(['keys', ...members.map(([key]) => exactly(key))], Object.fromEntries(plain))
 }
 
 function exactList(list: readonly unknown[]): unknown {
-  const there = Object.keys(list)
-  if (there.length === list.length) return Array.from(list, exactly)
-  return new Exact([
-    'list',
-    list.length,
-    ...there.flatMap((index) => [Number(index), exactly(list[Number(index)])]),
-  ])
+  const plain = Array.from(list, exactly)
+  if (holesIn(list) === 0) return plain
+  return new Exact(['holes', ...[...plain.keys()].filter((index) => !(index in list))], plain)
 }
 
 /** A key of an object, as it was read from bytes. Throws for one that no stored object has. */
@@ -104,43 +129,32 @@ export function asKey(key: unknown): string {
   return key
 }
 
-/** V8 makes a list of this length a hash table, whose holes take no memory. It stays one until it is nearly full. */
-const NEVER_DENSE = 2 ** 30
-
 /** Throws if the content has none of these forms. */
 function restored(content: unknown): unknown {
-  const [kind, first, ...rest] = content as Content
+  const [note, , , plain] = content as readonly unknown[]
+  if (!Array.isArray(note)) throw new Error('a value without its note')
+  const [kind, ...rest] = note as unknown[]
   if (kind === '-0') return -0
-  if (kind === 'text' && isBytes(first)) return Buffer.from(first).toString('utf16le')
-  if (kind === 'whole' && typeof first === 'string')
-    return first.startsWith('-') ? -BigInt(`0x${first.slice(1)}`) : BigInt(`0x${first}`)
-  if (kind === 'list') {
-    const list: unknown[] = []
-    if (typeof first !== 'number' || first > MAX_HOLES + rest.length) throw new Error('a list of holes')
-    list.length = NEVER_DENSE
-    list.length = first
-    for (let at = 0; at < rest.length; at += 2) {
-      const index = rest[at] as number
-      if (!(Number.isInteger(index) && index >= 0 && index < first)) throw new Error('a list with a property')
-      list[index] = rest[at + 1]
-    }
-    return list
+  if (kind === 'text' && isBytes(rest[0])) return Buffer.from(rest[0]).toString('utf16le')
+  if (kind === 'holes' && Array.isArray(plain) && rest.every(Number.isInteger)) {
+    for (const index of rest) delete plain[index as number]
+    return plain
   }
-  if (kind !== 'record') throw new Error('a value of no kind that is known here')
-  const members = first === undefined ? [] : [first, ...rest]
-  return Object.fromEntries(
-    members.flatMap((key, at) => (at % 2 === 0 ? [[asKey(key), members[at + 1]]] : [])),
-  )
+  const isRecord = typeof plain === 'object' && plain !== null && isPlain(plain)
+  if (kind !== 'keys' || !isRecord) throw new Error('a value of no kind that is known here')
+  const values = Object.values(plain)
+  return Object.fromEntries(rest.map((key, at) => [asKey(key), values[at]]))
 }
 
+// With `tag`, the library would also lose its own reader of packed tables, which the app may need.
 addExtension({
   Class: Exact,
-  tag: TAG,
+  getTag: () => PACKED_TAG,
   encode: ({ content }: Exact, encode: (value: unknown) => Uint8Array): Uint8Array => encode(content),
-  decode: restored,
-})
+} as never)
+addExtension({ tag: TAG, decode: restored } as never)
 
-// Earlier releases wrote long numbers as CBOR has them. The library's own reader takes a second for 100 kB of one.
+// The library's own reader takes a second for 100 kB of a long number.
 const whole = (bytes: Uint8Array): bigint => BigInt(`0x0${Buffer.from(bytes).toString('hex')}`)
 addExtension({ tag: 2, decode: whole } as never)
 addExtension({ tag: 3, decode: (bytes: Uint8Array) => -1n - whole(bytes) } as never)

@@ -42,6 +42,7 @@ const BY_ERROR_CODE: ReadonlyMap<string, ExitCode> = new Map(
     DATA_DIR_COPIED: EXIT.dataDirectory,
     DATA_DIR_UNREADABLE: EXIT.dataDirectory,
     DATA_DIR_OTHER_MESH: EXIT.dataDirectory,
+    DATA_DIR_TOO_NEW: EXIT.dataDirectory,
     IDENTITY_UNREADABLE: EXIT.dataDirectory,
     SECRET_UNREADABLE: EXIT.dataDirectory,
     WRONG_SECRET: EXIT.refused,

@@ -304,6 +304,7 @@ describe('journals are retired only when nothing may be read from them (A4)', ()
     table.create('b')
     table.recover('b', { J: 5 }, 'c')
     table.open('c', 'K')
+    table.apply('c', { kind: 'use', feature: 'kept-history' })
     const release = (keepsPast?: true) =>
       table.apply('c', {
         kind: 'released',
@@ -617,4 +618,23 @@ describe('access', () => {
     }
     expect([t.table.access.invites.length, t.table.access.known.length]).toEqual([101, 1000])
   })
+})
+
+test('A10 a feature waits for all members, and after its use no peer without it is admitted', () => {
+  const table = mesh()
+  const { features, leaving, ...entry } = table.table.peers.get(peerId('b'))!
+  const admitOld = (boot: string) =>
+    table.apply(boot, { kind: 'admit', entry: { ...entry, boot: table.boot(boot) }, previous: [entry.boot] })
+  const use = () => table.apply('a', { kind: 'use', feature: 'kept-history' })
+  admitOld('b')
+  expect(use()).toEqual({
+    ok: false,
+    why: 'needs-upgrade',
+    detail: 'not every peer of this mesh has promised histories yet. Upgrade b first',
+  })
+  table.recover('b', {}, 'c')
+  expect(use()).toEqual({ ok: true })
+  expect(admitOld('b2')).toMatchObject({ why: 'needs-upgrade' })
+  expect(table.admit('b3', 'b', ['b'])).toEqual({ ok: true })
+  expect(decodeRegistry(encodeRegistry(table.table)).usedFeatures).toEqual(['kept-history'])
 })

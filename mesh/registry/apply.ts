@@ -17,10 +17,10 @@
 // A7 a name never has the same incarnation or epoch twice, not even after it was deleted.
 // A9 an actor's home has a version of its class that can read its state. The registry knows a version before any record
 //    has it.
-// A10 a command that needs a feature is applied only if every member has that feature. After it, no peer without the
-//    feature is admitted.
+// A10 a command or a rule that needs a feature applies only if every member has that feature. Until then the table is
+//    the one that the oldest member computes. After it, no peer without the feature is admitted.
 
-import { featureOf, whoLacks, whyTooOld } from '../features.ts'
+import { featureOf, markUsed, tryUse, whoLacks, whyTooOld } from '../features.ts'
 import { type ActorKey, type BootId, nameOfActor, peerOfBoot, type StoreId, typeOfActor } from '../ids.ts'
 import { expel, invite, isExpelled, mayReturn, redeem, rotate, withdraw } from './access.ts'
 import { sameClass } from './class.ts'
@@ -79,17 +79,17 @@ function forgetStrangers({ issued, boots }: RegistryTable): void {
 function applyIfAllCan(table: RegistryTable, issuer: BootId, command: Command): CommandResult {
   const feature = featureOf(command)
   if (feature === undefined) return applyCommand(table, issuer, command)
-  const lacking = whoLacks(table.peers.values(), feature) // A10
+  const lacking = whoLacks(table, feature) // A10
   if (lacking !== undefined) return reject('needs-upgrade', lacking)
   const result = applyCommand(table, issuer, command)
-  if (result.ok && !table.usedFeatures.includes(feature))
-    table.usedFeatures = [...table.usedFeatures, feature]
+  if (result.ok) markUsed(table, feature)
   return result
 }
 
 function applyCommand(table: RegistryTable, issuer: BootId, command: Command): CommandResult {
   switch (command.kind) {
     case 'noop':
+    case 'use':
       return done
     case 'admit':
       return admit(table, command)
@@ -307,8 +307,8 @@ function trim(table: RegistryTable, command: Command & { kind: 'trim' }): Comman
     const actor = table.actors.get(key)
     if (!actor || actor.home !== command.boot || actor.epoch !== epoch || actor.base >= journal.order)
       continue
-    // Its release is on the way, and may name an earlier part of the journal than this copy.
-    if (actor.status.kind !== 'running') continue
+    // Its release is on the way, and may name an earlier part of the journal than the history in this copy.
+    if (actor.status.kind !== 'running' && table.usedFeatures.includes('kept-history')) continue
     table.actors.set(key, {
       ...actor,
       base: journal.order,
@@ -391,12 +391,14 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
     else if (actor.status.kind === 'moving') {
       const gone: ActorEntry = {
         ...actor,
-        ...(version !== undefined && { version }),
+        ...(version !== undefined && (version === 0 || tryUse(table, 'class-versions')) && { version }),
         home: null,
         epoch: epoch + 1,
         sources: [
           sourceIn(journal, command.length, epoch),
-          ...(keepsPast ? actor.sources.filter((source) => source.journal !== journal.key) : []),
+          ...(keepsPast && tryUse(table, 'kept-history')
+            ? actor.sources.filter((source) => source.journal !== journal.key)
+            : []),
         ],
         base: 0,
         status: { kind: 'running' },

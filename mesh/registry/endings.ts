@@ -1,6 +1,7 @@
 // How actors end: by a stop, a kill, a deletion, or too many failed starts. While an actor has a home, a command only
 // records how it should end. It ends when its home has released it or was recovered (apply A1).
 
+import { tryUse } from '../features.ts'
 import type { BootId } from '../ids.ts'
 import { deadActor, stoppedActor } from './homes.ts'
 import { forgetName } from './life-numbers.ts'
@@ -111,7 +112,11 @@ export function failed(
   else if (counts) table.actors.set(key, failedOnce(actor, cause, 'it does not start'))
   else {
     const failures = { count: actor.failures?.count ?? 0, cause }
-    table.actors.set(key, { ...actor, failures, ...(unfit && { unfit: unfitAt(table, actor) }) })
+    table.actors.set(key, {
+      ...actor,
+      failures,
+      ...(unfit && tryUse(table, 'class-versions') && { unfit: unfitAt(table, actor) }),
+    })
   }
   return done
 }

@@ -1,10 +1,12 @@
 // Which boots can be an actor's home, and what remains of an actor that has ended.
 
 import { versionAt } from '../abilities.ts'
+import { tryUse } from '../features.ts'
 import { type BootId, typeOfActor } from '../ids.ts'
 import { hasKey } from '../placement/candidates.ts'
 import { hasRoom } from '../placement/fit.ts'
 import { occupantOf } from './actor-table.ts'
+import type { RegistryTable } from './state.ts'
 import type { ActorEntry, PeerEntry, RegistryState } from './types.ts'
 
 const NO_ARGUMENTS = new Uint8Array()
@@ -40,7 +42,7 @@ export function isMisplaced(state: RegistryState, { key, home, unfit, version = 
 
 /** The actor with that home, if it may live there; otherwise without a home, so that it waits for another one. */
 export function movedIn(
-  state: RegistryState,
+  state: RegistryTable,
   actor: ActorEntry,
   home: BootId | null | undefined,
 ): ActorEntry {
@@ -49,7 +51,7 @@ export function movedIn(
   // Its first record will have the version of the class there (apply A9).
   const { version: _, ...fresh } = actor
   const version = versionAt(ablePeer(state, home)!, typeOfActor(actor.key))
-  return { ...fresh, home, ...(version > 0 && { version }) }
+  return { ...fresh, home, ...(version > 0 && tryUse(state, 'class-versions') && { version }) }
 }
 
 /** A stopped actor; its name is free for a new incarnation. */

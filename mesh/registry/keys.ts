@@ -6,7 +6,7 @@
 // Y3 the old key is in use until every journal from before the change is retired, and all first arguments have the new
 //    key.
 
-import { whoLacks } from '../features.ts'
+import { tryUse, whoLacks } from '../features.ts'
 import { hasKey } from '../placement/candidates.ts'
 import { sameClass } from './class.ts'
 import type { RegistryTable } from './state.ts'
@@ -43,10 +43,7 @@ export function whyNoKeyChange(
   { keyId }: Pick<PeerEntry, 'keyId'>,
 ): string | undefined {
   if (keyId === undefined || table.keyId === undefined || keyId === table.keyId) return undefined
-  const lacking = whoLacks(table.peers.values(), 'key-change')
-  if (lacking === undefined && !table.usedFeatures.includes('key-change'))
-    table.usedFeatures = [...table.usedFeatures, 'key-change']
-  return lacking
+  return tryUse(table, 'key-change') ? undefined : whoLacks(table, 'key-change')
 }
 
 export const peersWithKeys = ({ peers }: RegistryState): readonly PeerEntry[] =>

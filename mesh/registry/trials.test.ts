@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest'
+import { FEATURES } from '../features.ts'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import { applyIssued } from './apply.ts'
 import { emptyRegistry } from './state.ts'
@@ -32,6 +33,7 @@ function lostAgainAndAgain() {
         addresses: [],
         labels: {},
         types: ['Parser'],
+        features: FEATURES,
         canHost: true,
         canKeep: true,
       },

@@ -270,6 +270,8 @@ export interface RegistryState {
 export type Command =
   /** Changes nothing. Its result shows that everything committed before it is applied here. */
   | { readonly kind: 'noop' }
+  /** Comes before the first use of a feature outside of the registry, which older peers could not read (apply A10). */
+  | { readonly kind: 'use'; readonly feature: string }
   | {
       readonly kind: 'admit'
       readonly entry: Omit<PeerEntry, 'leaving' | 'outdated'>

@@ -197,8 +197,9 @@ export type DataDirectoryCode =
   | 'DATA_DIR_COPIED'
   | 'DATA_DIR_UNREADABLE'
   | 'DATA_DIR_OTHER_MESH'
+  | 'DATA_DIR_TOO_NEW'
 
-/** The data directory is in use, a copy, unreadable, or of another mesh: its code says which. */
+/** The data directory is in use, a copy, unreadable, of another mesh or of a newer release: its code says which. */
 export class DataDirectoryError extends MeshError {
   override name = 'DataDirectoryError'
   declare readonly code: DataDirectoryCode
@@ -231,7 +232,7 @@ export class PortInUseError extends MeshError {
   }
 }
 
-/** The mesh speaks another version of the protocol: upgrade the older side. */
+/** The mesh has used a feature that the release of one side lacks: upgrade the older side. */
 export class IncompatibleVersionError extends MeshError {
   override name = 'IncompatibleVersionError'
   constructor(message: string, options?: MeshErrorOptions) {

@@ -5,15 +5,22 @@ import { type BootId, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { CallRelays } from '../../mesh/relays.ts'
 import type { Network, ServiceFrame } from '../ports.ts'
 import type { Pack, ServiceListener } from './mesh-handle.ts'
+import { frameForOld, frameFromOld, type LinkedFeatures } from './older-peers.ts'
 
 export class CallFrames {
   readonly #network: () => Network | undefined
   readonly #relays: () => CallRelays | undefined
   readonly #services = new Map<string, { readonly listener: ServiceListener; readonly pack?: Pack }>()
+  readonly #linked: LinkedFeatures
   #sent = 0
 
-  /** Both are undefined until the driver has started. */
-  constructor(network: () => Network | undefined, relays: () => CallRelays | undefined) {
+  /** The network and the relays are undefined until the driver has started. */
+  constructor(
+    network: () => Network | undefined,
+    relays: () => CallRelays | undefined,
+    linked: LinkedFeatures,
+  ) {
+    this.#linked = linked
     this.#network = network
     this.#relays = relays
   }
@@ -28,13 +35,19 @@ export class CallFrames {
 
   send(to: PeerId, { service, body }: ServiceFrame, isLate: boolean): boolean {
     this.#sent++
-    const network = this.#network()
+    if (this.#linked.isOld(to)) return this.#put(to, { service, body })
     const frame = { service, body: this.#services.get(service)?.pack?.(body) ?? body }
     const relay = this.#relays()?.to(to)
-    if (relay !== undefined) return network?.sendService(relay, { ...frame, to }) ?? false
+    if (relay !== undefined && !this.#linked.isOld(relay)) return this.#put(relay, { ...frame, to })
     const around = isLate ? this.#relays()?.around(to) : undefined
-    if (around !== undefined) network?.sendService(around, { ...frame, to })
-    return network?.sendService(to, frame) ?? false
+    if (around !== undefined) this.#put(around, { ...frame, to })
+    return this.#put(to, frame)
+  }
+
+  /** Over the link to that peer. */
+  #put(to: PeerId, frame: ServiceFrame): boolean {
+    const readable = this.#linked.isOld(to) ? frameForOld(frame) : frame
+    return readable !== undefined && this.#network()?.sendService(to, readable) === true
   }
 
   queued(to: PeerId): number {
@@ -42,7 +55,7 @@ export class CallFrames {
   }
 
   received(from: PeerId, boot: BootId, frame: ServiceFrame): void {
-    const { service, body, to, from: sender } = frame
+    const { service, body, to, from: sender } = this.#linked.isOld(from) ? frameFromOld(frame) : frame
     if (to !== undefined) return this.#passOn(to, boot, frame)
     const listener = this.#services.get(service)?.listener
     if (sender === undefined) return listener?.(from, boot, body)
@@ -52,8 +65,7 @@ export class CallFrames {
 
   #passOn(to: PeerId, from: BootId, { service, body }: ServiceFrame): void {
     this.#sent++
-    const network = this.#network()
-    if (network?.sendService(to, { service, body, from })) return
-    network?.send(peerOfBoot(from), { kind: 'notRelayed', to })
+    if (this.#put(to, { service, body, from })) return
+    this.#network()?.send(peerOfBoot(from), { kind: 'notRelayed', to })
   }
 }

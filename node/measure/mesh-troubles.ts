@@ -1,5 +1,6 @@
 // What is wrong with the mesh, as this peer sees it: lost majorities, and actors that wait.
 
+import { FEATURES } from '../../mesh/features.ts'
 import { peerOfBoot } from '../../mesh/ids.ts'
 import type { Keeper } from '../../mesh/log-types.ts'
 import type { Member } from '../../mesh/membership/types.ts'
@@ -48,6 +49,14 @@ export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Tro
       text: 'two peers have no majority without both. If one is lost, actors wait until it returns. A third peer prevents that',
       over: 'the mesh does not consist of two peers any more',
       afterMs: ALONE_MS,
+    })
+  const lacking = FEATURES.map((feature) => driver.whoLacks(feature)).find(Boolean)
+  if (lacking !== undefined)
+    troubles.push({
+      key: 'releases',
+      code: 'OLDER_PEERS',
+      text: `some features are off, because ${lacking}`,
+      over: 'all peers have the features of this release',
     })
   const missing = missingRegistryKeepers(driver)
   if (pointer && missing.length > 0 && uptimeMs >= REACHING_MS) {

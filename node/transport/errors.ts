@@ -41,7 +41,8 @@ export const refusalText: Readonly<Record<RefusalCode, string>> = {
   WRONG_SECRET: 'the two peers have different mesh secrets; join with a new invite from a member of the mesh',
   OTHER_MESH:
     'the two peers belong to different meshes; a data directory stays with the mesh it first joined',
-  INCOMPATIBLE_VERSION: 'the two peers speak different versions of the protocol; upgrade the older one',
+  INCOMPATIBLE_VERSION:
+    'the mesh has used a feature that the release of one of the two peers lacks; upgrade the older one',
   EXPELLED:
     'the peer was expelled from the mesh; it can join again with a new data directory and a new invite',
   INVITE_USED: `the invite is used up; ${NEW_INVITE}, with --uses for several peers`,

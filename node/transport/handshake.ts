@@ -29,6 +29,7 @@ import {
   variants,
   where,
 } from '../../checkpoint/shapes.ts'
+import { whyTooOld } from '../../mesh/features.ts'
 import { type BootId, compareIds, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import { type RefusalCode, refusalText } from './errors.ts'
 import { MAX_ADDRESSES, MAX_INVITE_ID, MAX_PROVEN_SECRETS, MAX_TEXT } from './limits.ts'
@@ -36,10 +37,10 @@ import { handshakeKey, mac, sameBytes, secretOfInvite } from './secret.ts'
 import type { Trust } from './trust.ts'
 
 /**
- * Raised when peers of two versions would not understand each other. `hello` and `reject` never change their shape, so
- * that such peers can say so.
+ * The version of the handshake itself. Peers of two versions refuse each other, so anything else that is new is a
+ * feature (mesh/features.ts). `hello` and `reject` never change their shape.
  */
-export const PROTOCOL_VERSION = 2
+export const PROTOCOL_VERSION = 1
 
 /** A peer's description of itself, for a trusted side. */
 export interface Introduction {
@@ -48,6 +49,8 @@ export interface Introduction {
   readonly meshId?: string
   readonly name: string
   readonly addresses: readonly string[]
+  /** Left out by release 0.1.0. */
+  readonly features?: readonly string[]
 }
 
 type RejectCode = RefusalCode | 'DUPLICATE' | 'MALFORMED' | 'NO_HEAD'
@@ -76,6 +79,7 @@ const self = object<Introduction>({
   meshId: optional(text(MAX_TEXT)),
   name: text(MAX_TEXT),
   addresses: list(text(MAX_TEXT), MAX_ADDRESSES),
+  features: optional(list(text(MAX_TEXT))),
 })
 const more = optional(list(hex32, MAX_PROVEN_SECRETS))
 const refusals = Object.keys(refusalText) as RefusalCode[]
@@ -104,6 +108,8 @@ export interface HandshakeSide {
   readonly remote: PeerId
   readonly trust: Trust
   introduce(): Introduction
+  /** The features that the mesh has used. A peer that lacks one is refused. */
+  usedFeatures?(): readonly string[]
   /** Called only on the lower ID, once it trusts the other side: should this stream be the link? */
   decide(remote: Introduction): Promise<boolean>
 }
@@ -223,9 +229,8 @@ export class Handshake {
   }
 
   #introduce(): Introduction {
-    const { boot, meshId, name, addresses } = this.#side.introduce()
-    const stated = { boot, name: name.slice(0, MAX_TEXT), addresses: addresses.slice(0, MAX_ADDRESSES) }
-    return meshId === undefined ? stated : { ...stated, meshId }
+    const { name, addresses, ...rest } = this.#side.introduce()
+    return { ...rest, name: name.slice(0, MAX_TEXT), addresses: addresses.slice(0, MAX_ADDRESSES) }
   }
 
   /** H5 */
@@ -251,6 +256,7 @@ export class Handshake {
       throw new Stop({ kind: 'failed', detail: 'the peer introduced itself as another' }, 'MALFORMED')
     const own = this.#side.introduce().meshId
     if (own !== undefined && stated.meshId !== undefined && own !== stated.meshId) throw refuse('OTHER_MESH')
+    if (whyTooOld(stated, this.#side.usedFeatures?.() ?? [])) throw refuse('INCOMPATIBLE_VERSION')
     return stated
   }
 }

@@ -11,6 +11,7 @@
 import type { Connection, Libp2p, PeerInfo } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { Logger } from 'pino'
+import { FEATURES } from '../../mesh/features.ts'
 import { type BootId, type PeerId, peerId } from '../../mesh/ids.ts'
 import type { ProbeResult } from '../../mesh/input.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
@@ -74,6 +75,8 @@ export interface NetworkOptions extends AddressLists {
   readonly trust: Trust
   /** Undefined until this peer knows its mesh. Peers of different meshes refuse each other once both know theirs. */
   meshId(): string | undefined
+  /** The features that the mesh has used. Peers that lack one are refused. Default: none. */
+  usedFeatures?(): readonly string[]
   /** Looks for members on the local network. Default false. */
   readonly mdns?: boolean
   /** The name that people see. */
@@ -194,9 +197,11 @@ export class LibP2pNetwork implements Network {
         return {
           name: options.name,
           addresses: this.addresses(),
+          features: FEATURES,
           ...(meshId === undefined ? {} : { meshId }),
         }
       },
+      usedFeatures: () => options.usedFeatures?.() ?? [],
       events: {
         message: (link, message) => this.#notify((to) => to.message(link.peer, link.boot, message)),
         service: (link, frame) => this.#notify((to) => to.service(link.peer, link.boot, frame)),
@@ -398,7 +403,7 @@ export class LibP2pNetwork implements Network {
     this.#discovery.drop(link.peer)
     this.#gossip.admit(link.connection)
     this.#options.logger?.debug({ boot: link.boot, name: link.remote.name }, 'link opened')
-    this.#notify((to) => to.connected(link.peer, link.boot))
+    this.#notify((to) => to.connected(link.peer, link.boot, link.remote.features ?? []))
   }
 
   #closed(link: Link, end: StreamEnd, replacedBy: Link | undefined): void {

@@ -141,6 +141,7 @@ const actors = list(object<Actors<'trim'>>({ actor, epoch: count }), MANY)
 /** In the order in which their issuers write the fields: the head puts the commands into its log as they were read. */
 export const commands: Variants<Command, 'kind'> = {
   noop: {},
+  use: { feature: name },
   admit: {
     entry: object<Omit<PeerEntry, 'leaving' | 'outdated'>>({
       peer,

@@ -52,6 +52,7 @@ export class Versions {
       version,
       actors: actors.map(({ key: actor, epoch }) => ({ actor, epoch })),
     })
-    if (!result.ok) throw new Error(result.detail)
+    // While an old peer is a member, the registry has no versions, and an actor waits where its class is too old.
+    if (!result.ok && result.why !== 'needs-upgrade') throw new Error(result.detail)
   }
 }

@@ -4,23 +4,10 @@ import { inspect } from 'node:util'
 import fc from 'fast-check'
 import type { Patches } from 'mutative'
 import { expect, test } from 'vitest'
-import { decodeUser, encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import { decodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { applyPatches } from '../../../checkpoint/records/replay.ts'
+import { type Box, callsOn, copy, empty, exactly, put, type Shop, touch } from './draft.testing.ts'
 import { Draft } from './draft.ts'
-
-type Box = Record<string, unknown>
-interface Shop {
-  items: Box
-  rows: unknown[]
-  carts: Map<unknown, unknown>
-  seen: Set<unknown>
-}
-
-const empty = (): Shop => ({ items: {}, rows: [], carts: new Map(), seen: new Set() })
-const copy = <T>(value: T): T => decodeUser(encodeUser(value, 'value'), undefined) as T
-
-/** Unlike `toEqual`, it shows holes and the order of keys. */
-const exactly = (value: unknown): string => inspect(value, { depth: null })
 
 /** The state after a call with this action, according to its record. */
 function after<State extends object>(state: State, work: (state: State) => void): State {
@@ -31,81 +18,9 @@ function after<State extends object>(state: State, work: (state: State) => void)
   return (next ?? state) as State
 }
 
-const odd = ['constructor', 'toString', 'hasOwnProperty', '__keys__', 'length', '7', '', '\ud83d']
-const leaf = fc.oneof(fc.constantFrom(-0, undefined, null, 'x', '\ude00', 2n ** 70n, Number.NaN), fc.nat(9))
-const step = fc.record({
-  key: fc.constantFrom('a', 'b', ...odd),
-  index: fc.nat(5),
-  count: fc.nat(3),
-  leaf,
-  item: fc.oneof(
-    fc.dictionary(fc.constantFrom('0', ...odd), leaf, { noNullPrototype: true, maxKeys: 2 }),
-    fc.sparseArray(leaf, { maxNumElements: 2, maxLength: 4 }),
-  ),
-})
-type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never
-
-function put(box: unknown, key: string | number, item: unknown): void {
-  if (typeof box === 'object' && box !== null) (box as Box)[key] = item
-}
-
-/** Moves one member to the end, as a cache does when it is used. */
-function touch(box: unknown, index: number): void {
-  if (typeof box !== 'object' || box === null || Array.isArray(box)) return
-  const entries = box instanceof Map || box instanceof Set ? [...box.entries()] : Object.entries(box)
-  if (entries.length === 0) return
-  const [key, value] = entries[index % entries.length]!
-  if (box instanceof Map || box instanceof Set) box.delete(key)
-  else delete (box as Box)[key]
-  if (box instanceof Map) box.set(key, value)
-  else if (box instanceof Set) box.add(key)
-  else put(box, key, value)
-}
-
-/** Actions copy the objects that they put, because one object in two places of a state becomes two. */
-const work: readonly ((shop: Shop, step: Step) => void)[] = [
-  ({ items }, { key, item }) => put(items, key, copy(item)),
-  ({ items }, { key, index, leaf }) => put(items[key], index, leaf),
-  ({ items }, { key }) => void delete items[key],
-  ({ items }, { key, leaf }) => put(items, key, leaf),
-  ({ items }, { index }) => touch(items, index),
-  ({ items }, { key }) => touch(items[key], 0),
-  ({ rows }, { item }) => void rows.push(copy(item)),
-  ({ rows }, { index, leaf }) => put(rows, index, leaf),
-  ({ rows }, { index, count, leaf }) => put(rows[index], count, leaf),
-  ({ rows }, { index }) => put(rows, 'length', index),
-  ({ rows }, { index, count }) => {
-    // Deleted items of a drafted list are undefined, and moving a hole deletes.
-    if (Object.keys(rows).length === rows.length) rows.splice(index, count)
-  },
-  ({ rows }, { index }) => touch(rows[index], 0),
-  ({ carts }, { key, item }) => void carts.set(key, copy(item)),
-  ({ carts }, { key, index, leaf }) => put(carts.get(key), index, leaf),
-  ({ carts }) => carts.clear(),
-  ({ carts }, { index }) => touch(carts, index),
-  ({ carts }, { key }) => void carts.delete(key),
-  ({ carts }, { index, count, leaf }) => void carts.set(Array(index).fill(count), leaf),
-  ({ carts }, { index, item }) => void carts.set([...carts.keys()].at(index), copy(item)),
-  ({ carts }, { index, count, leaf }) => put(carts.get([...carts.keys()].at(index)), count, leaf),
-  ({ carts }, { index }) => void carts.delete([...carts.keys()].at(index)),
-  ({ seen }, { leaf }) => void seen.add(leaf),
-  ({ seen }, { leaf }) => void seen.delete(leaf),
-  ({ seen }) => seen.clear(),
-  ({ seen }, { index }) => touch(seen, index),
-  (shop, { index }) => touch(shop, index),
-  (shop, { key, item }) => {
-    shop.items = { [key]: copy(item) }
-  },
-]
-
 test('whatever a method does to its state, the record equals the result for plain objects', () => {
-  // Each run uses only a few neighbouring actions, so that they often meet in one place.
-  const runs = fc.nat(work.length - 1).chain((first) => {
-    const action = fc.constantFrom(...[...work, ...work].slice(first, first + 8))
-    return fc.array(fc.array(fc.tuple(action, step), { maxLength: 6 }), { maxLength: 5 })
-  })
   fc.assert(
-    fc.property(runs, (calls) => {
+    fc.property(callsOn(), (calls) => {
       let state = empty()
       const plain = empty()
       for (const steps of calls) {

@@ -45,6 +45,7 @@ export interface MeetingInit {
   readonly trust: Trust
   boot(): BootId
   introduce(): Omit<Introduction, 'boot'>
+  usedFeatures(): readonly string[]
   readonly events: LinkEvents
   refused(peer: PeerId, code: RefusalCode, text: string): void
   debug(text: string): void
@@ -202,6 +203,7 @@ export class Meeting {
         trust(connection)
         return { ...this.#init.introduce(), boot: localBoot }
       },
+      usedFeatures: this.#init.usedFeatures,
       decide: async (remote: Introduction) => {
         release = await links.decide(peer, remote)
         return release !== undefined

@@ -1,0 +1,111 @@
+// An app that runs unchanged on every release.
+
+import { strict as assert } from 'node:assert'
+import type * as Present from '../../node/index.ts'
+
+export type Release = typeof Present
+type MeshNode = Present.MeshNode
+
+/** `present` is this source tree. Any other name is that of a folder here, whose package is a devDependency. */
+export const load = (release: string): Promise<Release> =>
+  import(release === 'present' ? '../../node/index.ts' : `actor-mesh-${release}`)
+
+/** A module that the package of a release does not export. */
+// biome-ignore lint/suspicious/noExplicitAny: the package has no types
+export const insideOf = (release: string, path: string): Promise<any> =>
+  import(new URL(`../../node_modules/actor-mesh-${release}/dist/${path}.js`, import.meta.url).href)
+
+export function classesOf({ Actor }: Release) {
+  class List extends Actor<{ ids: string[] }> {
+    override state = { ids: [] as string[] }
+    add(id: string): number {
+      return this.state.ids.push(id)
+    }
+    all(): string[] {
+      return this.state.ids
+    }
+  }
+
+  /** Each entry also goes to two lists: by a nested call, and by a send. */
+  class Ledger extends Actor<{ ids: string[] }> {
+    override state = { ids: [] as string[] }
+    async add(id: string): Promise<void> {
+      this.state.ids.push(id)
+      await this.context.actor(List, `called-${this.context.name}`).add(id)
+      await this.context.actor(List, `sent-${this.context.name}`).send.add(id)
+    }
+    all(): string[] {
+      return this.state.ids
+    }
+  }
+
+  class Box extends Actor<{ value: unknown; rings: number }> {
+    override state = { value: undefined as unknown, rings: 0 }
+    put(value: unknown): void {
+      this.state.value = value
+    }
+    get(): unknown {
+      return this.state.value
+    }
+    ringIn(afterMs: number): void {
+      this.schedule.after(afterMs, this.ring)
+    }
+    ring(): void {
+      this.state.rings++
+    }
+    rings(): number {
+      return this.state.rings
+    }
+    fail(): never {
+      throw Object.assign(new RangeError('too much'), { limit: 3 })
+    }
+    async *count(to: number): AsyncGenerator<number> {
+      for (let n = 0; n < to; n++) yield n
+    }
+  }
+  return { List, Ledger, Box }
+}
+
+export const VALUE = {
+  map: new Map([['a', [1, 2]]]),
+  set: new Set(['x']),
+  when: new Date(86_400_000),
+  long: -(2n ** 70n),
+  bytes: Uint8Array.of(1, 2),
+}
+
+/** Makes a copy from an earlier record. A peer without the journal has to ask its keepers for that. */
+async function forkFromRecord(node: MeshNode, name: string, copy: string, tries = 3): Promise<void> {
+  const box = node.actor('Box', name)
+  const { records } = await box.history()
+  await box.fork(copy, { record: records[0]!.record }).catch((error: Present.MeshError) => {
+    // The actor may have moved meanwhile, and its history is not promised.
+    if (error.code !== 'BAD_INPUT' || tries === 1) throw error
+    return forkFromRecord(node, name, copy, tries - 1)
+  })
+}
+
+/**
+ * Uses everything besides plain calls that needs the host of an actor. Several peers may do so at once. Throws if an
+ * answer is wrong.
+ */
+export async function exercise(node: MeshNode, name: string, copy: string): Promise<void> {
+  const put = await node.call('Box', name, 'put', [VALUE], { receipt: true, durability: 'synced' })
+  assert.equal((put as Present.Receipted<void>).receipt.durability, 'synced')
+  await assert.rejects(node.call('Box', name, 'fail', []), { name: 'RangeError', message: 'too much' })
+  const items: unknown[] = []
+  for await (const item of node.iterate('Box', name, 'count', [3])) items.push(item)
+  assert.deepEqual(items, [0, 1, 2])
+  const forks = [
+    (to: string) => node.actor('Box', name).fork(to),
+    (to: string) => forkFromRecord(node, name, to),
+  ]
+  const copies = forks.map(async (fork, n) => {
+    await fork(`${copy}-${n}`)
+    assert.deepEqual(await node.call('Box', `${copy}-${n}`, 'get', []), VALUE)
+    await node.deleteActor('Box', `${copy}-${n}`)
+  })
+  await Promise.all(copies)
+  await node.kv.put(name, VALUE)
+  assert.deepEqual((await node.kv.get(name))?.value, VALUE)
+}

@@ -1,0 +1,72 @@
+// A peer of any release in a process of its own, which also makes calls. Its parent calls the methods of `peer`.
+//
+//     peer.ts <release> <options of createNode, as JSON>
+
+import { setTimeout as sleep } from 'node:timers/promises'
+import { pino } from 'pino'
+import type { NodeOptions } from '../../node/index.ts'
+import { classesOf, exercise, load } from './app.ts'
+
+export interface Call {
+  readonly ledger: string
+  readonly id: string
+  /** Wall-clock milliseconds of its start. */
+  readonly at: number
+  readonly tookMs: number
+  readonly error?: string
+}
+
+const PAUSE_MS = 250
+
+const release = await load(process.argv[2]!)
+const node = await release.createNode({
+  ...(JSON.parse(process.argv[3]!) as NodeOptions),
+  actors: Object.values(classesOf(release)),
+  logger: pino({ level: 'warn' }),
+})
+const warnings: string[] = []
+node.on('warning', ({ code, text }) => warnings.push(`${code}: ${text}`))
+
+const calls: Call[] = []
+let callers: Promise<void>[] = []
+let isCalling = false
+
+async function keepCalling(ledger: string): Promise<void> {
+  for (let n = 0; isCalling; n++) {
+    const call = { ledger, id: `${process.pid}.${n}`, at: Date.now() }
+    const failure = await node.call('Ledger', ledger, 'add', [call.id]).then(
+      () => ({}),
+      (error: unknown) => ({ error: String(error) }),
+    )
+    calls.push({ ...call, ...failure, tookMs: Date.now() - call.at })
+    await sleep(PAUSE_MS)
+  }
+}
+
+const peer = {
+  see: () => ({ status: node.status(), members: node.members(), actors: node.actors(), warnings }),
+  startCalls(ledgers: readonly string[]): void {
+    isCalling = true
+    callers = ledgers.map(keepCalling)
+  },
+  async endCalls(): Promise<readonly Call[]> {
+    isCalling = false
+    await Promise.all(callers)
+    return calls
+  },
+  call: (type: string, name: string, method: string) => node.call(type, name, method, []),
+  exercise: (name: string, copy: string) => exercise(node, name, copy),
+  backup: (file: string) => node.backup(file),
+  leave: () => node.leave(),
+}
+export type Peer = typeof peer
+
+process.on('message', async ({ id, method, args }: { id: number; method: keyof Peer; args: unknown[] }) => {
+  try {
+    process.send!({ id, result: await Reflect.apply(peer[method], peer, args) })
+  } catch (error) {
+    process.send!({ id, error: (error as Error).stack })
+  }
+})
+process.on('disconnect', () => process.exit())
+process.send!({ id: 0 })

@@ -1,0 +1,195 @@
+// The packed previous release beside the present one, as real processes: an upgrade under load, peer by peer, and back.
+
+import { randomBytes } from 'node:crypto'
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { downgradeDataDirectory } from '../../node/data-directory.ts'
+import { Actor, createNode } from '../../node/index.ts'
+import { isWhole } from '../../testnet/view.ts'
+import type { Call } from './peer.ts'
+import { PeerProcess } from './peer-process.ts'
+
+const PREVIOUS = '0.1.0'
+/** One more than an actor has copies, so that some homes have to ask others for the records. */
+const NAMES = ['a', 'b', 'c', 'd']
+const LEDGERS = ['0', '1', '2', '3']
+
+const until = <T>(check: () => Promise<T>): Promise<T> =>
+  vi.waitFor(check, { timeout: 30_000, interval: 100 })
+
+class Mesh {
+  readonly directory = mkdtempSync(join(tmpdir(), 'releases-'))
+  readonly secret = randomBytes(32).toString('base64url')
+  readonly peers = new Map<string, PeerProcess>()
+  readonly calls: Call[] = []
+  readonly warnings: string[] = []
+
+  constructor() {
+    onTestFinished(async () => {
+      await Promise.all([...this.peers.values()].map((peer) => peer.kill()))
+      rmSync(this.directory, { recursive: true, force: true })
+    })
+  }
+
+  async start(name: string, release: string, addresses: readonly string[] = []): Promise<PeerProcess> {
+    const dataDir = join(this.directory, name)
+    const peer = new PeerProcess(release, { dataDir, name, secret: this.secret, join: addresses })
+    this.peers.set(name, peer)
+    await peer.started
+    return peer
+  }
+
+  /** Resolves when the running peers see only each other, and another one may be lost. */
+  whole(): Promise<void> {
+    return until(async () => {
+      for (const peer of this.peers.values()) {
+        const seen = await peer.ask('see')
+        const alive = seen.members.filter(({ liveness }) => liveness === 'alive').map(({ name }) => name)
+        expect(alive.sort()).toEqual([...this.peers.keys()].sort())
+        expect(seen.status.admitted && isWhole(seen), JSON.stringify(seen)).toBe(true)
+      }
+    })
+  }
+
+  async endCalls(peer: PeerProcess): Promise<void> {
+    this.calls.push(...(await peer.ask('endCalls')))
+    this.warnings.push(...(await peer.ask('see')).warnings)
+  }
+
+  /** A peer that is lost falls silent, as its machine would, until the others have replaced it. */
+  async replace(name: string, release: string, how: 'leaves' | 'is lost'): Promise<void> {
+    const old = this.peers.get(name)!
+    await this.endCalls(old)
+    if (how === 'leaves') await old.ask('leave')
+    else {
+      old.freeze()
+      const other = this.peers.get(NAMES.find((each) => each !== name)!)!
+      await until(async () => {
+        const { members, actors } = await other.ask('see')
+        expect(members.find((member) => member.name === name)?.liveness).toBe('dead')
+        expect(actors.filter(({ peer }) => peer?.name === name)).toEqual([])
+      }).finally(() => old.kill())
+    }
+    await old.kill()
+    if (release === PREVIOUS) await downgradeDataDirectory(join(this.directory, name))
+    const peer = await this.start(name, release)
+    await this.whole()
+    await peer.ask('startCalls', LEDGERS)
+  }
+
+  /** Every peer uses an actor at a host of each release. */
+  async exercise(): Promise<void> {
+    const { actors } = await this.peers.get('a')!.ask('see')
+    const boxes = actors.filter(({ type, name }) => type === 'Box' && name.startsWith('box'))
+    const byRelease = Map.groupBy(boxes, ({ peer }) => this.peers.get(peer?.name ?? '')?.release)
+    const runs = [...byRelease.values()].flatMap(([box]) =>
+      [...this.peers].map(([name, peer]) => peer.ask('exercise', box!.name, `copy-${name}-${box!.name}`)),
+    )
+    await Promise.all(runs)
+  }
+}
+
+test('an upgrade under load, and back: no call is lost, and none waits longer than in a failover', async ({
+  annotate,
+}) => {
+  const mesh = new Mesh()
+  const first = await mesh.start('a', PREVIOUS)
+  const { addresses } = (await first.ask('see')).members[0]!
+  await Promise.all(NAMES.slice(1).map((name) => mesh.start(name, PREVIOUS, addresses)))
+  await mesh.whole()
+  for (let n = 0; n < 8; n++) await first.ask('call', 'Box', `box-${n}`, 'ring')
+  for (const ledger of LEDGERS) {
+    await first.ask('call', 'Ledger', ledger, 'all')
+    for (const list of ['called', 'sent']) await first.ask('call', 'List', `${list}-${ledger}`, 'all')
+  }
+  for (const peer of mesh.peers.values()) await peer.ask('startCalls', LEDGERS)
+
+  const steps: { how: string; text: string; from: number; to: number }[] = []
+  const replace = async (name: string, release: string, how: 'leaves' | 'is lost'): Promise<void> => {
+    const from = Date.now()
+    await mesh.replace(name, release, how)
+    steps.push({ how, text: `${name} ${how}, and returns as ${release}`, from, to: Date.now() })
+  }
+  const backup = () => mesh.peers.get('a')!.ask('backup', join(mesh.directory, 'backup'))
+
+  await replace('a', 'present', 'leaves')
+  await replace('b', 'present', 'leaves')
+  await mesh.exercise()
+  await expect(backup()).rejects.toThrow(/has backups yet. Upgrade (c, d|d, c) first/)
+  await replace('c', 'present', 'is lost')
+  await replace('d', 'present', 'leaves')
+  await until(backup)
+  await replace('a', PREVIOUS, 'is lost')
+  await replace('b', PREVIOUS, 'leaves')
+  await mesh.exercise()
+  await replace('c', PREVIOUS, 'leaves')
+  await replace('d', PREVIOUS, 'leaves')
+  for (const peer of mesh.peers.values()) await mesh.endCalls(peer)
+
+  expect(mesh.calls.filter(({ error }) => error !== undefined)).toEqual([])
+  const last = mesh.peers.get('d')!
+  for (const ledger of LEDGERS) {
+    const ids = mesh.calls.flatMap((call) => (call.ledger === ledger ? call.id : [])).sort()
+    const all = async (type: string, name: string) =>
+      ((await last.ask('call', type, name, 'all')) as string[]).sort()
+    expect(await all('Ledger', ledger)).toEqual(ids)
+    expect(await all('List', `called-${ledger}`)).toEqual(ids)
+    await until(async () => expect(await all('List', `sent-${ledger}`)).toEqual(ids))
+  }
+  expect(mesh.warnings.filter((text) => /^(BAD_MESSAGE|GARBAGE|INCOMPATIBLE)/.test(text))).toEqual([])
+
+  const waits = steps.map(({ how, text, from, to }) => {
+    const during = mesh.calls.filter(({ at }) => at >= from && at < to)
+    return { how, text, calls: during.length, longestMs: Math.max(...during.map(({ tookMs }) => tookMs)) }
+  })
+  const longest = (how: string) =>
+    Math.max(...waits.flatMap((step) => (step.how === how ? step.longestMs : [])))
+  const lines = waits.map(({ text, longestMs }) => `${text}: at most ${longestMs} ms`)
+  const summary = [`${mesh.calls.length} calls`, ...lines].join('\n')
+  await annotate(summary)
+  expect(Math.min(...waits.map(({ calls }) => calls))).toBeGreaterThan(10)
+  expect(longest('leaves'), summary).toBeLessThan(longest('is lost'))
+}, 240_000)
+
+test('features wait for the last old peer. Once they are used, it is refused, and so is the way back', async () => {
+  class Person extends Actor<{ visits: number }> {
+    static readonly version = 1
+    static readonly options = { history: { records: 10 } }
+    override state = { visits: 0 }
+    visit(): number {
+      return ++this.state.visits
+    }
+  }
+  const mesh = new Mesh()
+  const dataDir = join(mesh.directory, 'new')
+  const logger = pino({ level: 'silent' })
+  const node = await createNode({ dataDir, secret: mesh.secret, actors: { Person }, logger })
+  onTestFinished(() => node.close())
+  const { addresses } = node.members()[0]!
+  const old = await mesh.start('old', PREVIOUS, addresses)
+  const features = join(dataDir, 'features.json')
+  const visitAndRestart = async (visits: number): Promise<void> => {
+    expect(await node.actor(Person, 'ada').visit()).toBe(visits)
+    await node.killActor('Person', 'ada')
+  }
+  await visitAndRestart(1)
+  await visitAndRestart(2)
+  expect(await old.ask('call', 'Person', 'ada', 'visit')).toBe(3)
+  expect(node.status().warnings).toContainEqual(expect.stringContaining('Upgrade old first'))
+  expect(existsSync(features)).toBe(false)
+
+  await old.ask('leave')
+  await old.kill()
+  await visitAndRestart(4)
+  await until(async () =>
+    expect(JSON.parse(readFileSync(features, 'utf8')).sort()).toEqual(['class-versions', 'kept-history']),
+  )
+  await expect(mesh.start('late', PREVIOUS, addresses)).rejects.toThrow('upgrade the older one')
+  await node.close()
+  await expect(downgradeDataDirectory(dataDir)).rejects.toThrow(
+    /promised histories.*which release 0.1.0 lacks/,
+  )
+})
