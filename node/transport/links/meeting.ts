@@ -294,7 +294,7 @@ const dialFailure = (error: unknown): string => {
     if (/ENOTFOUND|EAI_AGAIN/.test(text)) return 'unknown host'
     if (/abort|timeout|timed out/i.test(text)) return NO_ANSWER
     if (/dial self/i.test(text))
-      return 'that is this peer itself (the first peer of a mesh is started without an address to join)'
+      return 'that is this peer itself (the first peer of a mesh is started without an address to join, or founds it with "mesh init")'
     return text
   })
   return [...new Set(texts)].join(', ')
