@@ -82,7 +82,7 @@ test('the special forms of lists and objects cannot express impossible ones', ()
     [['keys', '__proto__'], { a: { polluted: 1 } }],
     [['keys', ['__proto__']], { a: 1 }],
     [['class', 'Money'], {}],
-    ['-0', 0],
+    ['list', -1],
   ])
     expect(() => read(note, value)).toThrow()
 })

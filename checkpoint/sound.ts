@@ -20,6 +20,7 @@ const TAGS: ReadonlyMap<number, readonly number[]> = new Map([
   [258, [LIST]], // sets
   [259, [MAP]], // Maps among objects
   [43_121, [LIST]], // reference.ts
+  [43_122, [LIST]], // exact.ts
 ])
 const LAST_PLAIN_TAG = 259
 

@@ -132,7 +132,7 @@ export function asKey(key: unknown): string {
 /** Throws if the content has none of these forms. */
 function restored(content: unknown): unknown {
   const [note, , , plain] = content as readonly unknown[]
-  if (!Array.isArray(note)) throw new Error('a value without its note')
+  if (!Array.isArray(note)) return ofEarlierForm(content as readonly unknown[])
   const [kind, ...rest] = note as unknown[]
   if (kind === '-0') return -0
   if (kind === 'text' && isBytes(rest[0])) return Buffer.from(rest[0]).toString('utf16le')
@@ -144,6 +144,29 @@ function restored(content: unknown): unknown {
   if (kind !== 'keys' || !isRecord) throw new Error('a value of no kind that is known here')
   const values = Object.values(plain)
   return Object.fromEntries(rest.map((key, at) => [asKey(key), values[at]]))
+}
+
+/** V8 makes a list of this length a hash table, whose holes take no memory. It stays one until it is nearly full. */
+const NEVER_DENSE = 2 ** 30
+
+/** Builds between 0.1.0 and this release wrote the tag itself, with the kind and then pairs. Logs still contain that. */
+function ofEarlierForm([kind, ...rest]: readonly unknown[]): unknown {
+  const [first] = rest
+  const pairs = (items: readonly unknown[]) =>
+    items.flatMap((item, at) => (at % 2 ? [] : [[item, items[at + 1]]]))
+  if (kind === 'record') return Object.fromEntries(pairs(rest).map(([key, item]) => [asKey(key), item]))
+  if (kind === 'whole' && typeof first === 'string')
+    return first.startsWith('-') ? -BigInt(`0x${first.slice(1)}`) : BigInt(`0x${first}`)
+  if (kind !== 'list') return restored([[kind, first]])
+  if (typeof first !== 'number' || first > MAX_HOLES + rest.length) throw new Error('a list of holes')
+  const list: unknown[] = []
+  list.length = NEVER_DENSE
+  list.length = first
+  for (const [index, item] of pairs(rest.slice(1)) as [number, unknown][]) {
+    if (!(Number.isInteger(index) && index >= 0 && index < first)) throw new Error('a list with a property')
+    list[index] = item
+  }
+  return list
 }
 
 // With `tag`, the library would also lose its own reader of packed tables, which the app may need.
