@@ -55,7 +55,10 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const { store } = directory
     await checkKeyOf(directory.keyId, ciphers)
     const warnFile = (text: string) => logger.warn(text)
-    const neighbours = Object.keys(store.facts.peers).map(peerId)
+    // Peers that have left or were expelled stay on disk, without addresses.
+    const neighbours = Object.entries(store.facts.peers).flatMap(([peer, at]) =>
+      at.length > 0 ? [peerId(peer)] : [],
+    )
     const credentials = await Credentials.open(directory, neighbours, warnFile)
     const joining = planJoining(options, directory, credentials, warnFile)
     const identity = await loadIdentity(directory.identity, warnFile)
@@ -75,6 +78,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       else if (!events.emit('warning', { code, text })) logger.warn({ code }, text)
     }
     let started = false
+    let fatal: Error | undefined
     const failed = Promise.withResolvers<never>()
     failed.promise.catch(() => {}) // after the start nobody waits for it
     if (store.facts.copied === 'torn')
@@ -91,12 +95,14 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       found: joining.kind === 'found',
       moved: options.moved,
       onEvent: (event) => {
+        if (fatal) return
         if (event.kind === 'fenced') network?.reboot()
         if (event.kind === 'warning') return warn(event.code, withNames(event.text, knownNames(driver)))
         logger.debug(event, event.kind)
         events.mesh(event)
       },
       onFatal: (error) => {
+        fatal = error
         logger.fatal({ err: error }, error.message)
         events.emit('warning', { code: 'STOPPED', text: `this peer stops: ${error.message}` })
         failed.reject(error)
@@ -226,10 +232,17 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     await credentials.save()
     started = true
     for (const [code, text] of early) logger.warn({ code }, text)
-    if (options.control === true || options.dashboard === true)
-      node.controlledBy(await startControlServer(node, fileOf(options.actors ?? {})))
-    if (options.dashboard === true)
-      node.shownOn(await serveDash({ dataDir: node.dataDir, changed: (text) => logger.warn(text) }))
+    if (options.control === true || options.dashboard === true) {
+      const control = await startControlServer(node, fileOf(options.actors ?? {}))
+      undo.push(() => control.close())
+      node.controlledBy(control)
+    }
+    if (options.dashboard === true) {
+      const page = await serveDash({ dataDir: node.dataDir, changed: (text) => logger.warn(text) })
+      undo.push(() => page.close())
+      node.shownOn(page)
+    }
+    if (fatal) throw fatal // The caller could not listen for it yet.
     return node
   } catch (error) {
     for (const step of undo.reverse()) await Promise.resolve(step()).catch(() => {})

@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs'
 import type { Logger } from 'pino'
 import { isError } from '../checkpoint/realms.ts'
+import { isHeard } from '../mesh/registry/access.ts'
 import { BadInputError, DataDirectoryError, JoinFailedError, WrongSecretError } from './api/errors.ts'
 import type { NodeOptions } from './api/node.ts'
 import type { DataDirectory } from './data-directory.ts'
@@ -143,6 +144,11 @@ function whyNotYet(driver: MeshDriver, network: LibP2pNetwork): string {
   if (isReached && driver.admitted) return ''
   if (isReached && driver.pointer === undefined)
     return 'the peers that answer are in no mesh yet, and wait to join one as well. Start one of them without an invite or address, so that it founds the mesh'
+  const [head, { registry }] = [driver.head(), driver]
+  const isUnheard =
+    !isHeard(registry, driver.self, true) && !network.connected().some(({ peer }) => peer === head)
+  if (isReached && head && isUnheard)
+    return 'the mesh answers, but this peer has no link to its head, and others do not pass on its request. Let it reach every peer, or join with an invite'
   if (isReached)
     return 'the mesh answers, but has not admitted this peer yet. It has no head ("mesh status" on a member says why), or its machines are overloaded'
   return (

@@ -215,7 +215,10 @@ export class Node implements MeshNode {
     const secret = doorkeeper.credentials.newest
     if (pointer === undefined || secret === undefined)
       throw new MeshUnavailableError('this peer is not in a mesh yet. It is still looking for a member')
-    const others = driver.members().filter(({ peer }) => peer !== driver.self)
+    // A restored peer takes these for members.
+    const others = driver
+      .members()
+      .filter(({ peer }) => peer !== driver.self && doorkeeper.standing(peer) === 'member')
     const head: PeerHead = {
       at: Date.now(),
       identity: await readFile(directory.identity),

@@ -169,5 +169,5 @@ test('the special forms of earlier builds are still read', () => {
     '86d9a87281622d30d9a8728264746578744461003dd8d9a872826577686f6c6572343030303030303030303030303030303030d9a872826577686f6c65732d343030303030303030303030303030303030d9a87286646c6973740300010203d9a87285667265636f7264d9a872826474657874423dd8016162d9a87281622d30'
   const holes = Object.assign([], { 0: 1, 2: 3 })
   const values = [-0, 'a\ud83d', 2n ** 70n, -(2n ** 70n), holes, { '\ud83d': 1, b: -0 }]
-  expect(decodeUser(Buffer.from(written, 'hex'))).toStrictEqual(values)
+  expect(decode(Buffer.from(written, 'hex'))).toStrictEqual(values)
 })

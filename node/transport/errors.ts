@@ -38,7 +38,8 @@ const NEW_INVITE = 'run "mesh invite" on a member of the mesh for a new one'
 
 /** One sentence per refusal, the same on both sides. */
 export const refusalText: Readonly<Record<RefusalCode, string>> = {
-  WRONG_SECRET: 'the two peers have different mesh secrets; join with a new invite from a member of the mesh, or with the present mesh.secret of one',
+  WRONG_SECRET:
+    'the two peers have different mesh secrets; join with a new invite from a member of the mesh, or with the present mesh.secret of one',
   OTHER_MESH:
     'the two peers belong to different meshes; a data directory stays with the mesh it first joined',
   INCOMPATIBLE_VERSION:

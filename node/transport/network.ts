@@ -345,6 +345,9 @@ export class LibP2pNetwork implements Network {
     const isOutsider = (peer: PeerId): boolean => this.#options.trust.standing(peer) !== 'member'
     this.#meeting.abortAll(end, isOutsider)
     for (const link of this.#links.all()) if (isOutsider(link.peer)) link.close(end)
+    // A connection can outlive its handshake, and has no limits for strangers then.
+    for (const connection of this.#node.getConnections())
+      if (isOutsider(peerId(connection.remotePeer.toString()))) abort(connection)
   }
 
   /** `boot()` has changed. Ends every link at once. Peers then meet the new boot over the existing connections. */

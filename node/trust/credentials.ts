@@ -62,7 +62,7 @@ export class Credentials {
   readonly #expelled: Set<PeerId>
   #wanted: SecretId | undefined
   #followed: { readonly access: Access; readonly peers: number } | undefined
-  #written: { readonly secret?: Uint8Array | undefined; readonly access?: string }
+  #written: { readonly secret?: string | undefined; readonly access?: string }
   #writing = Promise.resolve()
 
   /** `neighbours` are the members if the directory has no list yet. Throws DataDirectoryError or SECRET_UNREADABLE. */
@@ -97,7 +97,7 @@ export class Credentials {
     this.#members = new Map(members.map((member) => [member.peer, member]))
     this.#expelled = new Set(expelled)
     this.#wanted = present
-    this.#written = { secret }
+    this.#written = { secret: secret && formatSecret(secret) }
   }
 
   get secrets(): readonly Uint8Array[] {
@@ -153,14 +153,15 @@ export class Credentials {
   propose(): SecretId {
     const secret = createSecret()
     this.#candidates = [...this.#candidates, secret]
-    return { id: idOfSecret(secret), n: (this.#wanted?.n ?? 0) + 1 }
+    // The time also puts it after a change that a rescue has lost, and that only other peers remember.
+    return { id: idOfSecret(secret), n: Math.max((this.#wanted?.n ?? 0) + 1, Date.now()) }
   }
 
-  /** Takes the secrets of a member, newest first, if they are those that this peer lacks. */
+  /** Takes the secrets of a member, newest first, if the first is the present one. */
   receive(secrets: readonly Uint8Array[]): void {
     const [first] = secrets
-    if (first === undefined || this.present !== undefined) return
-    if (this.#wanted ? this.#isWanted(first) : this.#isOfInvite(first)) this.#adopt(secrets)
+    if (first === undefined) return
+    if (this.#wanted ? this.#isWanted(first) : !this.present && this.#isOfInvite(first)) this.#adopt(secrets)
   }
 
   /** The secrets that a member may get from this peer. */
@@ -219,8 +220,9 @@ export class Credentials {
     } satisfies Stored)
     if (access !== this.#written.access)
       await writePrivateFile(this.#files.access, Buffer.from(`${access}\n`))
-    if (secret && secret !== this.#written.secret) await writeSecretFile(this.#files.secret, secret)
-    this.#written = { secret, access }
+    const text = secret && formatSecret(secret)
+    if (secret && text !== this.#written.secret) await writeSecretFile(this.#files.secret, secret)
+    this.#written = { secret: text, access }
   }
 }
 

@@ -4,6 +4,8 @@
 // D1 A secret travels only over a direct link, and only to a member. Its sender has applied the command that named it,
 //    so it knows of the expulsion that came with it.
 // D2 When the secret changes, links to all who are no members end.
+// D3 Until its admission, a peer does not believe states of the registry that may be older than its secret. They list
+//    peers that were expelled since.
 
 import { isBytes } from '../../checkpoint/realms.ts'
 import { list, object, optional, text, tryRead, where } from '../../checkpoint/shapes.ts'
@@ -58,9 +60,11 @@ export class Doorkeeper implements Trust {
     this.#driver.onRegistry((state) => this.#follow(state))
     this.#driver.onService(SECRET_SERVICE, (from, _boot, body) => this.#received(from, body))
     this.#driver.onWay((peer, way) => {
-      if (way === 'link') this.#ask([peer])
+      if (way === 'link' && this.present === undefined) this.#ask([peer])
     })
-    this.#asking = setInterval(() => this.#ask(), ASK_EVERY_MS).unref()
+    this.#asking = setInterval(() => {
+      if (this.present === undefined) this.#ask()
+    }, ASK_EVERY_MS).unref()
   }
 
   async stop(): Promise<void> {
@@ -104,16 +108,18 @@ export class Doorkeeper implements Trust {
   #follow(state: RegistryState): void {
     const { credentials } = this
     const before = credentials.wanted
+    const mayBeOld =
+      this.standing(this.#driver.self) === 'stranger' || (state.access.secret?.n ?? 0) < (before?.n ?? 0)
+    if (mayBeOld && !this.#driver.admitted) return // D3
     credentials.follow(state)
     if (credentials.wanted === before) return
     if (this.standing(this.#driver.self) === 'expelled') return this.#end()
     this.#network?.cutOutsiders() // D2
     this.#network?.useSecret()
-    this.#ask()
+    this.#ask() // A peer that was given the present secret still lacks the earlier ones.
   }
 
   #ask(peers?: readonly PeerId[]): void {
-    if (this.present !== undefined) return
     const want = this.credentials.wanted?.id ?? ''
     for (const peer of peers ?? this.#network?.connected().map((link) => link.peer) ?? [])
       this.#send(peer, { want })

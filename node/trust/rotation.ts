@@ -69,8 +69,12 @@ async function changeSecret(
   const isDone = (): boolean => isAnswered || credentials.wanted?.id === change.secret.id
   await Promise.race([answered, until(isDone, Number.POSITIVE_INFINITY)])
   await credentials.save()
+  // If another change came right after this one, the members fetch the secret from its maker.
+  const isOvertaken = (): boolean => credentials.wanted?.id !== change.secret.id
+  const isTold = (peer: PeerId): boolean =>
+    isOvertaken() ? network.connected().some((link) => link.peer === peer) : doorkeeper.hasGiven(peer)
   const lacks = (peer: PeerId): boolean =>
-    peer !== driver.self && doorkeeper.standing(peer) === 'member' && !doorkeeper.hasGiven(peer)
+    peer !== driver.self && doorkeeper.standing(peer) === 'member' && !isTold(peer)
   await until(() => !network.connected().some(({ peer }) => lacks(peer)), FETCH_MS)
   const { peers, access } = driver.registry!
   const refOf = refsOf(driver)

@@ -3,13 +3,18 @@
 import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { multiaddr } from '@multiformats/multiaddr'
 import { pino } from 'pino'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { peerId } from '../../mesh/ids.ts'
-import { Actor, createNode, type MeshNode, type NodeOptions } from '../index.ts'
+import { Actor, createNode, type MeshNode, type NodeOptions, restoreBackup } from '../index.ts'
+import { Gossip } from '../transport/gossip.ts'
 import { loadIdentity } from '../transport/identity.ts'
 import { decodeInvite } from '../transport/invite.ts'
-import { parseSecret, secretOfInvite } from '../transport/secret.ts'
+import { startLibp2p } from '../transport/libp2p-node.ts'
+import { CONNECTION_GRACE_MS } from '../transport/limits.ts'
+import { Gate } from '../transport/links/gate.ts'
+import { deriveKeys, parseSecret, secretOfInvite } from '../transport/secret.ts'
 import { Peers, type TestPeer, trustIn } from '../transport/test-peers.ts'
 import type { Trust } from '../transport/trust.ts'
 
@@ -67,6 +72,28 @@ const isWhole = (nodes: readonly MeshNode[]): Promise<void> =>
       })
     expect(new Set(nodes.map(secretOf)).size).toBe(1)
   })
+
+/** The peer hears of its expulsion during its start, or just after it. */
+const endsAtOnce = ({ dataDir }: MeshNode): Promise<void> =>
+  start({ dataDir }).then(
+    (node) => node.closed,
+    (error) => expect(error).toMatchObject(refused('expelled')),
+  )
+
+const guest = { keep: false, host: false }
+
+/** Expels a peer, and goes on with its key and its port. */
+async function expelAndLurk(by: MeshNode, peer: MeshNode): Promise<TestPeer> {
+  const [old, port] = [parseSecret(secretOf(peer)), /tcp\/(\d+)/.exec(addressesOf(peer)[0]!)![1]]
+  const identity = await loadIdentity(join(peer.dataDir, 'identity.key'))
+  await peer.close()
+  await by.expel(peer.name)
+  return attackers.start({
+    identity,
+    listen: [`127.0.0.1:${port}`],
+    trust: { ...trustIn(old), standing: () => 'member' },
+  })
+}
 
 describe('an invite', () => {
   test('admits one peer, even if two try at once; that peer needs it no more', async () => {
@@ -137,11 +164,21 @@ describe('a new secret', () => {
     await isWhole([a, await start({ dataDir: b.dataDir, invite: await a.invite() })])
   })
 
+  test('is one secret after two changes at once, and nobody is reported as away', async () => {
+    const nodes = await meshOf('a', 'b', 'c')
+    const outcomes = await Promise.all([nodes[1].rotateSecret(), nodes[2].rotateSecret()])
+    await isWhole(nodes)
+    expect(outcomes.flatMap(({ away }) => away)).toEqual([])
+  })
+
   test('handshake H5: a peer that was away trusts members that it has never met', async () => {
     const [a, b] = await meshOf('a', 'b')
     await b.leave()
     await a.rotateSecret()
-    const c = await start({ invite: await a.invite() })
+    const c = await start({ secret: secretOf(a), join: addressesOf(a) })
+    await soon(() =>
+      expect(JSON.parse(readFileSync(join(c.dataDir, 'access.json'), 'utf8')).earlier).toHaveLength(1),
+    )
     await a.leave()
     await isWhole([c, await start({ dataDir: b.dataDir, join: addressesOf(c) })])
   })
@@ -176,7 +213,7 @@ describe('an expulsion', () => {
       })
       expect(by.reports().at(-1)?.cause).toBe('its peer was expelled')
       await expect(by.expel(gone.name)).rejects.toMatchObject({ code: 'NOT_NEEDED' })
-      await (await start({ dataDir: gone.dataDir })).closed
+      await endsAtOnce(gone)
     },
   )
 
@@ -242,6 +279,56 @@ describe('an expulsion', () => {
       expect(readFileSync(join(parentPath, name)).includes(present), name).toBe(false)
   })
 
+  test('doorkeeper D3: a new peer that reads a long registry does not meet the expelled one', async () => {
+    const a = await start({ settings: { catchUpBytes: 1 } })
+    const x = await start({ name: 'x', invite: await a.invite(), ...guest })
+    for (let n = 0; n < 600; n++) await a.createActor(Counter, `${n}`)
+    const lurking = await expelAndLurk(a, x)
+    await start({ invite: await a.invite() })
+    expect(lurking.of('connected')).toEqual([])
+  })
+
+  test('holds for a peer that is restored from a later backup, or has lost its list of members', async () => {
+    const [a, b] = await meshOf('a', 'b')
+    const x = await start({ name: 'x', invite: await a.invite(), ...guest })
+    await isWhole([a, b, x])
+    const lurking = await expelAndLurk(a, x)
+    await isWhole([a, b])
+    const [file, restored] = [join(tempDir(), 'backup'), tempDir()]
+    await b.backupPeer(file)
+    await Promise.all([a.close(), b.close()])
+    await restoreBackup(file, restored)
+    rmSync(join(b.dataDir, 'access.json'))
+    for (const dataDir of [restored, b.dataDir]) {
+      const node = await start({ dataDir })
+      await expect(lurking.network.connectTo(addressesOf(node))).rejects.toMatchObject({
+        code: 'WRONG_SECRET',
+      })
+      await node.close()
+    }
+  })
+
+  test('doorkeeper D2: ends a connection that the peer keeps without a link', async () => {
+    const a = await start()
+    const x = await start({ name: 'x', invite: await a.invite(), ...guest })
+    await x.close()
+    const { node, connect } = await startLibp2p({
+      identity: await loadIdentity(join(x.dataDir, 'identity.key')),
+      listen: [],
+      gossip: new Gossip({ keys: deriveKeys(parseSecret(secretOf(x))), receive() {}, debug() {} }),
+      gate: new Gate({ isAllowed: () => true, warn() {} }),
+    })
+    const kept = await connect(multiaddr(addressesOf(a)[0]!), {
+      signal: AbortSignal.timeout(20_000),
+      onProgress() {},
+    })
+    await a.expel('x')
+    // Well before it would be closed for its silence.
+    await vi
+      .waitFor(() => expect(kept.status).not.toBe('open'), CONNECTION_GRACE_MS / 2)
+      .finally(() => node.stop())
+  })
+
   test('is refused for this peer and for unknown ones; a peer that has left can be expelled', async () => {
     const [a, b] = await meshOf('a', 'b')
     await expect(a.expel('a')).rejects.toMatchObject({
@@ -251,7 +338,7 @@ describe('an expulsion', () => {
     await expect(a.expel('x')).rejects.toMatchObject({ code: 'BAD_INPUT' })
     await b.leave()
     expect(await a.expel('b')).toMatchObject({ left: [], invited: [] })
-    await (await start({ dataDir: b.dataDir })).closed
+    await endsAtOnce(b)
   })
 
   test('of one of two peers needs force, and then the other continues with its copies', async () => {
