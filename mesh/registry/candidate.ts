@@ -20,6 +20,7 @@
 //    Only links between possible keepers decide that, and slow ones count only for the registry.
 // C9 a term that needs slow links is not given up for a link that looks better for a moment, as a lossy one does. Its keepers
 //    protect the head (promises K11), and three of them are enough.
+// C10 a head that has failed to make a boot a keeper begins no other term for that boot's sake for a while.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'

@@ -169,9 +169,10 @@ export class Plan {
     state: RegistryState,
     current: readonly Keeper[],
     graceMs = this.#env.settings.keeperLostAfterMs,
+    isIgnored = (_keeper: Keeper): boolean => false,
   ): false | string {
     // A peer that would not be chosen for the new term is no reason to begin one.
-    const candidates = this.#registryCandidates(state, graceMs)
+    const candidates = this.#registryCandidates(state, graceMs).filter((each) => !isIgnored(each))
     // Nor is one that would only add to three keepers over slow links: a lossy peer looks slow now and then (candidate C9).
     const kept = candidates.filter(({ store }) => current.some((keeper) => keeper.store === store))
     const areEnough = this.#membership.lacksLinks && kept.filter(({ live }) => live).length >= 3

@@ -4,6 +4,7 @@
 // the head to a stable peer with a lower ID.
 
 import { type ActorKey, type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
+import type { Keeper } from '../log-types.ts'
 import type { Force, LogMessage } from '../messages.ts'
 import type { Parts } from '../parts.ts'
 import { Recovery, type WaitingRecovery } from '../recovery.ts'
@@ -31,6 +32,9 @@ const REGISTRY_GROWTH = 2
 /** The least time between two checks, for each 1,000 actors. A check visits all of them, in about a twentieth of that time. */
 const REST_MS = 10
 
+/** A term stops all commands until its keepers have the snapshot, which takes seconds with a lossy one. */
+const TRY_AGAIN_MS = 10_000
+
 const CUT_OFF = 'its peer has no working link to most of its keepers'
 const STARTED_AGAIN = 'its peer started again'
 const EXPELLED = 'its peer was expelled'
@@ -57,6 +61,8 @@ export class Steward {
   readonly #readers = new Map<string, number>()
   /** The change of the key whose data this peer found all written again, and the term in which it did. */
   #rewritten: (KeyChange & { readonly term: number }) | undefined
+  /** When a term was last begun with each boot as a keeper, unless it has become one. */
+  readonly #tried = new Map<BootId | undefined, number>()
   #dirty = true
   #checkedAt = Number.NEGATIVE_INFINITY
 
@@ -422,8 +428,17 @@ export class Steward {
     // the new head within a heartbeat. A head that is never idle still begins a new term in the end.
     const age = env.now - head.startedAt
     if (age < (head.idle ? env.settings.heartbeatMs : env.settings.headTimeoutMs)) return
-    const isDue = this.#hasGrown() || this.#keepsOldKey() || plan.registryNeedsChange(state, head.keepers)
-    if (isDue && plan.isTermPossible(state, head.keepers)) candidate.campaign('consent')
+    const bootOf = ({ peer }: Keeper): BootId | undefined => state.peers.get(peer)?.boot
+    const keeping = head.keepers.map(bootOf)
+    for (const [boot, at] of this.#tried)
+      if (keeping.includes(boot) || env.now - at >= TRY_AGAIN_MS) this.#tried.delete(boot)
+    const hasFailed = (keeper: Keeper): boolean => this.#tried.has(bootOf(keeper)) // candidate C10
+    const needsKeepers = plan.registryNeedsChange(state, head.keepers, undefined, hasFailed)
+    const isDue = this.#hasGrown() || this.#keepsOldKey() || needsKeepers
+    if (!(isDue && plan.isTermPossible(state, head.keepers))) return
+    for (const keeper of plan.registryKeepers(state, head.keepers, new Set()))
+      this.#tried.set(bootOf(keeper), env.now)
+    candidate.campaign('consent')
   }
 
   #isLeaving(state: RegistryState): boolean {
