@@ -5,7 +5,13 @@ import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type ChaosProgress, runChaos } from '../testnet/chaos/chaos.ts'
 import { page } from '../testnet/chaos/page.ts'
-import { FAULT_KINDS, type FaultKind, NETNS_FAULT_KINDS } from '../testnet/chaos/plan.ts'
+import {
+  ALL_FAULT_KINDS,
+  FAULT_KINDS,
+  type FaultKind,
+  MEMBERSHIP_FAULT_KINDS,
+  NETNS_FAULT_KINDS,
+} from '../testnet/chaos/plan.ts'
 import { SCENARIOS, type ScenarioName } from '../testnet/chaos/scenarios.ts'
 import { summarise } from '../testnet/chaos/summary.ts'
 import type { Promised } from '../testnet/chaos/workload.ts'
@@ -58,8 +64,8 @@ export const chaosCommand: CommandSpec = {
       .option('--time <duration>', 'how long faults happen, for example 30s or 2m', timed('--time'), 60_000)
       .option(
         '--faults <kinds>',
-        `of ${NETNS_FAULT_KINDS.join(', ')}; or none; all when left out, the last ones only with --netns`,
-        (text: string) => (text === NO_FAULTS ? [] : parseNames(text, '--faults', NETNS_FAULT_KINDS)),
+        `of ${NETNS_FAULT_KINDS.join(', ')}; or none; all when left out, the last ones only with --netns; also ${MEMBERSHIP_FAULT_KINDS.join(', ')}, if they are named`,
+        (text: string) => (text === NO_FAULTS ? [] : parseNames(text, '--faults', ALL_FAULT_KINDS)),
       )
       .option('--netns', 'give each peer its own network namespace, where packets get lost (Linux)', false)
       .option(
@@ -85,7 +91,9 @@ export const chaosCommand: CommandSpec = {
     const options = run.options<Options>()
     const { json, report, time, netns, scenario, times, gap, pace, clients, seed, peers } = options
     const faults = options.faults ?? (netns ? NETNS_FAULT_KINDS : FAULT_KINDS)
-    const beyond = faults.filter((kind) => !FAULT_KINDS.some((each) => each === kind))
+    const beyond = faults.filter(
+      (kind) => ![...FAULT_KINDS, ...MEMBERSHIP_FAULT_KINDS].some((each) => each === kind),
+    )
     if (!netns && beyond.length > 0)
       throw new UsageError(
         `--faults: ${beyond.join(', ')}: packets are lost only in network namespaces; add --netns`,

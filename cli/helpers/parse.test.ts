@@ -79,7 +79,7 @@ test.each([
   ['5s', 5000],
   ['1.5m', 90_000],
 ])('duration %s', (text, ms) => expect(parseDuration(text, '--timeout')).toBe(ms))
-test.each(['0', '-1s', '5h', 'soon', '99999m'])('duration %s is refused', (text) => {
+test.each(['0', '-1s', '5y', 'soon', '99999m'])('duration %s is refused', (text) => {
   expect(() => parseDuration(text, '--timeout')).toThrow('--timeout')
 })
 

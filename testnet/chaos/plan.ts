@@ -21,12 +21,13 @@ export const FAULT_KINDS = [
   'delay',
   'throttle',
   'reset',
-  'rotate',
-  'expel',
 ] as const
-/** All faults, including those that need a network namespace. */
+/** The same, with those that need a network namespace. */
 export const NETNS_FAULT_KINDS = [...FAULT_KINDS, 'packet-loss', 'bridge', 'ring', 'grey', 'flap'] as const
-export type FaultKind = (typeof NETNS_FAULT_KINDS)[number]
+/** They happen only if they are named, so that a seed draws what it always has. */
+export const MEMBERSHIP_FAULT_KINDS = ['rotate', 'expel'] as const
+export const ALL_FAULT_KINDS = [...NETNS_FAULT_KINDS, ...MEMBERSHIP_FAULT_KINDS] as const
+export type FaultKind = (typeof ALL_FAULT_KINDS)[number]
 
 /** The relative frequency of each fault, and its shortest and longest duration in milliseconds. */
 const SHAPES: Readonly<Record<FaultKind, { weight: number; shortest: number; longest: number }>> = {
