@@ -238,6 +238,8 @@ export function readHeader(block: Uint8Array): readonly BlockEntry[] {
 export interface Piece {
   readonly entries: readonly BlockEntry[]
   readonly bytes: () => Uint8Array
+  /** They come from an older journal. */
+  readonly isCarried: boolean
 }
 
 /** The records that a block has of each actor: those written there, and those that it carries from older journals. */
@@ -246,12 +248,16 @@ export function piecesOf(block: Uint8Array): readonly Piece[] {
   const carried = entries.flatMap((entry): readonly Piece[] => {
     if (entry.kind !== 'carried') return []
     const bytes = block.subarray(entry.offset, entry.offset + entry.length)
-    return [{ entries: readHeader(bytes), bytes: () => bytes }]
+    return [{ entries: readHeader(bytes), bytes: () => bytes, isCarried: true }]
   })
   const written = Map.groupBy(entries.filter(isRecord), ({ actor, incarnation }) => `${incarnation} ${actor}`)
   return [
     ...carried,
-    ...[...written.values()].map((own) => ({ entries: own, bytes: () => blockOf(block, own) })),
+    ...[...written.values()].map((own) => ({
+      entries: own,
+      bytes: () => blockOf(block, own),
+      isCarried: false,
+    })),
   ]
 }
 

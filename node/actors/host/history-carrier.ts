@@ -6,6 +6,8 @@
 //     closed and read to their ends, and their promised records are acknowledged in the present one.
 //  C2 The carried history begins with a whole state, so that each of its records can be restored.
 //  C3 What is carried into a journal from after a change of the key has the new key.
+//  C4 A record that its journal cut off is not carried. The snapshot that replaced it may have the same number, and
+//     their parts must not be mixed.
 
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { type EncodedRecord, piecesOf } from '../../../checkpoint/records/records.ts'
@@ -72,6 +74,8 @@ interface Place {
 interface Piece extends Written, Place {
   readonly id: string
   readonly part: number
+  /** It is a part of one record, which goes on in the next block of the journal that it was written to. */
+  readonly isUnfinished: boolean
 }
 
 /** Chooses the pieces of one actor that have to be carried. */
@@ -79,6 +83,8 @@ class Choice {
   readonly entry: ActorEntry
   readonly #kept: KeptHistory
   #pieces = new Map<string, Piece>()
+  /** By journal and record, the pieces that wait for the last one (C4). */
+  readonly #unfinished = new Map<string, readonly Piece[]>()
   #most = MANY_PIECES
 
   constructor({ entry, kept }: Promised) {
@@ -91,7 +97,11 @@ class Choice {
   }
 
   add(piece: Piece): void {
-    this.#pieces.set(piece.id, piece)
+    const record = `${piece.journal} ${piece.from}`
+    const pieces = [...(this.#unfinished.get(record) ?? []), piece]
+    if (piece.isUnfinished) return void this.#unfinished.set(record, pieces)
+    this.#unfinished.delete(record)
+    for (const each of pieces) this.#pieces.set(each.id, each)
     if (this.#pieces.size <= this.#most) return
     this.choose()
     this.#most = MANY_PIECES + 2 * this.#pieces.size
@@ -199,15 +209,16 @@ async function* look(
       const some = indexes.slice(from, from + READ_BLOCKS)
       const blocks = await reader.blocksAt(journal, some)
       for (const [n, index] of some.entries())
-        for (const { entries, bytes } of piecesOf(blocks[n]!)) {
+        for (const { entries, bytes, isCarried } of piecesOf(blocks[n]!)) {
           const first = entries[0]!
           const choice = choices.get(nameOf({ key: first.actor, incarnation: first.incarnation }))
           if (choice === undefined) continue
-          const { epoch, sequence: from, part, kind, at } = first
+          const { epoch, sequence: from, part, parts, kind, at } = first
           const isBeginning = kind !== 'delta' && part === 0
           const id = `${epoch} ${from} ${part}`
           const to = entries.at(-1)!.sequence
-          yield [choice, { journal, index, id, from, to, part, at, isBeginning }, bytes]
+          const isUnfinished = !isCarried && to === from && part + entries.length < parts
+          yield [choice, { journal, index, id, from, to, part, at, isBeginning, isUnfinished }, bytes]
         }
     }
   }

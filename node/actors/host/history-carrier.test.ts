@@ -1,0 +1,69 @@
+import { expect, test } from 'vitest'
+import { encode } from '../../../checkpoint/records/codec.ts'
+import {
+  carriedIn,
+  cut,
+  encodeBlock,
+  encodeDelta,
+  encodeSnapshot,
+  type RecordKind,
+} from '../../../checkpoint/records/records.ts'
+import { replay } from '../../../checkpoint/records/replay.ts'
+import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { JournalReader } from '../journal/journal-reader.ts'
+import type { JournalSide } from '../journal/journal-writer.ts'
+import { carryHistories } from './history-carrier.ts'
+
+const life = { actor: 'Book/a' as ActorKey, incarnation: 1, epoch: 1 }
+const PART_BYTES = 100
+
+/** One block for each part of the record. */
+const blocksOf = (sequence: number, kind: RecordKind, body: Uint8Array): readonly Uint8Array[] =>
+  cut({ head: { ...life, sequence, kind }, body }, PART_BYTES).map((part) => encodeBlock([part], 0))
+
+function snapshot(sequence: number, text: string): readonly Uint8Array[] {
+  const tables = { calls: [], agenda: undefined, unrecorded: undefined, version: 0 }
+  return blocksOf(sequence, 'snapshot', encodeSnapshot({ state: encode({ text }), ...tables }))
+}
+
+function delta(sequence: number, value: string): readonly Uint8Array[] {
+  const patches = encode([{ op: 'replace', path: ['text'], value }])
+  return blocksOf(sequence, 'delta', encodeDelta({ patches, calls: [], agenda: [] }))
+}
+
+/** The blocks that are carried from these journals, which are listed newest first. */
+async function carried(...journals: readonly (readonly Uint8Array[])[]): Promise<readonly Uint8Array[]> {
+  const sources = journals.map(({ length }, n) => ({ journal: `${n}`, length }))
+  const entry = { ...life, key: life.actor, sources } as unknown as ActorEntry
+  const reader: Pick<JournalReader, 'placesOf' | 'blocksAt'> = {
+    placesOf: async ({ journal }) => [...journals[Number(journal)]!.keys()],
+    blocksAt: async (journal, indexes) => indexes.map((index) => journals[Number(journal)]![index]!),
+  }
+  const written: Uint8Array[] = []
+  const carry: JournalSide['carry'] = async (_, records) =>
+    written.push(...records.map((record) => encodeBlock(cut(record), 0)))
+  await carryHistories(reader as JournalReader, [{ entry, kept: { records: 100, days: 0 } }], {
+    side: { carry } as JournalSide,
+    to: 'present' as LogKey,
+    newKey: undefined,
+  })
+  return written
+}
+
+const stateAt = (sequence: number, blocks: readonly Uint8Array[]): unknown =>
+  replay(life, carriedIn(blocks, life), undefined, undefined, sequence)?.state
+
+test('history-carrier C4: a change that a roll cut off does not spoil the snapshot that took its number', async () => {
+  const text = 'x'.repeat(3.5 * PART_BYTES)
+  const first = [...snapshot(1, ''), ...delta(2, text).slice(0, 2)]
+  const second = [...snapshot(2, text), ...delta(3, 'y'.repeat(2.5 * PART_BYTES))]
+  const bothAtOnce = await carried(second, first)
+  const oneAfterTheOther = await carried([...second, ...(await carried(first))])
+  for (const blocks of [bothAtOnce, oneAfterTheOther, await carried(bothAtOnce)])
+    expect([1, 2, 3].map((sequence) => stateAt(sequence, blocks))).toEqual([
+      { text: '' },
+      { text },
+      { text: 'y'.repeat(2.5 * PART_BYTES) },
+    ])
+})
