@@ -30,7 +30,7 @@ const roles = (member: MemberStatus): string =>
 const columns = (isVerbose: boolean): readonly Column<MemberStatus>[] => [
   { title: 'name', value: (member) => member.name },
   { title: 'peer', value: ({ peerId }) => (isVerbose ? peerId : shortId(peerId)) },
-  { title: 'state', value: (member) => member.liveness },
+  { title: 'state', value: (member) => (member.expelled ? 'expelled' : member.liveness) },
   { title: 'for', value: (member) => duration(member.sinceMs) },
   { title: 'role', value: roles },
   { title: 'actors', value: (member) => member.actors, align: 'right' },

@@ -4,6 +4,7 @@ import { generationOf, withinGeneration } from '../mesh/generation.ts'
 import { type ActorKey, type BootId, nameOfActor, type PeerId, peerOfBoot, typeOfActor } from '../mesh/ids.ts'
 import type { Keeper } from '../mesh/log-types.ts'
 import { knownNames, withNames } from '../mesh/peer-names.ts'
+import { isExpelled } from '../mesh/registry/access.ts'
 import { sameClass } from '../mesh/registry/class.ts'
 import { isSetAside } from '../mesh/registry/trials.ts'
 import type { ActorEntry, RegistryState } from '../mesh/registry/types.ts'
@@ -91,6 +92,7 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
     peerId: peer,
     name: description.name,
     liveness,
+    ...(driver.registry && isExpelled(driver.registry, peer) && { expelled: true }),
     self: peer === driver.self,
     head: peer === head,
     addresses: description.addresses,

@@ -191,6 +191,8 @@ export interface MemberStatus {
   readonly peerId: string
   readonly name: string
   readonly liveness: 'alive' | 'suspect' | 'dead' | 'left'
+  /** Left out unless it was expelled. Its liveness is `left` then. */
+  readonly expelled?: true
   readonly self: boolean
   readonly head: boolean
   readonly addresses: readonly string[]

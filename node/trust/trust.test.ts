@@ -212,6 +212,9 @@ describe('an expulsion', () => {
           )
       })
       expect(by.reports().at(-1)?.cause).toBe('its peer was expelled')
+      expect(by.members().filter(({ expelled }) => expelled)).toMatchObject([
+        { peerId: gone.peerId, liveness: 'left' },
+      ])
       await expect(by.expel(gone.name)).rejects.toMatchObject({ code: 'NOT_NEEDED' })
       await endsAtOnce(gone)
     },

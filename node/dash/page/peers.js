@@ -25,7 +25,7 @@ export function Peers({ mesh }) {
             return html`<tr key=${member.peerId}>
               <td title=${member.peerId}>${member.name}${member.head && html` <span class="soft">head</span>`}</td>
               <td class=${member.liveness === 'alive' ? 'good' : 'bad'}>
-                ${member.liveness} ${measured?.missing && html`<span class="warn">${measured.missing}</span>`}
+                ${member.expelled ? 'expelled' : member.liveness} ${measured?.missing && html`<span class="warn">${measured.missing}</span>`}
               </td>
               <td class="number">${member.actors}</td>
               <td class="number">${kept.get(member.peerId) ?? 0}</td>
