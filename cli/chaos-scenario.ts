@@ -2,9 +2,9 @@
 
 import { messageOf } from '../node/transport/errors.ts'
 import type { JudgedFault } from '../testnet/chaos/availability.ts'
-import { type ChaosOptions, runChaos } from '../testnet/chaos/chaos.ts'
+import { type ChaosOptions, runChaos, type Trial } from '../testnet/chaos/chaos.ts'
 import { type Figures, figuresOf } from '../testnet/chaos/figures.ts'
-import { SCENARIOS, type Scenario, type ScenarioName } from '../testnet/chaos/scenarios.ts'
+import { SCENARIOS, type ScenarioName } from '../testnet/chaos/scenarios.ts'
 import { availabilityTable } from './helpers/chaos-text.ts'
 import { withoutDump } from './helpers/testnet-errors.ts'
 
@@ -22,46 +22,57 @@ export interface TrialsReport {
   readonly problems: readonly string[]
 }
 
-type TrialOptions = Omit<ChaosOptions, 'seconds' | 'kinds' | 'scenario' | 'netns'> & {
-  readonly times: number
-}
+type TrialOptions = Omit<ChaosOptions, 'seconds' | 'kinds' | 'trials' | 'netns'>
+type NamedTrial = Trial & { readonly name: ScenarioName }
 
-/** Runs each scenario `times` times, with consecutive seeds. A mesh that does not recover is replaced by a new one. */
+/**
+ * Runs each scenario `times` times, with consecutive seeds. Scenarios that need the same kind of mesh take turns in one,
+ * so that a machine whose speed changes affects them alike. A mesh that does not recover is replaced by a new one.
+ */
 export async function runTrials(
-  { names, ...options }: TrialOptions & { readonly names: readonly ScenarioName[] },
+  {
+    names,
+    times,
+    ...options
+  }: TrialOptions & { readonly names: readonly ScenarioName[]; readonly times: number },
   print: (text: string) => void,
 ): Promise<TrialsReport> {
   const [trials, problems]: [ScenarioTrial[], string[]] = [[], []]
-  const scenarios: Partial<Record<ScenarioName, Figures>> = {}
-  for (const name of names) {
-    print(`${name}: ${SCENARIOS[name].text}\n`)
-    for (let done = 0; done < options.times; ) {
-      const seed = options.seed + done
-      const run = await runOnOneMesh(name, { ...options, seed, times: options.times - done })
+  const planned = Array.from({ length: times }, (_, n) =>
+    names.map((name): NamedTrial => ({ name, scenario: SCENARIOS[name], seed: options.seed + n })),
+  ).flat()
+  for (const name of names) print(`${name}: ${SCENARIOS[name].text}\n`)
+  for (const left of Map.groupBy(planned, ({ scenario }) => `${scenario.peers} ${scenario.links}`).values())
+    while (left.length > 0) {
+      const run = await runOnOneMesh(left, options)
       for (const trial of run.trials) print(textOf(trial))
-      const found = run.problems.map((text) => `${name}, from seed ${seed} on: ${text}`)
+      const { name, seed } = left.splice(0, Math.max(1, run.trials.length)).at(-1)!
+      const found = run.problems.map((text) => `until ${name}, seed ${seed}: ${text}`)
       for (const problem of found) print(`${problem}\n`)
       trials.push(...run.trials)
       problems.push(...found)
-      done += Math.max(1, run.trials.length)
     }
-    scenarios[name] = figuresOf(trials.filter(({ scenario }) => scenario === name))
-  }
+  const scenarios = Object.fromEntries(
+    names.map((name) => [name, figuresOf(trials.filter(({ scenario }) => scenario === name))]),
+  )
   const isGood = ({ breaches, isBusy }: ScenarioTrial): boolean => isBusy || breaches.length === 0
-  const ok = problems.length === 0 && trials.length === options.times * names.length && trials.every(isGood)
+  const ok = problems.length === 0 && trials.length === planned.length && trials.every(isGood)
   return { ok, scenarios, trials, problems }
 }
 
 async function runOnOneMesh(
-  name: ScenarioName,
+  trials: readonly NamedTrial[],
   options: TrialOptions,
 ): Promise<Pick<TrialsReport, 'trials' | 'problems'>> {
-  const scenario: Scenario = SCENARIOS[name]
-  const { peers = options.peers } = scenario
+  const { peers = options.peers } = trials[0]!.scenario
   try {
-    const result = await runChaos({ ...options, peers, seconds: 0, kinds: [], scenario, netns: true })
+    const result = await runChaos({ ...options, peers, seconds: 0, kinds: [], trials, netns: true })
     return {
-      trials: result.availability.map((judged, n) => ({ scenario: name, seed: options.seed + n, ...judged })),
+      trials: result.availability.map((judged, n) => ({
+        scenario: trials[n]!.name,
+        seed: trials[n]!.seed,
+        ...judged,
+      })),
       problems: [
         ...result.problems.map(({ promise, text }) => `${promise}: ${text}`),
         ...result.stuck.map((text) => text.split('\n')[0]!), // without what every peer saw

@@ -39,7 +39,7 @@ export class LiveLines {
   }
 
   show(progress: LiveState): void {
-    // The next scenario has a new mesh, whose time and counts begin at zero.
+    // Later trials may have a new mesh, whose time and counts begin at zero.
     if (progress.elapsedMs < this.#mark.at) this.#mark = { at: 0, acknowledged: 0 }
     this.#measure(progress)
     if (this.#steer) this.#lines(progress)

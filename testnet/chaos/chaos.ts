@@ -24,15 +24,20 @@ const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 export const CHAOS_ACTORS = new URL(`./workloads/actors.${extension}`, import.meta.url).href
 const CHAOS_WORKLOADS = new URL(`./workloads/index.${extension}`, import.meta.url).href
 
+export interface Trial {
+  readonly scenario: Scenario
+  /** Decides whom it hits. */
+  readonly seed: number
+}
+
 export interface ChaosOptions {
   readonly peers: number
   /** How long random faults happen. */
   readonly seconds: number
   readonly seed: number
   readonly kinds: readonly FaultKind[]
-  /** Replaces random faults: repeats a scenario with consecutive seeds, on one mesh that recovers in between. */
-  readonly scenario?: Scenario
-  readonly times?: number
+  /** Replace random faults. They run on one mesh, which recovers in between, and has the links that the first one needs. */
+  readonly trials?: readonly Trial[]
   /** Names of the module's workloads; all when empty. */
   readonly workloads: readonly string[]
   /** URL of a module with workloads; and of one with their actors. Default: those built in. */
@@ -127,11 +132,11 @@ class Chaos {
   }
 
   async run(): Promise<ChaosResult> {
-    const { peers, netns, scenario, teardown, actorModule, workloadModule, workloads } = this.#options
+    const { peers, netns, trials, teardown, actorModule, workloadModule, workloads } = this.#options
     this.#workloads = await loadWorkloads(workloadModule ?? CHAOS_WORKLOADS, workloads)
     this.#enter(`starting ${peers} peers`)
     const net = await createTestnet(peers, {
-      links: scenario?.links ?? (netns ? 'packets' : true),
+      links: trials?.[0]?.scenario.links ?? (netns ? 'packets' : true),
       actors: actorModule ?? CHAOS_ACTORS,
       ...(teardown !== undefined && { teardown }),
       onOperation: (peer, event) => this.#history.take(peer, event),
@@ -158,9 +163,9 @@ class Chaos {
     await Promise.all(net.peers.map(({ index }) => this.#drive(net, index)))
     this.#enter('calm')
     await sleep(CALM_MS)
-    const { scenario } = this.#options
-    if (scenario === undefined) await this.#attack(attacker)
-    else await this.#stage(scenario, net, attacker)
+    const { trials } = this.#options
+    if (trials === undefined) await this.#attack(attacker)
+    else await this.#stage(trials, net, attacker)
     this.#enter('healing')
     await attacker.healAll()
     this.#stuck.push(...attacker.failures)
@@ -200,12 +205,12 @@ class Chaos {
     await sleep(Math.max(0, began + seconds * 1000 - machineNow()))
   }
 
-  async #stage(scenario: Scenario, net: Testnet, attacker: Attacker): Promise<void> {
-    const { seed, times = 1 } = this.#options
-    for (let n = 0; n < times && this.#driving; n++) {
-      this.#enter(`trial ${n + 1} of ${times}`)
+  async #stage(trials: readonly Trial[], net: Testnet, attacker: Attacker): Promise<void> {
+    for (const [n, { scenario, seed }] of trials.entries()) {
+      if (!this.#driving) return
+      this.#enter(`trial ${n + 1} of ${trials.length}`)
       const isAnswered = (since: number): boolean => !this.#isAnyoneWaiting(net, since)
-      const trial = stage(scenario, { net, attacker, seed: seed + n, isAnswered })
+      const trial = stage(scenario, { net, attacker, seed, isAnswered })
       // Another trial on a mesh that has not recovered would show nothing.
       if (!(await this.#comesBack(`trial ${n + 1}`, trial))) return
     }
@@ -270,7 +275,7 @@ class Chaos {
     const faults = this.#attacker?.records ?? []
     const seen = { history, faults, losses: this.#losses, samples: this.#samples, began: this.#began }
     const availability = this.#options.netns
-      ? judgedFaults(seen, this.#options.scenario === undefined ? SETTLED_MS : 0)
+      ? judgedFaults(seen, this.#options.trials === undefined ? SETTLED_MS : 0)
       : []
     const isAvailable = availability.every(({ isBusy, breaches }) => isBusy || breaches.length === 0)
     return {

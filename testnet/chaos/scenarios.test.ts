@@ -17,7 +17,7 @@ test.skipIf(!canLosePackets()).each(HERE)(
       seconds: lastsMs / 1000 + 5,
       seed: 1,
       kinds: [],
-      scenario: SCENARIOS[name],
+      trials: [{ scenario: SCENARIOS[name], seed: 1 }],
       netns: true,
       workloads: ['counter'],
       clientsPerPeer: 2,
