@@ -7,6 +7,7 @@ import { idle, memory } from './cases/idle.ts'
 import { reads } from './cases/reads.ts'
 import { recovery, restore } from './cases/recovery.ts'
 import { activation, spawn } from './cases/spawn.ts'
+import { start } from './cases/start.ts'
 import { strangers } from './cases/strangers.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
@@ -23,6 +24,7 @@ export const CASES: readonly Case[] = [
   recovery,
   restore,
   strangers,
+  start,
   idle,
   memory,
   program('large-state', 'a state of 100 MB: event loops, latency and memory in each step of its life', [

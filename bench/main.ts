@@ -9,10 +9,12 @@
 // --for-ms <ms> (700)      duration of one measurement of calls in a loop
 // --warm-up-ms <ms> (3000) duration of the calls before a subject is measured
 // --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
+// --beside <checkout>      `start` also measures another checkout, which must be built
 //
 // The tables show the median of the rounds, with their range in brackets. Exits with 1 if a case failed.
 
 import { cpus, loadavg, release, totalmem } from 'node:os'
+import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { CASES } from './cases.ts'
 import { type Case, type Row, runCase } from './harness/case.ts'
@@ -37,7 +39,7 @@ const wholeNumber = (name: string, text: string): number => {
 
 async function measure(
   it: Case,
-  options: { rounds: number; forMs: number; warmUpMs: number; metrics: boolean },
+  options: { rounds: number; forMs: number; warmUpMs: number; metrics: boolean; beside: string | undefined },
 ): Promise<Result> {
   say(`— ${it.name}: ${it.about}`)
   const since = performance.now()
@@ -69,6 +71,7 @@ async function main(): Promise<void> {
       'for-ms': { type: 'string', default: '700' },
       'warm-up-ms': { type: 'string', default: '3000' },
       metrics: { type: 'boolean', default: false },
+      beside: { type: 'string' },
       json: { type: 'boolean', default: false },
       list: { type: 'boolean', default: false },
     },
@@ -85,6 +88,7 @@ async function main(): Promise<void> {
     forMs: wholeNumber('for-ms', values['for-ms']),
     warmUpMs: wholeNumber('warm-up-ms', values['warm-up-ms']),
     metrics: values.metrics,
+    beside: values.beside && resolve(values.beside),
   }
   const [cpu] = cpus()
   const machine = {

@@ -3,18 +3,17 @@
 // a Node which is too old is answered with one line instead of a stack trace. Exit code 9: Node is too old
 // (cli/helpers/exit-codes.ts).
 
-// biome-ignore-start lint/style/useNodejsImportProtocol: Node 12 does not know it
-import { existsSync } from 'fs'
+// biome-ignore-all lint/style/useNodejsImportProtocol: Node 12 does not know it
 import * as modules from 'module'
 
-// biome-ignore-end lint/style/useNodejsImportProtocol: see above
-
-const built = new URL('../dist/cli/main.js', import.meta.url)
+const built = new URL('../dist/cli.js', import.meta.url)
 const sources = new URL('../cli/main.ts', import.meta.url)
+
+const require = modules.createRequire(import.meta.url)
 
 let tooOld = ''
 try {
-  modules.createRequire(import.meta.url)('./node-version.cjs')
+  require('./node-version.cjs')
 } catch (error) {
   tooOld = error.message
 }
@@ -27,8 +26,9 @@ if (tooOld !== '') {
   // find the cache by the environment.
   const { directory } = modules.enableCompileCache !== undefined ? modules.enableCompileCache() : {}
   if (directory !== undefined && !process.env.NODE_COMPILE_CACHE) process.env.NODE_COMPILE_CACHE = directory
-  // A clone runs its sources, so that an old build is never run by mistake; an installed package has only what was built.
-  import((existsSync(sources) ? sources : built).href)
+  // An installed package has only the build. A clone runs its sources if any of them has changed since its build.
+  const isStale = require('fs').existsSync(sources) && !require('./fresh-build.cjs').isFresh()
+  import((isStale ? sources : built).href)
     .then((cli) => cli.main(process.argv.slice(2)))
     .catch((error) => {
       process.stderr.write(`mesh: ${(error instanceof Error && error.stack) || error}\n`)

@@ -19,7 +19,7 @@ const TAGS: ReadonlyMap<number, readonly number[]> = new Map([
   ...[2, 3, ...TYPED_ARRAYS].map((tag): [number, number[]] => [tag, [BYTES]]), // 2, 3: integers beyond 64 bits
   [258, [LIST]], // sets
   [259, [MAP]], // Maps among objects
-  [43_121, [LIST]], // reference.ts
+  [43_121, [LIST]], // reference-tag.ts
   [43_122, [LIST]], // exact.ts
 ])
 const LAST_PLAIN_TAG = 259

@@ -1,5 +1,5 @@
 // All mistakes that people can make on the command line, with the real program in its own process. Each gives one clear
-// line on stderr, the exit code from the help, nothing on stdout, and a stack trace only with --verbose.
+// line on stderr, the exit code from the help, no result on stdout, and a stack trace only with --verbose.
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -169,7 +169,7 @@ test.each(CASES)('%s', async (_what, argv, code, says) => {
   const words = typeof argv === 'function' ? await argv() : argv
   const result = await mesh(...words)
   expect(result.err).toMatch(says)
-  expect(result).toMatchObject({ code, out: '' })
+  expect(result).toMatchObject({ code, out: expect.stringMatching(/^(starting a peer in .+\n)?$/) })
   const lines = result.err.trimEnd().split('\n')
   expect(lines, result.err).toHaveLength(1)
   expect(lines[0]).toMatch(/^mesh: /)

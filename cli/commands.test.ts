@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { PeerFigures } from '../node/api/figures.ts'
 import { openDataDirectory } from '../node/data-directory.ts'
-import { COMMANDS } from './commands.ts'
+import { loadCommands } from './commands.ts'
 import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
 
 test('status for people and for programs', async () => {
@@ -326,7 +326,7 @@ test.each([
 test('help lists every command and the exit codes, and exits 0', async () => {
   const { code, out } = await cli(['--help'])
   expect(code).toBe(0)
-  for (const { summary } of COMMANDS) expect(out).toContain(summary)
+  for (const { summary } of await loadCommands()) expect(out).toContain(summary)
   expect(out).toMatch(/Exit codes:\n +0 {2}done/)
   expect((await cli([])).code).toBe(2)
   expect((await cli(['--version'])).out).toMatch(/^\d+\.\d+\.\d+\n$/)

@@ -1,70 +1,44 @@
-// The table of commands, in the order that `mesh help` lists them.
+// The table of commands, in the order that `mesh help` lists them. A command is loaded only when it is needed.
 
-import { actorsCommand } from './actors.ts'
-import { backupCommand } from './backup.ts'
-import { callCommand } from './call.ts'
-import { chaosCommand } from './chaos.ts'
-import { createCommand } from './create.ts'
-import { dashCommand } from './dash.ts'
-import { deleteCommand } from './delete.ts'
-import { doctorCommand } from './doctor.ts'
-import { downgradeCommand } from './downgrade.ts'
-import { expelCommand } from './expel.ts'
-import { explainCommand } from './explain.ts'
-import { forkCommand } from './fork.ts'
 import type { CommandSpec } from './helpers/command.ts'
-import { historyCommand } from './history.ts'
-import { initCommand } from './init.ts'
-import { inviteCommand } from './invite.ts'
-import { invitesCommand } from './invites.ts'
-import { killCommand } from './kill.ts'
-import { kvCommand } from './kv.ts'
-import { leaveCommand } from './leave.ts'
-import { membersCommand } from './members.ts'
-import { nodeCommand } from './node.ts'
-import { recoverCommand } from './recover.ts'
-import { reportsCommand } from './reports.ts'
-import { rescueCommand } from './rescue.ts'
-import { restoreCommand } from './restore.ts'
-import { rotateCommand } from './rotate.ts'
-import { stateCommand } from './state.ts'
-import { statusCommand } from './status.ts'
-import { stopCommand } from './stop.ts'
-import { testnetCommand } from './testnet.ts'
-import { topCommand } from './top.ts'
-import { waitCommand } from './wait.ts'
 
-export const COMMANDS: readonly CommandSpec[] = [
-  nodeCommand,
-  initCommand,
-  inviteCommand,
-  invitesCommand,
-  statusCommand,
-  topCommand,
-  dashCommand,
-  membersCommand,
-  waitCommand,
-  actorsCommand,
-  explainCommand,
-  stateCommand,
-  callCommand,
-  createCommand,
-  stopCommand,
-  killCommand,
-  deleteCommand,
-  historyCommand,
-  backupCommand,
-  restoreCommand,
-  forkCommand,
-  kvCommand,
-  reportsCommand,
-  recoverCommand,
-  rescueCommand,
-  leaveCommand,
-  expelCommand,
-  rotateCommand,
-  downgradeCommand,
-  testnetCommand,
-  chaosCommand,
-  doctorCommand,
-]
+const COMMANDS: Readonly<Record<string, () => Promise<CommandSpec>>> = {
+  node: async () => (await import('./node.ts')).nodeCommand,
+  init: async () => (await import('./init.ts')).initCommand,
+  invite: async () => (await import('./invite.ts')).inviteCommand,
+  invites: async () => (await import('./invites.ts')).invitesCommand,
+  status: async () => (await import('./status.ts')).statusCommand,
+  top: async () => (await import('./top.ts')).topCommand,
+  dash: async () => (await import('./dash.ts')).dashCommand,
+  members: async () => (await import('./members.ts')).membersCommand,
+  wait: async () => (await import('./wait.ts')).waitCommand,
+  actors: async () => (await import('./actors.ts')).actorsCommand,
+  explain: async () => (await import('./explain.ts')).explainCommand,
+  state: async () => (await import('./state.ts')).stateCommand,
+  call: async () => (await import('./call.ts')).callCommand,
+  create: async () => (await import('./create.ts')).createCommand,
+  stop: async () => (await import('./stop.ts')).stopCommand,
+  kill: async () => (await import('./kill.ts')).killCommand,
+  delete: async () => (await import('./delete.ts')).deleteCommand,
+  history: async () => (await import('./history.ts')).historyCommand,
+  backup: async () => (await import('./backup.ts')).backupCommand,
+  restore: async () => (await import('./restore.ts')).restoreCommand,
+  fork: async () => (await import('./fork.ts')).forkCommand,
+  kv: async () => (await import('./kv.ts')).kvCommand,
+  reports: async () => (await import('./reports.ts')).reportsCommand,
+  recover: async () => (await import('./recover.ts')).recoverCommand,
+  rescue: async () => (await import('./rescue.ts')).rescueCommand,
+  leave: async () => (await import('./leave.ts')).leaveCommand,
+  expel: async () => (await import('./expel.ts')).expelCommand,
+  rotate: async () => (await import('./rotate.ts')).rotateCommand,
+  downgrade: async () => (await import('./downgrade.ts')).downgradeCommand,
+  testnet: async () => (await import('./testnet.ts')).testnetCommand,
+  chaos: async () => (await import('./chaos.ts')).chaosCommand,
+  doctor: async () => (await import('./doctor.ts')).doctorCommand,
+}
+
+/** Loads the command of this name. Any other word needs all of them: for the help, or to suggest a name. */
+export function loadCommands(name = ''): Promise<readonly CommandSpec[]> {
+  const wanted = Object.hasOwn(COMMANDS, name) ? [COMMANDS[name]!] : Object.values(COMMANDS)
+  return Promise.all(wanted.map((load) => load()))
+}

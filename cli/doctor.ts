@@ -12,7 +12,6 @@ import {
   statfsSync,
   writeSync,
 } from 'node:fs'
-import { createRequire } from 'node:module'
 import { dirname, join, resolve } from 'node:path'
 import type { NodeStatus } from '../node/api/node.ts'
 import type { ControlClient } from '../node/control/client.ts'
@@ -44,7 +43,7 @@ export const doctorCommand: CommandSpec = {
     const checks = [
       checkNode(process.versions.node),
       checkPlatform(),
-      checkAddon(),
+      await checkAddon(),
       ...checkDataDir(dataDir),
       ...(await checkLinks(run.services.control(dataDir))),
     ]
@@ -95,9 +94,9 @@ export function checkGlibc(where: string, version: string | undefined): Check {
 }
 
 /** Loads the storage engine, which is the only reliable test of its system libraries. */
-function checkAddon(): Check {
+async function checkAddon(): Promise<Check> {
   try {
-    createRequire(import.meta.url)('hypercore')
+    await import('../checkpoint/store/hypercore-store.ts')
     return { name: 'storage', state: 'ok', text: 'the native storage engine loads' }
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error)

@@ -5,8 +5,9 @@ import { readFileSync } from 'node:fs'
 import { Command, CommanderError } from 'commander'
 import { shortId, withNames } from '../mesh/peer-names.ts'
 import { ControlClient } from '../node/control/client.ts'
+import { PACKAGE_ROOT } from '../node/entries.ts'
 import { printable } from '../node/printable.ts'
-import { COMMANDS } from './commands.ts'
+import { loadCommands } from './commands.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
 import { viewError } from './helpers/errors.ts'
 import { EXIT, EXIT_CODE_TABLE, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
@@ -21,7 +22,7 @@ const EXIT_GRACE_MS = 1_000
 
 const realServices: Services = {
   // Loaded only by the command that needs it, so that the others stay fast.
-  createNode: async (options) => (await import('../node/index.ts')).createNode(options),
+  createNode: async (options) => (await import('../node/create-node.ts')).createNode(options),
   control: (dataDir) => new ControlClient(dataDir),
 }
 
@@ -44,7 +45,7 @@ export async function run(argv: readonly string[], terminal: Io, services: Servi
   const flags = { verbose: argv.includes('--verbose'), json: argv.includes('--json') }
   let exitCode: ExitCode = EXIT.ok
   const program = newProgram(io)
-  for (const spec of COMMANDS) {
+  for (const spec of await loadCommands(argv[0])) {
     addCommand(program, spec, io, services, async (spec, run) => {
       exitCode = (await spec.run(run)) ?? EXIT.ok
     })
@@ -130,17 +131,4 @@ function report(
   return exitCodeOf(view.code, view.thrown)
 }
 
-function version(): string {
-  for (const path of ['../package.json', '../../package.json']) {
-    try {
-      const { name, version } = JSON.parse(readFileSync(new URL(path, import.meta.url), 'utf8')) as Record<
-        string,
-        string
-      >
-      if (name === 'actor-mesh' && version !== undefined) return version
-    } catch {
-      // The sources lie one level higher than the built files.
-    }
-  }
-  return 'unknown'
-}
+const version = (): string => JSON.parse(readFileSync(new URL('package.json', PACKAGE_ROOT), 'utf8')).version

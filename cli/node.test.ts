@@ -19,9 +19,17 @@ async function started(
     return node
   }
   const run = startCli(['node', '--data-dir', dataDir, ...argv], { createNode, ...setup })
-  await vi.waitFor(() => expect(run.out()).not.toBe(''))
+  await vi.waitFor(() => expect(run.out()).toMatch(/ is up\n|"msg":"up"/))
   return { run, node, options: options! }
 }
+
+test('it says what it is doing before the node is up', async () => {
+  const starting = Promise.withResolvers<FakeNode>()
+  const run = startCli(['node', '--data-dir', 'a', '--join', '127.0.0.1:1'], {
+    createNode: () => starting.promise,
+  })
+  await vi.waitFor(() => expect(run.out()).toBe('starting a peer in a, to join a mesh\n'))
+})
 
 test('flags become options', async () => {
   const dir = tempDir()
@@ -197,7 +205,7 @@ test.each([
   const createNode = () => Promise.reject(Object.assign(new Error('do this instead'), { code }))
   expect(await cli(['node', '--data-dir', tempDir()], { createNode })).toEqual({
     code: exit,
-    out: '',
+    out: expect.stringMatching(/^starting a peer in .+\n$/),
     err: 'mesh: do this instead\n',
   })
 })

@@ -2,7 +2,6 @@
 
 import { resolve } from 'node:path'
 import { Option } from 'commander'
-import type { ActorClasses } from '../node/api/actor.ts'
 import type { MeshNode, NodeOptions } from '../node/api/node.ts'
 import { type CommandSpec, type CommonOptions, collect, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
@@ -11,7 +10,7 @@ import type { Io } from './helpers/io.ts'
 import { loadActors } from './helpers/load-actors.ts'
 import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
-import { startText } from './helpers/node-text.ts'
+import { startingText, startText } from './helpers/node-text.ts'
 import { parseAddress, parseDuration, parseLabels, parseResources } from './helpers/parse.ts'
 import { readKeys, readSecret } from './helpers/secret-files.ts'
 import { untilStopped } from './helpers/shutdown.ts'
@@ -98,16 +97,14 @@ Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the las
   },
   async run(run) {
     const options = run.options<Options>()
-    const types = options.actors === undefined ? {} : await loadActors(options.actors, run.io.cwd)
     const log = nodeLog(run.io, options)
     const invite = await inviteOf(options, run.io, log)
-    const wanted = {
-      ...nodeOptions(options, types, log, run.io.cwd),
-      ...(invite !== undefined && { invite }),
-    }
+    const wanted = { ...nodeOptions(options, log, run.io.cwd), ...(invite !== undefined && { invite }) }
+    if (!options.json) run.io.out(startingText(wanted))
+    const types = options.actors === undefined ? {} : await loadActors(options.actors, run.io.cwd)
     // Joining can take long, and the first process of a container ignores signals for which it has no listener.
     const unlisten = run.io.onSignal(() => run.io.exit(EXIT.interrupted))
-    const node = await run.services.createNode(wanted).finally(unlisten)
+    const node = await run.services.createNode({ ...wanted, actors: types }).finally(unlisten)
     reportStart(run, options, node, Object.keys(types), log)
     if (options.invite !== undefined)
       log.command.warn(
@@ -122,11 +119,10 @@ Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the las
   },
 }
 
-function nodeOptions(options: Options, actors: ActorClasses, log: NodeLog, cwd: string): NodeOptions {
+function nodeOptions(options: Options, log: NodeLog, cwd: string): NodeOptions {
   const { listen, announce, allow, deny, join, name, labels, resources, metrics } = options
   return {
     dataDir: options.dataDir,
-    actors,
     control: true,
     logger: log.library,
     moved: options.moved,

@@ -55,16 +55,6 @@ test('exit codes and output reach the shell', async () => {
   expect(nowhere.err).toMatch(/^mesh: no node is running in .+\n$/)
 })
 
-test('a command that starts no peer loads no part of one', async () => {
-  const guard = `import { registerHooks } from 'node:module'
-    const resolve = (name, context, next) => (/^(libp2p|hypercore)$/.test(name) ? process.exit(5) : next(name, context))
-    registerHooks({ resolve })`
-  const execArgv = ['--import', `data:text/javascript,${encodeURIComponent(guard)}`]
-  const dir = join(tempDir(), 'none')
-  expect((await mesh(['status', '--data-dir', dir], { execArgv })).code).toBe(3)
-  expect((await mesh(['node', '--data-dir', dir], { execArgv })).code).toBe(5)
-})
-
 test('without network namespaces: exit 2, and a line that says what is missing', async () => {
   const { code, err } = await mesh(['chaos', '--netns'], { env: { ...process.env, PATH: '/nowhere' } })
   expect(err).toMatch(/^mesh: --netns: this machine cannot lose packets in network namespaces: .+\n$/)

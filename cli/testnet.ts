@@ -59,8 +59,13 @@ The commands below are for a testnet that stays in the background: "mesh testnet
         seconds,
         rate,
         teardown: (end) => void ends.push(end),
-        onProgress: ({ waiting, ...progress }) =>
-          live.show({ ...progress, notes: waiting > 0 ? [`${waiting} actors not back yet`] : [] }),
+        onProgress: ({ waiting, leftMs, ...progress }) => {
+          const away = waiting > 0 ? [`${waiting} actors not back yet`] : []
+          live.show({
+            ...progress,
+            notes: [...away, `about ${Math.max(1, Math.round(leftMs / 1000))} s left`],
+          })
+        },
       })
     } catch (error) {
       throw withoutDump(error)

@@ -8,37 +8,37 @@ import { registerHooks } from 'node:module'
 import { remember } from './actors/type/modules.ts'
 import { namedExports } from './actors/type/type-names.ts'
 import type { ActorClass } from './api/actor.ts'
+import { ENTRIES, type Entry, entryUrl } from './entries.ts'
 
 const PACKAGE = 'actor-mesh'
-const built = !import.meta.url.endsWith('.ts')
-const packageRoot = new URL(built ? '../../' : '../', import.meta.url)
-const OWN_ENTRY = new URL(`./index.${built ? 'js' : 'ts'}`, import.meta.url).href
-/** A clone has both the sources and the build. Whichever of them a module names, it gets the one that is running. */
-const ENTRIES: ReadonlySet<string> = new Set(
-  ['node/index.ts', 'dist/node/index.js'].map((path) => new URL(path, packageRoot).href),
-)
 
 let hooked = false
-function resolvePackageTo(entry: string): void {
+function resolvePackageTo(main: Entry): void {
   if (hooked) return
   hooked = true
+  // A clone has both the sources and the build. Whichever of them a module names, it gets the one that is running.
+  const running = new Map<string, string>()
+  for (const entry of Object.keys(ENTRIES) as Entry[])
+    for (const isBuilt of [true, false])
+      running.set(entryUrl(entry, isBuilt), entryUrl(entry === 'index' ? main : entry))
   registerHooks({
     resolve(specifier, context, next) {
-      if (specifier === PACKAGE) return { url: entry, shortCircuit: true }
+      if (specifier === PACKAGE) return { url: entryUrl(main), shortCircuit: true }
       const resolved = next(specifier, context)
-      return ENTRIES.has(resolved.url) ? { ...resolved, url: entry } : resolved
+      const url = running.get(resolved.url)
+      return url === undefined ? resolved : { url }
     },
   })
 }
 
 /**
  * Resolves with the module's exported actor classes by their names in the mesh, which may be none. Rejects with errors
- * of the module itself. `entry`: the file that `actor-mesh` means in the module. It must be the same at every call in
+ * of the module itself. `entry`: what `actor-mesh` means in the module. It must be the same at every call in
  * one thread.
  */
 export async function importActors(
   url: string,
-  entry = OWN_ENTRY,
+  entry: Entry = 'index',
 ): Promise<Readonly<Record<string, ActorClass>>> {
   resolvePackageTo(entry)
   const exports: Readonly<Record<string, unknown>> = await import(url)

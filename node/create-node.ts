@@ -36,12 +36,7 @@ import { Credentials } from './trust/credentials.ts'
 import { Doorkeeper } from './trust/doorkeeper.ts'
 import { typesWithoutClass } from './types-without-class.ts'
 
-/**
- * Starts a peer. Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
- * admitted, and a returning peer at once (its mesh may still be starting). Rejects with DATA_DIR_IN_USE,
- * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_TOO_NEW, WRONG_SECRET, WRONG_KEY, PORT_IN_USE,
- * JOIN_FAILED or BAD_INPUT.
- */
+/** Apps call it through on-demand.ts, which describes it. */
 export async function createNode(options: NodeOptions): Promise<MeshNode> {
   checkOptions(options)
   const settings = settingsOf(options.settings)

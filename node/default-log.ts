@@ -1,6 +1,7 @@
 // The log of an app without a `logger`: only warnings and errors, in words, on stderr.
 
-import { type Logger, pino } from 'pino'
+import { pino } from 'pino'
+import type { Logger } from './api/logger.ts'
 import { printable } from './printable.ts'
 
 /** The fields of the node's own log entries, except figures. */

@@ -100,6 +100,7 @@ export type {
   KvSwap,
   KvWatchOptions,
 } from './api/kv.ts'
+export type { Logger } from './api/logger.ts'
 export type {
   ExpelOptions,
   ExpelOutcome,
@@ -131,5 +132,4 @@ export type {
 export type { Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
 export type { ActorName, ActorStatus, PeerRef } from './api/status.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
-export { createNode } from './create-node.ts'
-export { restoreBackup } from './restoring.ts'
+export { createNode, restoreBackup } from './on-demand.ts'

@@ -2,10 +2,10 @@
 // the first time, or returns to the mesh of its directory.
 
 import { existsSync } from 'node:fs'
-import type { Logger } from 'pino'
 import { isError } from '../checkpoint/realms.ts'
 import { isHeard } from '../mesh/registry/access.ts'
 import { BadInputError, DataDirectoryError, JoinFailedError, WrongSecretError } from './api/errors.ts'
+import type { Logger } from './api/logger.ts'
 import type { NodeOptions } from './api/node.ts'
 import type { DataDirectory } from './data-directory.ts'
 import type { MeshDriver } from './driver/driver.ts'

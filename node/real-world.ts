@@ -1,6 +1,5 @@
 // The only real clock and the only real source of randomness.
 
-import { randomBytes } from 'node:crypto'
 import { performance } from 'node:perf_hooks'
 import type { Random } from '../mesh/env.ts'
 import type { Clock } from './ports.ts'
@@ -18,7 +17,8 @@ export const realClock: Clock = {
 export const realPause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 export const realRandom: Random = {
-  id: () => randomBytes(16).toString('hex'),
+  // The global is loaded at its first use. node:crypto would be loaded with every module of actors.
+  id: () => crypto.getRandomValues(Buffer.alloc(16)).toString('hex'),
   number: () => Math.random(),
 }
 

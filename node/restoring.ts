@@ -29,13 +29,7 @@ import { writePrivateFile } from './transport/private-file.ts'
 /** Files that a file system or a desktop puts into an empty directory. */
 const STRAYS = new Set(['lost+found', '.DS_Store'])
 
-/**
- * Makes the data directory `dataDir`, which must be empty or new, from a backup. Then start a node with it. From a
- * backup of a mesh (`node.backup`), the node is the first peer of a new mesh with a new secret, to which you can invite
- * others. From a backup of a peer (`node.backupPeer`), it is that peer, and returns to its mesh. Rejects with BAD_INPUT
- * if the backup is damaged or incomplete, and with DATA_DIR_IN_USE if the directory is not empty. Nothing is changed
- * then.
- */
+/** Apps call it through on-demand.ts, which describes it. */
 export async function restoreBackup(backup: string, dataDir: string): Promise<Restored> {
   const path = resolve(dataDir)
   await checkEmpty(path)

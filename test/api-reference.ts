@@ -14,8 +14,8 @@ export const API_PATH = 'docs/api.md'
 
 /** Modules in the order of the document, with the headings for readers. */
 const GROUPS: readonly (readonly [title: string, modules: RegExp])[] = [
-  ['Node', /^node\/(create-node|restoring|api\/node)$/],
-  ['Actors', /^node\/api\/(?!errors$|node$)/],
+  ['Node', /^node\/(on-demand|api\/(node|logger))$/],
+  ['Actors', /^node\/api\/(?!errors$|node$|logger$)/],
   ['Errors', /^node\/api\/errors$/],
   ['Mesh', /^mesh\//],
 ]

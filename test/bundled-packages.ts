@@ -1,5 +1,6 @@
 // Tests start hundreds of processes, and most of a start is finding and loading some 700 small files of packages. This puts
 // them into a few large ones, once for each package-lock.json: a start takes two thirds of the processor time.
+// Peers of testnets start from dist/ instead, if that was built from the present sources.
 
 import { createHash } from 'node:crypto'
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
@@ -53,11 +54,13 @@ async function bundle(dir: string): Promise<void> {
   const bundled = PACKAGES.map((name) => [import.meta.resolve(name), fileOf(name)])
   writeFileSync(
     join(unfinished, 'preload.mjs'),
-    `import { registerHooks } from 'node:module'
+    `import { createRequire, registerHooks } from 'node:module'
     const bundled = new Map(${JSON.stringify(bundled)})
     registerHooks({
       resolve(specifier, context, next) {
         const found = next(specifier, context)
+        if (found.url.endsWith('/testnet/peer-process.ts') && createRequire(found.url)('../bin/fresh-build.cjs').isFresh())
+          return { url: new URL('../dist/peer-process.js', found.url).href, format: 'module' }
         const file = bundled.get(found.url)
         return file === undefined ? found : { url: new URL(file, import.meta.url).href, format: 'module' }
       },

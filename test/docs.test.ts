@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
-import { COMMANDS } from '../cli/commands.ts'
+import { loadCommands } from '../cli/commands.ts'
 import { EXIT_CODE_TABLE } from '../cli/helpers/exit-codes.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
@@ -84,8 +84,8 @@ test('from-ray.md has no empty cell, and a test in every row', () => {
   expect(wrong).toEqual([])
 })
 
-test('cli.md has every command and every exit code', () => {
+test('cli.md has every command and every exit code', async () => {
   const text = read('docs/cli.md')
-  for (const { usage } of COMMANDS) expect(text).toContain(`\n### \`mesh ${usage.split(' ')[0]}`)
+  for (const { usage } of await loadCommands()) expect(text).toContain(`\n### \`mesh ${usage.split(' ')[0]}`)
   for (const [code] of EXIT_CODE_TABLE) expect(text).toContain(`\n| ${code} |`)
 })

@@ -223,12 +223,28 @@ export function checkConfinement(files: readonly SourceFile[]): Violation[] {
           packages.some((name) => specifier === name || specifier.startsWith(`${name}/`)),
         ),
     )
-    // The check that the storage engine loads (mesh doctor) uses no part of it.
-    const counted = importers.filter(({ path }) => path !== 'cli/doctor.ts')
-    if (counted.length <= limit) return []
-    const detail = `${counted.length} files import ${packages.join(', ')}, ${limit} may: ${counted.map(({ path }) => path).join(', ')}`
-    return [{ rule: 'confinement', path: counted[0]!.path, detail }]
+    if (importers.length <= limit) return []
+    const detail = `${importers.length} files import ${packages.join(', ')}, ${limit} may: ${importers.map(({ path }) => path).join(', ')}`
+    return [{ rule: 'confinement', path: importers[0]!.path, detail }]
   })
+}
+
+/** In the build, a module's code is in another file. testnet/disk-use.ts is only for the bench. */
+export function checkOwnLocation(files: readonly SourceFile[]): Violation[] {
+  return files
+    .filter(
+      ({ path }) => folderOf(path) in MAY_IMPORT && folderOf(path) !== 'sim' && isCode(path) && !isTest(path),
+    )
+    .filter(({ path }) => path !== 'node/entries.ts' && path !== 'testnet/disk-use.ts')
+    .filter(({ text }) => text.includes('import.meta'))
+    .filter(({ text }) =>
+      /\bimport\.meta\.(url|dirname|filename)\b/.test(blank(text, 'comments and strings')),
+    )
+    .map(({ path }) => ({
+      rule: 'own location',
+      path,
+      detail: 'use entryUrl or PACKAGE_ROOT of node/entries.ts',
+    }))
 }
 
 export function checkDefaultExports(files: readonly SourceFile[]): Violation[] {
@@ -270,6 +286,7 @@ export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkRuleCodes(files),
   ...checkPurity(files),
   ...checkConfinement(files),
+  ...checkOwnLocation(files),
   ...checkDefaultExports(files),
   ...checkLeftovers(files),
 ]

@@ -12,7 +12,6 @@ const DISK_FACTOR = 5
  */
 const DISK_CONSTANT_BYTES = 192 * 1024 * 1024
 
-const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 const PEERS = 3
 const SAMPLE_MS = 1000
 /** Requested from each peer. A peer skips the calls that it cannot make, so each actor always has one call from each peer. */
@@ -55,7 +54,7 @@ export async function runDiskUse(plan: DiskUsePlan): Promise<DiskUse> {
   let failed = 0
   const net = await createTestnet(PEERS, {
     teardown,
-    actors: new URL(`./disk-use/board.${extension}`, import.meta.url).href,
+    actors: new URL('./disk-use/board.ts', import.meta.url).href,
     peer: () => (settings ? { settings } : {}),
     onLoad: (_, report) => {
       acknowledged += report.acks.length

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ControlError } from '../node/control/wire.ts'
+import { entryUrl } from '../node/entries.ts'
 import type { OperationEvent } from './chaos/workload.ts'
 import type {
   LoadReport,
@@ -26,8 +27,7 @@ const SNAPSHOT_MS = 3_000
 const DEFAULT_REQUEST_MS = 60_000
 const LOG_TAIL_BYTES = 2_000
 
-const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-const PROGRAM = fileURLToPath(new URL(`./peer-process.${extension}`, import.meta.url))
+const PROGRAM = fileURLToPath(entryUrl('peer-process'))
 
 export type PeerState =
   | { readonly kind: 'stopped'; readonly why: string }

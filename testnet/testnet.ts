@@ -12,6 +12,7 @@ import { mkdirSync, mkdtempSync, readFileSync, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { availableParallelism, tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
+import { entryUrl } from '../node/entries.ts'
 import type { OperationEvent } from './chaos/workload.ts'
 import { fillDisk } from './disk/full.ts'
 import { chooseIdentity } from './identity.ts'
@@ -23,9 +24,8 @@ import { RoutedLinks } from './packets/routed.ts'
 import { Peer } from './peer.ts'
 import { aliveIn, answering, dumpView, isSettled, type PeerView } from './view.ts'
 
-const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
 /** Ledger and Counter: enough for most tests. */
-export const DEMO_ACTORS = new URL(`./demo/actors.${extension}`, import.meta.url).href
+export const DEMO_ACTORS = entryUrl('demo-actors')
 
 const POLL_MS = 50
 const DEFAULT_WAIT_MS = 30_000

@@ -67,6 +67,8 @@ export interface Bench {
   readonly warmUpMs: number
   /** Compares calls with and without metrics, in the cases that can. */
   readonly metrics?: boolean
+  /** The folder of another built checkout, which the cases that can measure in turn with this one. */
+  readonly beside?: string | undefined
   /** Reports progress to people. */
   say(line: string): void
   /** Registers a function for the end of the case. The last one runs first. */
@@ -78,7 +80,7 @@ export interface Bench {
 /** Runs a case, and ends everything that it has started, whether it succeeds or not. */
 export async function runCase(
   it: Case,
-  options: Pick<Bench, 'rounds' | 'forMs' | 'warmUpMs' | 'metrics' | 'say'>,
+  options: Pick<Bench, 'rounds' | 'forMs' | 'warmUpMs' | 'metrics' | 'beside' | 'say'>,
 ): Promise<readonly Row[]> {
   const ends: (() => unknown)[] = []
   const bench: Bench = {

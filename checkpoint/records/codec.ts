@@ -7,7 +7,8 @@ import { isSound } from '../sound.ts'
 import { type Checked, checkUser } from './checked.ts'
 import { encodeWith } from './encode-with.ts'
 import { exactly, isExact, withNotes } from './exact.ts'
-import { type MakeRef, reading } from './reference.ts'
+import type { MakeRef } from './reference.ts'
+import { reading } from './reference-tag.ts'
 
 export { checkUser, memberPath, UnserialisableValue } from './checked.ts'
 

@@ -1,7 +1,7 @@
 // The texts of `mesh node`: at the start, how to add a peer, and for events.
 
 import { shortId } from '../../mesh/peer-names.ts'
-import type { ActorRecovered, MemberStatus, MeshNode, NodeEvents } from '../../node/api/node.ts'
+import type { ActorRecovered, MemberStatus, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import { FENCED_TEXT } from '../../node/node-events.ts'
 import { count, facts, shortAddress } from './output.ts'
 
@@ -28,6 +28,10 @@ export function nextDataDir(members: readonly MemberStatus[], dataDir: string): 
   const local = addresses.length > 0 && addresses.every(isLoopback)
   return local ? `${dataDir}-${members.filter((member) => member.liveness !== 'left').length + 1}` : undefined
 }
+
+/** The first line, before anything that can take time. */
+export const startingText = ({ dataDir, invite, join }: NodeOptions): string =>
+  `starting a peer in ${dataDir}${invite === undefined && join === undefined ? '' : ', to join a mesh'}\n`
 
 export interface StartText {
   readonly node: Pick<MeshNode, 'name' | 'peerId' | 'dataDir' | 'status' | 'members'>

@@ -3,6 +3,7 @@
 // and references depend on each other, so both are here.
 
 import { fileURLToPath } from 'node:url'
+import { PACKAGE_ROOT } from '../entries.ts'
 import type { ActorOptionsInput } from './actor-options.ts'
 import type { CallOptions, Receipted } from './call-options.ts'
 import { StateError } from './errors.ts'
@@ -92,7 +93,7 @@ export abstract class Actor<State extends object = {}> {
     return scheduleOf(this)
   }
 }
-Object.defineProperty(Actor, COPY, { value: fileURLToPath(new URL('../..', import.meta.url)) })
+Object.defineProperty(Actor, COPY, { value: fileURLToPath(PACKAGE_ROOT) })
 
 /** Why the actor leaves memory: nobody called it, it moves, it was stopped, or its peer leaves the mesh or closes. */
 export type DeactivateReason = 'passivated' | 'moving' | 'stopping' | 'leaving' | 'closing'

@@ -1,7 +1,6 @@
 // The public types of a node: its options, methods and events. Only types are here, so that the command line and the
 // control socket can use the API without depending on how a node is built.
 
-import type { Logger } from 'pino'
 import type { Report } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ActorClass, ActorClasses, ActorRef, AnyActor, AnyRef } from './actor.ts'
@@ -10,6 +9,7 @@ import type { CallOptions } from './call-options.ts'
 import type { PeerFigures } from './figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from './inspection.ts'
 import type { KeyValueStore } from './kv.ts'
+import type { Logger } from './logger.ts'
 import type {
   ExpelOptions,
   ExpelOutcome,

@@ -1,7 +1,6 @@
 // Requests to a running node over its control socket. Errors are ControlErrors with the node's code.
 
 import type { ExpelOptions, InviteOptions, RotateOptions } from '../api/membership.ts'
-import { KV_WATCH_ROUTE } from './kv.ts'
 import { ControlSocket } from './socket.ts'
 import {
   type CallRequest,
@@ -10,6 +9,7 @@ import {
   errorFromWire,
   type ForkRequest,
   type HistoryRequest,
+  KV_WATCH_ROUTE,
   type KvWatchLine,
   type KvWatchRequest,
 } from './wire.ts'

@@ -50,8 +50,6 @@ export function kvHandlers(kv: KeyValueStore): KvHandlers {
   }
 }
 
-export const KV_WATCH_ROUTE = 'POST /v1/kv/watch'
-
 /** Ends with the watch, or when nobody listens any more. An error is the last line. */
 export async function streamWatch(kv: KeyValueStore, body: unknown, response: ServerResponse): Promise<void> {
   const { key = '', prefix, ...from } = bodyOf(watch, body)

@@ -13,10 +13,17 @@ import {
 } from '../../checkpoint/shapes.ts'
 import type { MeshNode } from '../api/node.ts'
 import { leaveInTime } from '../leave-in-time.ts'
-import { KV_WATCH_ROUTE, kvHandlers, streamWatch } from './kv.ts'
+import { kvHandlers, streamWatch } from './kv.ts'
 import { toReadable } from './readable.ts'
 import { bodyOf, type ControlServer, RequestError, type Routes, serve } from './serve.ts'
-import type { CallRequest, ControlMethods, ControlRoute, ForkRequest, HistoryRequest } from './wire.ts'
+import {
+  type CallRequest,
+  type ControlMethods,
+  type ControlRoute,
+  type ForkRequest,
+  type HistoryRequest,
+  KV_WATCH_ROUTE,
+} from './wire.ts'
 
 /** The methods of a node that the socket offers. */
 export type ControlledNode = Pick<

@@ -51,6 +51,8 @@ export interface ReadableEntry {
   readonly version: number
 }
 
+export const KV_WATCH_ROUTE = 'POST /v1/kv/watch'
+
 /** The request of a watch. */
 export type KvWatchRequest = ({ readonly key: string } | { readonly prefix: string }) & {
   readonly after?: number

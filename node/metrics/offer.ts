@@ -1,7 +1,7 @@
 // The nodes of this process, for whoever reports metrics: a server of a node's own, and OpenTelemetry, which is set up once
 // for the whole process.
 
-import type { Logger } from 'pino'
+import type { Logger } from '../api/logger.ts'
 import type { MeasuredNode } from './peer-state.ts'
 import { serveMetrics } from './server.ts'
 

@@ -10,7 +10,6 @@
 
 import type { Connection, Libp2p, PeerInfo } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
-import type { Logger } from 'pino'
 import { FEATURES } from '../../mesh/features.ts'
 import { type BootId, type PeerId, peerId } from '../../mesh/ids.ts'
 import type { ProbeResult } from '../../mesh/input.ts'
@@ -81,7 +80,7 @@ export interface NetworkOptions extends AddressLists {
   readonly mdns?: boolean
   /** The name that people see. */
   readonly name: string
-  readonly logger?: Logger
+  readonly logger?: Record<'debug' | 'warn' | 'error', (fields: object, text: string) => void>
 }
 
 /**

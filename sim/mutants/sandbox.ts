@@ -7,6 +7,7 @@ import { join } from 'node:path'
 import { applyHunk, type Hunk } from './mutant.ts'
 
 const COPIED = [
+  'bin',
   'mesh',
   'checkpoint',
   'node',

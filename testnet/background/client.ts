@@ -5,6 +5,7 @@ import { closeSync, existsSync, mkdirSync, openSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { ControlSocket } from '../../node/control/socket.ts'
 import { ControlError } from '../../node/control/wire.ts'
+import { entryUrl } from '../../node/entries.ts'
 import { readTestnet, removeTestnet, strangersIn, supervisorLog } from './state.ts'
 import type { BackgroundMethods, BackgroundRoute, BackgroundStatus, UpAnswer, UpRequest } from './wire.ts'
 
@@ -14,8 +15,7 @@ const ANSWER_MS = 15_000
 const START_MS = 70_000
 const DOWN_MS = 30_000
 
-const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-const PROGRAM = fileURLToPath(new URL(`./supervisor.${extension}`, import.meta.url))
+const PROGRAM = fileURLToPath(entryUrl('supervisor'))
 
 export interface UpOptions extends UpRequest {
   /** Receives the function that cancels the start. */

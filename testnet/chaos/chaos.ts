@@ -1,6 +1,7 @@
 // One run: starts a mesh of real processes, lets clients work while faults happen, repairs everything, reads the end
 // state of every actor, and checks the history of all operations.
 
+import { entryUrl } from '../../node/entries.ts'
 import { SETTLED_MS } from '../bounds.ts'
 import type { PeerEvent } from '../ipc.ts'
 import type { PacketCounts } from '../links/links.ts'
@@ -20,9 +21,8 @@ import type { Scenario } from './scenarios.ts'
 import { stage } from './stage.ts'
 import { machineNow, type Problem, type Promised, type Recorded, type Workload } from './workload.ts'
 
-const extension = import.meta.url.endsWith('.ts') ? 'ts' : 'js'
-export const CHAOS_ACTORS = new URL(`./workloads/actors.${extension}`, import.meta.url).href
-const CHAOS_WORKLOADS = new URL(`./workloads/index.${extension}`, import.meta.url).href
+export const CHAOS_ACTORS = entryUrl('chaos-actors')
+const CHAOS_WORKLOADS = entryUrl('chaos-workloads')
 
 export interface Trial {
   readonly scenario: Scenario

@@ -22,6 +22,8 @@ export interface DemoOptions {
 export interface Progress {
   readonly phase: string
   readonly elapsedMs: number
+  /** An estimate of the time until the end. */
+  readonly leftMs: number
   readonly acknowledged: number
   /** Actors of the last kill that have not answered yet. */
   readonly waiting: number
@@ -47,6 +49,9 @@ const RECOVERY_MS = 30_000
 const WHOLE_MS = 15_000
 const PROGRESS_MS = 250
 const READS_AT_ONCE = 10
+/** Until a killed peer's copies are restored, mostly the wait for `keeperLostAfterMs`. */
+const USUAL_RECOVERY_MS = 3_000
+const KILLS = 2
 
 export function runDemo(options: DemoOptions = {}): Promise<DemoResult> {
   return new Demo(options).run()
@@ -61,6 +66,8 @@ class Demo {
   #net: Testnet | undefined
   #views: readonly PeerView[] = []
   #phase = ''
+  /** The usual duration of the steps that have not begun, and the usual end of the present one. */
+  readonly #plan = { laterMs: 0, stepEndsAt: 0 }
 
   constructor(options: DemoOptions) {
     this.#options = options
@@ -72,6 +79,7 @@ class Demo {
   }
 
   async run(): Promise<DemoResult> {
+    this.#plan.laterMs = 4 * this.#calmMs + KILLS * USUAL_RECOVERY_MS
     this.#enter(`starting ${this.#size} peers`)
     const ticking = setInterval(() => void this.#look(), PROGRESS_MS)
     try {
@@ -81,6 +89,20 @@ class Demo {
       clearInterval(ticking)
       await this.#net?.end()
     }
+  }
+
+  get #calmMs(): number {
+    return ((this.#options.seconds ?? 20) * 1000) / 4
+  }
+
+  #calm(): Promise<void> {
+    this.#beginStep(this.#calmMs)
+    return sleep(this.#calmMs)
+  }
+
+  #beginStep(usualMs: number): void {
+    this.#plan.laterMs -= usualMs
+    this.#plan.stepEndsAt = performance.now() + usualMs
   }
 
   #start(): Promise<Testnet> {
@@ -101,7 +123,6 @@ class Demo {
   }
 
   async #play(net: Testnet): Promise<DemoResult> {
-    const calmMs = ((this.#options.seconds ?? 20) * 1000) / 4
     const loadedAt = performance.now()
     this.#enter(`creating ${this.#names.length} actors`)
     await this.#forEach(this.#names, async (name, i) => {
@@ -109,13 +130,13 @@ class Demo {
     })
     for (const peer of net.peers) await this.#startLoad(net, peer.index)
     this.#enter('steady load')
-    await sleep(calmMs)
+    await this.#calm()
     await this.#killAndRecover(net, 'busiest host', busiestHost)
-    await sleep(calmMs)
+    await this.#calm()
     await this.#killAndRecover(net, 'head', (views) => net.headOf(views))
-    await sleep(calmMs)
+    await this.#calm()
     const reunited = await this.#bringBack(net)
-    await sleep(calmMs)
+    await this.#calm()
     this.#enter('ending the load')
     for (const { index } of net.peers.filter((peer) => peer.state.kind === 'running')) await net.unload(index)
     const seconds = (performance.now() - loadedAt) / 1000
@@ -140,6 +161,7 @@ class Demo {
     what: string,
     choose: (views: readonly PeerView[]) => number,
   ): Promise<void> {
+    this.#beginStep(USUAL_RECOVERY_MS)
     const views = await net.views()
     const peer = choose(views)
     const { peerId } = net.peer(peer)
@@ -235,6 +257,7 @@ class Demo {
     this.#options.onProgress?.({
       phase: this.#phase,
       elapsedMs: performance.now() - this.#startedAt,
+      leftMs: this.#plan.laterMs + Math.max(0, this.#plan.stepEndsAt - performance.now()),
       acknowledged: this.#tally.acknowledged,
       waiting: last === undefined ? 0 : last.lost.length - last.answeredMs.size,
       peers: this.#views.map(glimpse),

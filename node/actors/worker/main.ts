@@ -36,12 +36,10 @@ function ask(question: Question): AnswerTo {
   return receiveMessageOnPort(answers)!.message
 }
 
-const entry = new URL(`./entry.${import.meta.url.endsWith('.ts') ? 'ts' : 'js'}`, import.meta.url).href
-
 /** If the module is missing or wrong on this peer, the actor is not to blame, and waits for a better one. */
 async function load(module: string): Promise<ActorClasses> {
   try {
-    return await importActors(module, entry)
+    return await importActors(module, 'index-in-worker')
   } catch (error) {
     throw new UnfitState(`${module} can't be loaded in a worker: ${textOf(error)}`)
   }

@@ -3,6 +3,7 @@
 import { inspect } from 'node:util'
 import { Worker } from 'node:worker_threads'
 import { isError } from '../../../checkpoint/realms.ts'
+import { entryUrl } from '../../entries.ts'
 import type { Clock } from '../../ports.ts'
 import type { Isolation } from '../type/isolation.ts'
 import type { AnswerTo, FromWorker, Question, QuestionLine, ToWorker, WorkerStart } from './messages.ts'
@@ -28,8 +29,7 @@ export interface Thread {
 
 export type StartThread = (init: ThreadInit) => Thread
 
-const BUILT = !import.meta.url.endsWith('.ts')
-const MAIN = new URL(`./main.${BUILT ? 'js' : 'ts'}`, import.meta.url)
+const MAIN = new URL(entryUrl('worker'))
 
 /**
  * Size of the young generation in MB. When a worker reaches its memory limit, Node.js gives it 16 MB more until it is

@@ -1,0 +1,179 @@
+// What a start costs with the package as users get it: from its tarball. `--beside <checkout>` measures another built
+// checkout in turn with this one.
+
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { readFileSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { createInterface } from 'node:readline'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { install } from '../../build/install.ts'
+import { ROOT } from '../../build/project.ts'
+import type { Bench, Case, FigureRow } from '../harness/case.ts'
+import { endedChildrenUs } from '../harness/processor.ts'
+import { spread } from '../harness/statistics.ts'
+
+const FLOOR = 'node -e 0'
+/** Linux counts in steps of 10 ms, so a short program is repeated until it has used this much. */
+const LEAST_MS = 400
+/** V8 gives back the memory of a start after some 8 s without work. */
+const REST_MS = 15_000
+
+const ACTORS = `import { Actor } from 'actor-mesh'
+export class Counter extends Actor {
+  state = { count: 0 }
+  increment() { return ++this.state.count }
+}`
+const APP = `import { createNode } from 'actor-mesh'
+import { Counter } from './actors.mjs'
+const node = await createNode({ dataDir: process.argv[2], actors: { Counter } })
+await node.actor(Counter, 'a').increment()
+console.log('is up')
+if (process.argv[3] !== 'stay') process.exit()`
+const MESH = 'node_modules/actor-mesh/bin/mesh.mjs'
+
+type Cache = 'cold' | 'warm'
+type Note = (name: string, unit: string, value: number) => void
+
+export const start: Case = {
+  name: 'start',
+  about: 'processor time and memory of starts, with the package installed from its tarball',
+  async run(bench) {
+    const checkouts = [ROOT, ...(bench.beside === undefined ? [] : [bench.beside])]
+    const subjects = []
+    for (const checkout of checkouts) subjects.push(await Subject.install(bench, checkout))
+    const figures = new Map<string, { group: string; name: string; unit: string; values: number[] }>()
+    for (let round = 1; round <= bench.rounds; round += 1) {
+      for (const subject of subjects) {
+        const group = subject.checkout === ROOT ? 'this checkout' : 'the other checkout'
+        bench.say(`round ${round}: ${group}`)
+        await subject.measure((name, unit, value) => {
+          const figure = figures.get(group + name) ?? { group, name, unit, values: [] }
+          figures.set(group + name, figure)
+          figure.values.push(value)
+        })
+      }
+    }
+    return [...figures.values()].map(({ values, ...figure }): FigureRow => {
+      const floors = figures.get(figure.group + FLOOR)!.values
+      const median = spread(values.map((value, round) => value / floors[round]!)).median
+      const hasRatio = figure.unit === 'ms' && figure.name !== FLOOR
+      return {
+        kind: 'figure',
+        ...figure,
+        value: spread(values),
+        ...(hasRatio && { ratio: { to: FLOOR, median } }),
+      }
+    })
+  },
+}
+
+class Subject {
+  readonly checkout: string
+  readonly #bench: Bench
+  readonly #app: string
+
+  static async install(bench: Bench, checkout: string): Promise<Subject> {
+    const subject = new Subject(bench, checkout)
+    await install(subject.#app, checkout)
+    writeFileSync(join(subject.#app, 'actors.mjs'), ACTORS)
+    writeFileSync(join(subject.#app, 'app.mjs'), APP)
+    // These fill the compile cache.
+    await subject.#start(['app.mjs', bench.directory()], 'warm').ended
+    await subject.#start([MESH, 'status'], 'warm').ended
+    for (const mesh of subject.#demos.values()) await subject.#demo(mesh, 'warm')
+    return subject
+  }
+
+  constructor(bench: Bench, checkout: string) {
+    this.checkout = checkout
+    this.#bench = bench
+    this.#app = bench.directory()
+  }
+
+  get #demos(): ReadonlyMap<string, string> {
+    return new Map([
+      ['installed', MESH],
+      ['in the checkout', join(this.checkout, 'bin/mesh.mjs')],
+    ])
+  }
+
+  async measure(note: Note): Promise<void> {
+    const dataDir = this.#bench.directory()
+    const peers = new Map([
+      ['an app', this.#start(['app.mjs', this.#bench.directory(), 'stay'], 'cold')],
+      ['mesh node', this.#start([MESH, 'node', '--data-dir', dataDir, '--actors', 'actors.mjs'], 'warm')],
+    ])
+    for (const peer of peers.values()) await peer.says('is up')
+    const rested = sleep(REST_MS)
+    note(FLOOR, 'ms', await this.#processorMs(() => ['-e', '0'], 'cold'))
+    for (const cache of ['cold', 'warm'] as const) {
+      const timed = async (name: string, args: () => readonly string[]) =>
+        note(`${name}, ${cache}`, 'ms', await this.#processorMs(args, cache))
+      await timed('import { Actor }', () => ['actors.mjs'])
+      await timed('createNode and a first call', () => ['app.mjs', this.#bench.directory()])
+    }
+    await rested
+    for (const [name, { child }] of peers) {
+      const kiB = /VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'latin1'))![1]
+      note(`resident at rest, ${name}`, 'MiB', Number(kiB) / 1024)
+    }
+    for (const cache of ['cold', 'warm'] as const)
+      note(
+        `mesh status, ${cache}`,
+        'ms',
+        await this.#processorMs(() => [MESH, 'status', '--data-dir', dataDir], cache),
+      )
+    for (const { child, ended } of peers.values()) {
+      child.kill('SIGKILL')
+      await ended
+    }
+    for (const [where, mesh] of this.#demos)
+      for (const cache of ['cold', 'warm'] as const)
+        note(
+          `wall time until the demo's peers are up, ${where}, ${cache}`,
+          's',
+          await this.#demo(mesh, cache),
+        )
+  }
+
+  async #processorMs(args: () => readonly string[], cache: Cache): Promise<number> {
+    const before = endedChildrenUs()
+    for (let runs = 1; ; runs += 1) {
+      const [code] = await this.#start(args(), cache).ended
+      if (code !== 0) throw new Error(`node ${args().join(' ')} exited with ${code}`)
+      const ms = (endedChildrenUs() - before) / 1000
+      if (ms >= LEAST_MS) return ms / runs
+    }
+  }
+
+  async #demo(mesh: string, cache: Cache): Promise<number> {
+    const since = performance.now()
+    const demo = this.#start([mesh, 'testnet'], cache)
+    await demo.says('creating 50 actors')
+    const seconds = (performance.now() - since) / 1000
+    demo.child.kill('SIGINT')
+    await demo.ended
+    return seconds
+  }
+
+  /** Node.js has no compile cache unless a program asks for it, as `mesh` does. `cold` is then its very first start. */
+  #start(args: readonly string[], cache: Cache) {
+    const env =
+      cache === 'warm'
+        ? { NODE_COMPILE_CACHE: join(this.#app, 'cache') }
+        : { NODE_COMPILE_CACHE: undefined, TMPDIR: this.#bench.directory() }
+    const child = spawn(process.execPath, args, {
+      cwd: this.#app,
+      env: { ...process.env, ...env },
+      stdio: ['ignore', 'pipe', 'ignore'],
+    })
+    this.#bench.teardown(() => child.kill('SIGKILL'))
+    const ended = once(child, 'exit')
+    const says = async (text: string): Promise<void> => {
+      for await (const line of createInterface({ input: child.stdout })) if (line.includes(text)) return
+      throw new Error(`node ${args.join(' ')} ended before it said "${text}"`)
+    }
+    return { child, ended, says }
+  }
+}

@@ -1,0 +1,25 @@
+// The exports that need libp2p or hypercore. They load them at their first call, so that a module which only defines
+// actors is imported at once.
+
+import type { MeshNode, NodeOptions, Restored } from './api/node.ts'
+
+/**
+ * Starts a peer. Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
+ * admitted, and a returning peer at once (its mesh may still be starting). Rejects with DATA_DIR_IN_USE,
+ * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_TOO_NEW, WRONG_SECRET, WRONG_KEY, PORT_IN_USE,
+ * JOIN_FAILED or BAD_INPUT.
+ */
+export async function createNode(options: NodeOptions): Promise<MeshNode> {
+  return (await import('./create-node.ts')).createNode(options)
+}
+
+/**
+ * Makes the data directory `dataDir`, which must be empty or new, from a backup. Then start a node with it. From a
+ * backup of a mesh (`node.backup`), the node is the first peer of a new mesh with a new secret, to which you can invite
+ * others. From a backup of a peer (`node.backupPeer`), it is that peer, and returns to its mesh. Rejects with BAD_INPUT
+ * if the backup is damaged or incomplete, and with DATA_DIR_IN_USE if the directory is not empty. Nothing is changed
+ * then.
+ */
+export async function restoreBackup(backup: string, dataDir: string): Promise<Restored> {
+  return (await import('./restoring.ts')).restoreBackup(backup, dataDir)
+}

@@ -1,0 +1,118 @@
+// The package as users get it: from its tarball, in a project that has only its dependencies.
+
+import { execFile } from 'node:child_process'
+import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, beforeAll, expect, test } from 'vitest'
+import { install } from '../build/install.ts'
+import { manifestOf, ROOT } from '../build/project.ts'
+import { ENTRIES } from '../node/entries.ts'
+
+const app = realpathSync(mkdtempSync(join(tmpdir(), 'package-')))
+let installed = ''
+
+const ACTORS = `import { Actor, MeshError } from 'actor-mesh'
+export class Notes extends Actor {
+  state = { all: [] }
+  add(text) { this.state.all.push(text) }
+  all() { return this.state.all }
+}
+export class Apart extends Actor {
+  static options = { isolation: { worker: import.meta.url } }
+  async where() { return (await import('node:worker_threads')).isMainThread ? 'main' : 'worker' }
+  async ask() { return this.context.actor(Notes, 'a').nothing().catch((error) => error instanceof MeshError) }
+}`
+
+beforeAll(async () => {
+  installed = await install(app, ROOT, ['@types/node', '@opentelemetry/api'])
+  writeFileSync(join(app, 'package.json'), '{ "type": "module" }')
+  writeFileSync(join(app, 'actors.js'), ACTORS)
+})
+afterAll(() => rmSync(app, { recursive: true, force: true }))
+
+function node(...args: readonly string[]): Promise<{ code: unknown; out: string; err: string }> {
+  const env = { ...process.env, NODE_OPTIONS: '' }
+  return new Promise((resolve) => {
+    execFile(process.execPath, args, { cwd: app, env, timeout: 55_000 }, (error, out, err) =>
+      resolve({ code: error ? (error.code ?? error.signal) : 0, out, err }),
+    )
+  })
+}
+
+/** Resolves with what the program has printed as JSON. */
+async function printedBy(program: string): Promise<unknown> {
+  writeFileSync(join(app, 'program.js'), program)
+  const { code, out, err } = await node('program.js')
+  expect({ code, err }).toEqual({ code: 0, err: '' })
+  return JSON.parse(out)
+}
+
+test('an actor outlives kill -9 of its host, and another one runs in a worker', async () => {
+  // Without its addon, cbor-x would drop the first character of the last text.
+  const texts = ['', 'short', 'größer als sechzehn Bytes 🙂', `\ufeff${'x'.repeat(100)}`]
+  const printed = await printedBy(`import { createTestnet, isWhole } from 'actor-mesh/testnet'
+    const net = await createTestnet(3, { actors: import.meta.resolve('./actors.js') })
+    try {
+      await net.waitUntil('three copies', (views) => views.every(({ seen }) => isWhole(seen)))
+      for (const text of ${JSON.stringify(texts)}) await net.call(0, 'Notes', 'a', 'add', [text])
+      const host = net.hostOf(await net.views(), 'Notes', 'a')
+      await net.kill(host)
+      const call = (...what) => net.call((host + 1) % 3, ...what)
+      console.log(JSON.stringify([await call('Notes', 'a', 'all'), await call('Apart', 'a', 'where'), await call('Apart', 'a', 'ask')]))
+    } finally {
+      await net.end()
+    }`)
+  expect(printed).toEqual([texts, 'worker', true])
+})
+
+test('all entries share their classes, and a node finds its web page', async () => {
+  const printed = await printedBy(`import { createRequire } from 'node:module'
+    import { Actor, createNode, MeshError } from 'actor-mesh'
+    import { instrument } from 'actor-mesh/otel'
+    import { DEMO_ACTORS } from 'actor-mesh/testnet'
+    const { Counter } = await import(DEMO_ACTORS)
+    const node = await createNode({ dataDir: 'data', actors: { Counter }, dashboard: true })
+    instrument()()
+    const error = await node.actor(Counter, 'a').fail('no').catch((error) => error)
+    const files = ['', 'main.js', 'lib/hooks.js', 'lib/uplot.css']
+    console.log(JSON.stringify({
+      required: createRequire(import.meta.url)('actor-mesh').Actor === Actor,
+      error: [error instanceof MeshError, error.constructor.name],
+      page: await Promise.all(files.map(async (file) => (await fetch(node.dashboard + file)).status)),
+    }))
+    await node.close()`)
+  expect(printed).toEqual({ required: true, error: [true, 'ActorError'], page: [200, 200, 200, 200] })
+})
+
+test.each([
+  ['a module of actors', ['actors.js'], 0, 40],
+  ['mesh status', ['node_modules/actor-mesh/bin/mesh.mjs', 'status'], 3, 200],
+])('%s loads little code, and no addon', async (_what, args, exitCode, mostKiB) => {
+  const spy = `import { registerHooks } from 'node:module'
+    registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) })`
+  const { code, out } = await node('--import', `data:text/javascript,${encodeURIComponent(spy)}`, ...args)
+  expect(code).toBe(exitCode)
+  const files = out.split('\n').flatMap((line) => (line.startsWith('file:') ? [new URL(line)] : []))
+  expect(files.filter(({ pathname }) => !pathname.startsWith(app))).toEqual([])
+  const kiB = files.reduce((sum, file) => sum + statSync(file).size / 1024, 0)
+  expect(kiB).toBeGreaterThan(10)
+  expect(kiB, files.join('\n')).toBeLessThan(mostKiB)
+})
+
+test('the types of all exports are complete', async () => {
+  const names = Object.keys(manifestOf(installed).exports).filter((name) => name !== './package.json')
+  const lines = names.map((name, i) => `export * as entry${i} from '${join('actor-mesh', name)}'`)
+  writeFileSync(join(app, 'types.ts'), lines.join('\n'))
+  const options = '--noEmit --strict --skipLibCheck false --module nodenext --types node'.split(' ')
+  const compiler = join(ROOT, 'node_modules/typescript/bin/tsc')
+  expect(await node(compiler, ...options, 'types.ts')).toEqual({ code: 0, out: '', err: '' })
+})
+
+test('it has every entry, and the licences of the bundled packages', () => {
+  expect(Object.keys(ENTRIES).filter((name) => !existsSync(join(installed, `dist/${name}.js`)))).toEqual([])
+  const licences = readFileSync(join(installed, 'dist/THIRD-PARTY-LICENCES.txt'), 'utf8')
+  for (const name of ['libp2p', 'hypercore', 'cbor-x', 'uplot'])
+    expect(licences).toContain(`\n${name}@${manifestOf(join(ROOT, 'node_modules', name)).version}, `)
+  expect(licences).toContain('TERMS AND CONDITIONS FOR USE, REPRODUCTION, AND DISTRIBUTION')
+})
