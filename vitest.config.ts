@@ -12,6 +12,7 @@ const SIDE_BY_SIDE = [
   'node/actors/**/*.test.ts',
   'sim/**/*.test.ts',
   'testnet/check/**/*.test.ts',
+  'testnet/in-process/**/*.test.ts',
   'cli/bad-input.test.ts',
   'test/**/*.test.ts',
 ]

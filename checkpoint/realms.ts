@@ -25,6 +25,10 @@ export function typeOf(value: object): unknown {
 /** Looking a class up by its name takes longer than all other checks of a value. */
 const USUAL: ReadonlySet<unknown> = new Set([Uint8Array, Buffer, Date, Map, Set])
 
+/** `type`: its class here. Fake timers and test meshes replace the global Date, and the dates of both classes count. */
+export const isPlainDate = (value: object, type: unknown): boolean =>
+  types.isDate(value) && (type === Date || USUAL.has(type) || Object.getPrototypeOf(value) === Date.prototype)
+
 /** This realm's class in place of the same built-in class of another realm. Returns other classes unchanged. */
 export function classHere(type: unknown): unknown {
   if (type === Object || type === Array || typeof type !== 'function' || USUAL.has(type)) return type

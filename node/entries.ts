@@ -5,6 +5,7 @@
 export const ENTRIES = {
   index: 'node/index.ts',
   otel: 'node/otel/index.ts',
+  test: 'testnet/in-process/index.ts',
   testnet: 'testnet/index.ts',
   cli: 'cli/main.ts',
   worker: 'node/actors/worker/main.ts',

@@ -6,7 +6,9 @@ import { Reach } from '../mesh/membership/reach.ts'
 import type { Member } from '../mesh/membership/types.ts'
 import type { MissingLink } from './api/node.ts'
 import type { PeerRef } from './api/status.ts'
-import { type Attempt, isOfOneMachine, refusalText } from './transport/index.ts'
+import { isOfOneMachine } from './transport/addresses.ts'
+import { refusalText } from './transport/errors.ts'
+import type { Attempt } from './transport/index.ts'
 
 export interface SeenPeers {
   readonly self: PeerId

@@ -23,6 +23,7 @@ import type { LibP2pNetwork } from './transport/index.ts'
 
 export interface StatusParts {
   readonly name: string
+  /** On the driver's clock. */
   readonly startedAt: number
   readonly driver: MeshDriver
   readonly network: Pick<LibP2pNetwork, 'missing'>
@@ -65,7 +66,7 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     ...(encryption && { encryption }),
     missingLinks: missingLinksOf(parts),
     warnings: warnings.full,
-    uptimeMs: Math.round(performance.now() - startedAt),
+    uptimeMs: Math.round(driver.now - startedAt),
     memory: { rss, heapUsed },
     messages: driver.messages,
   }
@@ -84,7 +85,7 @@ export const missingLinksOf = ({
 
 export function memberStatuses(driver: MeshDriver): MemberStatus[] {
   const head = driver.head()
-  const now = performance.now()
+  const { now } = driver
   const hosted = new Map<BootId, number>()
   for (const { home } of driver.registry?.actors.values() ?? [])
     if (home) hosted.set(home, (hosted.get(home) ?? 0) + 1)

@@ -3,17 +3,10 @@
 import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type PeerHead, writeBackup } from '../checkpoint/records/backup-file.ts'
-import { peerId } from '../mesh/ids.ts'
 import type { PeerDescription } from '../mesh/membership/types.ts'
-import type { Report } from '../mesh/registry/types.ts'
-import type { Runtime } from './actors/runtime.ts'
-import type { ActorClass, ActorRef, AnyActor, AnyRef, DeactivateReason } from './api/actor.ts'
-import type { CreateOptions } from './api/actor-options.ts'
-import type { CallOptions } from './api/call-options.ts'
+import type { DeactivateReason } from './api/actor.ts'
 import { MeshUnavailableError } from './api/errors.ts'
 import type { PeerFigures } from './api/figures.ts'
-import type { ActorExplained, ActorState, StateOptions } from './api/inspection.ts'
-import type { KeyValueStore } from './api/kv.ts'
 import type {
   ExpelOptions,
   ExpelOutcome,
@@ -22,154 +15,66 @@ import type {
   RotateOptions,
   RotateOutcome,
 } from './api/membership.ts'
-import type {
-  BackupOutcome,
-  Daemon,
-  MemberStatus,
-  MeshNode,
-  NodeEvents,
-  NodeStatus,
-  RecoverOutcome,
-  RescueOutcome,
-} from './api/node.ts'
-import type { ActorStatus } from './api/status.ts'
+import type { BackupOutcome, MeshNode, RecoverOutcome, RescueOutcome } from './api/node.ts'
+import { BaseNode, type BaseParts } from './base/base-node.ts'
 import type { ControlServer } from './control/serve.ts'
 import type { DashServer } from './dash/serve-dash.ts'
 import type { DataDirectory } from './data-directory.ts'
-import type { MeshDriver } from './driver/driver.ts'
 import { recoverBoot, rescueMesh } from './giving-up.ts'
 import { LastingGaps } from './lasting-gaps.ts'
 import { inSentences } from './link-sentences.ts'
-import type { ActorView } from './measure/actor-view.ts'
 import type { Figures } from './measure/figures.ts'
 import type { Warnings } from './measure/warnings.ts'
-import type { NodeEventSource } from './node-events.ts'
-import { actorStatuses, memberStatuses, missingLinksOf, nodeStatus, peerRef } from './node-status.ts'
+import { missingLinksOf } from './node-status.ts'
 import type { LibP2pNetwork } from './transport/index.ts'
 import type { Doorkeeper } from './trust/doorkeeper.ts'
 import { inviteStatuses, makeInvite, withdrawInvite } from './trust/invites.ts'
 import { expelPeer, rotateSecret } from './trust/rotation.ts'
 
-export interface NodeParts {
+export interface NodeParts extends BaseParts {
   readonly directory: DataDirectory
-  readonly name: string
-  readonly driver: MeshDriver
   readonly network: LibP2pNetwork
-  readonly runtime: Runtime
-  readonly events: NodeEventSource
   readonly figures: Figures
-  readonly actorView: ActorView
   readonly warnings: Warnings
   /** The first description that other peers get of this one. */
   readonly description: PeerDescription
   readonly doorkeeper: Doorkeeper
-  /** Monotonic milliseconds. */
-  readonly startedAt: number
 }
 
 /** How often the node looks for missing links, and updates the load and addresses that others know of it. */
 const LOOK_EVERY_MS = 1000
 
-export class Node implements MeshNode {
+export class Node extends BaseNode implements MeshNode {
   readonly #parts: NodeParts
   readonly #looking: NodeJS.Timeout
   readonly #gaps = new LastingGaps(({ to }) =>
     this.#parts.driver.warning('NO_LINK', `over: this peer does not miss its link to ${to.name} any more`),
   )
   #addresses: string
-  readonly #closed = Promise.withResolvers<void>()
   #control: ControlServer | undefined
   #page: DashServer | undefined
-  #leaving: Promise<void> | undefined
-  #closing: Promise<void> | undefined
 
   constructor(parts: NodeParts) {
+    super(parts)
     this.#parts = parts
     this.#addresses = parts.description.addresses.join()
     this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS)
     this.#looking.unref()
   }
 
-  get peerId(): string {
-    return this.#parts.driver.self
-  }
-  get name(): string {
-    return this.#parts.name
-  }
   get dataDir(): string {
     return this.#parts.directory.path
   }
-  get closed(): Promise<void> {
-    return this.#closed.promise
-  }
   /** Why it does not take part in its mesh, as a sentence; undefined if it does. */
   get whyNotReady(): string | undefined {
-    if ((this.#leaving ?? this.#closing) !== undefined) return 'the peer is leaving its mesh'
+    if (this.isEnding) return 'the peer is leaving its mesh'
     return this.#parts.driver.admitted
       ? undefined
       : 'the mesh has not admitted this peer yet. Its log says what it waits for'
   }
 
-  actor<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
-  actor(type: string, name: string, ...init: unknown[]): AnyRef
-  actor(type: string | ActorClass, name: string, ...init: unknown[]): AnyRef {
-    return this.#parts.runtime.ref(type as string, name, ...init)
-  }
-
-  daemons<A extends AnyActor>(type: ActorClass<A>): readonly Daemon<ActorRef<A>>[]
-  daemons(type: string): readonly Daemon<AnyRef>[]
-  daemons(type: string | ActorClass): readonly Daemon<AnyRef>[] {
-    const { runtime, driver } = this.#parts
-    return runtime
-      .daemons(type)
-      .map((peer) => ({ peer: peerRef(driver, peerId(peer)), ref: runtime.ref(type as string, peer) }))
-  }
-
-  call(
-    type: string,
-    name: string,
-    method: string,
-    args: readonly unknown[],
-    options?: CallOptions,
-  ): Promise<unknown> {
-    return this.#parts.runtime.call(type, name, method, args, options)
-  }
-  iterate(
-    type: string,
-    name: string,
-    method: string,
-    args: readonly unknown[],
-    options?: CallOptions,
-  ): AsyncIterable<unknown> {
-    return this.#parts.runtime.iterate(type, name, method, args, options)
-  }
-
-  get kv(): KeyValueStore {
-    return this.#parts.runtime.kv
-  }
-
-  status(): NodeStatus {
-    return nodeStatus(this.#parts)
-  }
-  members(): readonly MemberStatus[] {
-    return memberStatuses(this.#parts.driver)
-  }
-  actors(): readonly ActorStatus[] {
-    return actorStatuses(this.#parts.driver, this.#parts.runtime)
-  }
-  reports(): readonly Report[] {
-    return this.#parts.driver.registry?.reports ?? []
-  }
-
   figures(): Promise<readonly PeerFigures[]> {
     return this.#parts.figures.all()
-  }
-
-  actorState(type: string, name: string, options?: StateOptions): Promise<ActorState> {
-    return this.#parts.actorView.state(type, name, options)
-  }
-  explainActor(type: string, name: string): Promise<ActorExplained> {
-    return this.#parts.actorView.explain(type, name)
   }
 
   invite(options?: InviteOptions): Promise<string> {
@@ -186,23 +91,6 @@ export class Node implements MeshNode {
   }
   expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome> {
     return expelPeer(this.#parts, peer, options)
-  }
-
-  createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void> {
-    return this.#parts.runtime.create(type, name, options)
-  }
-  stopActor(type: string, name: string): Promise<void> {
-    return this.#parts.runtime.stop(type, name)
-  }
-  killActor(
-    type: string,
-    name: string,
-    { restart = true }: { readonly restart?: boolean } = {},
-  ): Promise<void> {
-    return this.#parts.runtime.kill(type, name, restart)
-  }
-  deleteActor(type: string, name: string): Promise<void> {
-    return this.#parts.runtime.delete(type, name)
   }
 
   async backup(file: string): Promise<BackupOutcome> {
@@ -244,10 +132,6 @@ export class Node implements MeshNode {
     return recoverBoot(this.#parts.driver, target, acceptLoss)
   }
 
-  on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void {
-    return this.#parts.events.on(event, listener)
-  }
-
   get dashboard(): string | undefined {
     return this.#page?.url
   }
@@ -282,21 +166,7 @@ export class Node implements MeshNode {
     driver.describe({ ...description, addresses })
   }
 
-  leave(): Promise<void> {
-    this.#leaving ??= this.#closing ?? this.#parts.driver.leave().then(() => this.#closeOnce('leaving'))
-    return this.#leaving
-  }
-
-  close(): Promise<void> {
-    return this.#closeOnce('closing')
-  }
-
-  #closeOnce(reason: DeactivateReason): Promise<void> {
-    this.#closing ??= this.#close(reason)
-    return this.#closing
-  }
-
-  async #close(reason: DeactivateReason): Promise<void> {
+  protected override async end(reason: DeactivateReason): Promise<void> {
     const { driver, network, runtime, directory, figures } = this.#parts
     clearInterval(this.#looking)
     figures.stop()
@@ -310,6 +180,5 @@ export class Node implements MeshNode {
     await directory.store.close().catch(() => {
       // If the store has failed, it cannot be closed cleanly. Its lock ends with the process.
     })
-    this.#closed.resolve()
   }
 }

@@ -30,8 +30,8 @@ import { comparePointers } from '../mesh/pointer.ts'
 import { sameClass } from '../mesh/registry/class.ts'
 import type { ActorEntry } from '../mesh/registry/types.ts'
 import { ANSWERED_MS, SETTLED_MS, UNTOUCHED_MS } from '../testnet/bounds.ts'
-import { NEVER } from './contact.ts'
-import type { SimMesh, SimPeer } from './mesh.ts'
+import { NEVER } from '../testnet/in-process/contact.ts'
+import type { SimMesh, SimPeer } from '../testnet/in-process/mesh.ts'
 
 /** One for a lost head, one for lost keepers, and one for a returning peer with a lower ID. */
 const TERMS_PER_CHANGE = 3

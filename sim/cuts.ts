@@ -1,7 +1,7 @@
 // Partly broken networks, as the pairs of peers between which no message passes.
 
 import type { PeerId } from '../mesh/ids.ts'
-import type { Cut, SimNetwork } from './network.ts'
+import type { Cut, SimNetwork } from '../testnet/in-process/network.ts'
 
 export type Pairs = readonly (readonly [PeerId, PeerId])[]
 

@@ -5,7 +5,7 @@ import type { PeerId } from '../mesh/ids.ts'
 import type { MeshSettings } from '../mesh/settings.ts'
 import { Runtime } from '../node/actors/runtime.ts'
 import { Actor } from '../node/api/actor.ts'
-import { SimMesh } from './mesh.ts'
+import { SimMesh } from '../testnet/in-process/mesh.ts'
 import { replicated, stage } from './stage.ts'
 
 const ACTORS = 8

@@ -17,8 +17,8 @@ import type { MeshMessage } from '../mesh/messages.ts'
 import { comparePointers } from '../mesh/pointer.ts'
 import { majority } from '../mesh/quorum.ts'
 import type { RegistryState } from '../mesh/registry/types.ts'
+import type { SimMesh, SimPeer } from '../testnet/in-process/mesh.ts'
 import { Assignments } from './assignments.ts'
-import type { SimMesh, SimPeer } from './mesh.ts'
 
 export class Invariants {
   readonly broken: string[] = []

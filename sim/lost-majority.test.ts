@@ -2,8 +2,8 @@ import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { Runtime } from '../node/actors/runtime.ts'
 import { Actor } from '../node/api/actor.ts'
+import { SimMesh } from '../testnet/in-process/mesh.ts'
 import { Invariants } from './invariants.ts'
-import { SimMesh } from './mesh.ts'
 
 class Counter extends Actor<{ count: number }> {
   override state = { count: 0 }

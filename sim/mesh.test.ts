@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
-import { SimMesh } from './mesh.ts'
+import { SimMesh } from '../testnet/in-process/mesh.ts'
 
 const three: JournalClass = { level: 'replicated', keepers: 3 }
 

@@ -3,9 +3,9 @@
 import { expect, test } from 'vitest'
 import { peerId } from '../mesh/ids.ts'
 import type { NetworkListener } from '../node/ports.ts'
-import { VirtualClock } from './clock.ts'
+import { VirtualClock } from '../testnet/in-process/clock.ts'
+import { SimNetwork } from '../testnet/in-process/network.ts'
 import { behindBridge, ring } from './cuts.ts'
-import { SimNetwork } from './network.ts'
 
 const [a, b] = [peerId('a'), peerId('b')]
 

@@ -3,7 +3,7 @@
 
 import type { LogKey } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
-import type { SimMesh, SimPeer } from './mesh.ts'
+import type { SimMesh, SimPeer } from '../testnet/in-process/mesh.ts'
 
 /** Collects the final length of every journal from every registry that any peer has applied. */
 export class Oracle {

@@ -4,9 +4,9 @@ import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
 import { START, Trials } from '../node/actors/activation/trials.ts'
+import { PeerClock, VirtualClock } from '../testnet/in-process/clock.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
-import { PeerClock, VirtualClock } from './clock.ts'
 
 const LARGE = 'x'.repeat(100_000)
 /** Long enough for 32 repeats at the usual interval. */

@@ -1,7 +1,7 @@
 // A peer with too little processor time.
 
 import type { PeerId } from '../mesh/ids.ts'
-import type { SimMesh } from './mesh.ts'
+import type { SimMesh } from '../testnet/in-process/mesh.ts'
 
 /** Blocks the peer's event loop again and again, as a busy machine or a large garbage collection does. */
 export function slowLoop(mesh: SimMesh, id: PeerId, random: () => number): () => void {

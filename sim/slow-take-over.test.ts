@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
 import { ANSWERED_MS } from '../testnet/bounds.ts'
-import { nameOf } from './mesh.ts'
+import { nameOf } from '../testnet/in-process/mesh.ts'
 import { replicated, Stage, stage } from './stage.ts'
 
 /** A change of head takes some ten messages and syncs of a few milliseconds each, far less than the time-out of an answer. */

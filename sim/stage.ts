@@ -5,8 +5,8 @@ import type { PeerId } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
 import type { MeshSettings } from '../mesh/settings.ts'
+import { SimMesh, type SimOptions } from '../testnet/in-process/mesh.ts'
 import { Invariants } from './invariants.ts'
-import { SimMesh, type SimOptions } from './mesh.ts'
 import { Oracle } from './oracle.ts'
 
 export const replicated: JournalClass = { level: 'replicated', keepers: 3 }

@@ -1,8 +1,8 @@
 // Clients that repeat a request, one at a time, and record how long they have to wait.
 
 import type { PeerId } from '../mesh/ids.ts'
+import type { VirtualClock } from '../testnet/in-process/clock.ts'
 import type { ActorMesh } from './actor-mesh.ts'
-import type { VirtualClock } from './clock.ts'
 
 /** The pause between an answer and the next request. Also after a failure. */
 const PAUSE_MS = 50

@@ -1,4 +1,4 @@
-// Makes docs/api.md from the declarations that the compiler emits: every export of node/index.ts with its docstring and
+// Makes docs/api.md from the declarations that the compiler emits: every export of two entries with its docstring and
 // type, and the types that these use. `npm run docs:api` writes the file, and api-reference.test.ts reports when it is
 // out of date.
 
@@ -18,6 +18,7 @@ const GROUPS: readonly (readonly [title: string, modules: RegExp])[] = [
   ['Actors', /^node\/api\/(?!errors$|node$|logger$)/],
   ['Errors', /^node\/api\/errors$/],
   ['Mesh', /^mesh\//],
+  ['Tests', /^testnet\//],
 ]
 
 export interface Declaration {
@@ -35,14 +36,14 @@ export interface Api {
 }
 
 /** Reads the declarations below `folder`. */
-export function readApi(folder: string): Api {
-  const index = readFileSync(join(folder, 'node/index.d.ts'), 'utf8')
-  const exports = [...index.matchAll(/export (?:type )?\{([^}]*)\} from '([^']+)'/g)].map(
-    ([, names, from]) => ({
+export function readApi(folder: string, entries: readonly string[] = ['node']): Api {
+  const exports = entries.flatMap((entry) => {
+    const index = readFileSync(join(folder, entry, 'index.d.ts'), 'utf8')
+    return [...index.matchAll(/export (?:type )?\{([^}]*)\} from '([^']+)'/g)].map(([, names, from]) => ({
       names: names!.match(/\w+(?=\s*(?:,|$))/g) ?? [],
-      module: join('node', from!).replace(/\.ts$/, ''),
-    }),
-  )
+      module: join(entry, from!).replace(/\.ts$/, ''),
+    }))
+  })
   const declarations = exports.flatMap(({ module }) =>
     declarationsOf(readFileSync(join(folder, `${module}.d.ts`), 'utf8'), module),
   )
@@ -94,7 +95,7 @@ export function apiText({ exported, parts }: Api): string {
     [`### ${name}`, ...(docstring === '' ? [] : [docstring]), `\`\`\`ts\n${code}\n\`\`\``].join('\n\n')
   return `${[
     '# API',
-    'Everything that `actor-mesh` exports, from its docstrings.\nWritten by `npm run docs:api`: change those, not this.\nThe guide is [actors.md](actors.md), tables of options, events and errors are in [embedding.md](embedding.md).',
+    'Everything that `actor-mesh` and, under Tests, `actor-mesh/test` export, from their docstrings.\nWritten by `npm run docs:api`: change those, not this.\nThe guide is [actors.md](actors.md), tables of options, events and errors are in [embedding.md](embedding.md).',
     ...groups.map(({ title, all }) =>
       wrap(
         all.map(({ name }) => `[${name}](#${name.toLowerCase()})`).join(' · '),
@@ -121,7 +122,7 @@ export function currentApi(): Api {
       compiler,
       ...['-p', join(ROOT, 'tsconfig.build.json'), '--emitDeclarationOnly', '--outDir', folder],
     ])
-    return readApi(folder)
+    return readApi(folder, ['node', 'testnet/in-process'])
   } finally {
     rmSync(folder, { recursive: true, force: true })
   }

@@ -12,6 +12,7 @@ import { snippetsOf } from './snippets.ts'
 const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[] = [
   { path: 'docs/actors.md', complete: true },
   { path: 'README.md', complete: false },
+  { path: 'docs/testing.md', complete: false },
   { path: 'docs/observing.md', complete: true },
 ]
 

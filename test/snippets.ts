@@ -40,6 +40,7 @@ interface Block {
 
 const PACKAGES: Readonly<Record<string, string>> = {
   'actor-mesh': 'node/index.ts',
+  'actor-mesh/test': 'testnet/in-process/index.ts',
   'actor-mesh/testnet': 'testnet/index.ts',
   'actor-mesh/otel': 'node/otel/index.ts',
 }

@@ -38,6 +38,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     measure: ['actors'],
     metrics: ['measure'],
     otel: ['metrics'],
+    base: ['measure'],
   },
   'node/actors': {
     type: [],

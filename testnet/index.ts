@@ -12,6 +12,7 @@ export {
   DEMO_ACTORS,
   type Testnet,
   type TestnetOptions,
+  type TestnetRef,
   type TestPeerOptions,
 } from './testnet.ts'
 export {

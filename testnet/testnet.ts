@@ -12,6 +12,9 @@ import { mkdirSync, mkdtempSync, readFileSync, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { availableParallelism, tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
+import { NOT_METHODS } from '../node/actors/call/ref.ts'
+import type { ActorClass, ActorRef, AnyActor } from '../node/api/actor.ts'
+import type { CallOptions } from '../node/api/call-options.ts'
 import { entryUrl } from '../node/entries.ts'
 import type { OperationEvent } from './chaos/workload.ts'
 import { fillDisk } from './disk/full.ts'
@@ -39,6 +42,13 @@ export type TestPeerOptions = Pick<
 > & {
   /** Replaces the actors of the testnet: during an upgrade, peers have different ones. */
   readonly actors?: string
+}
+
+/** The methods of an actor that return one result. */
+export type TestnetRef<A extends AnyActor> = {
+  readonly [K in keyof A & keyof ActorRef<A> as ActorRef<A>[K] extends (...args: never[]) => Promise<unknown>
+    ? K
+    : never]: ActorRef<A>[K]
 }
 
 export interface TestnetOptions {
@@ -208,6 +218,26 @@ export class Testnet {
   ): Promise<unknown> {
     const body = { type, name, method, args, ...(timeoutMs !== undefined && { timeoutMs }) }
     return this.peer(index).request('call', body, (timeoutMs ?? 55_000) + 5_000)
+  }
+
+  /**
+   * A typed reference that calls through a peer. The type is the class's `actorName`, or else its own name, under which
+   * the module of the actors must export it. Generators, sends and the other members of a node's references are missing.
+   */
+  actor<A extends AnyActor>(
+    index: number,
+    type: ActorClass<A>,
+    name: string,
+    { timeoutMs }: Pick<CallOptions, 'timeoutMs'> = {},
+  ): TestnetRef<A> {
+    const methodOf =
+      (method: string) =>
+      (...args: unknown[]) =>
+        this.call(index, type.actorName ?? type.name, name, method, args, timeoutMs)
+    return new Proxy({} as TestnetRef<A>, {
+      get: (_target, method) =>
+        typeof method === 'symbol' || NOT_METHODS.has(method) ? undefined : methodOf(method),
+    })
   }
 
   createActor(index: number, type: string, name: string): Promise<undefined> {

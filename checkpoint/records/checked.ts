@@ -2,7 +2,7 @@
 // anything is written or sent.
 
 import { types } from 'node:util'
-import { classHere, isMap, isSet, typeOf } from '../realms.ts'
+import { classHere, isMap, isPlainDate, isSet, typeOf } from '../realms.ts'
 import { isExactLeaf, isPlain, isTaken, MAX_HOLES } from './exact.ts'
 import { Reference } from './reference.ts'
 
@@ -129,7 +129,7 @@ class Check implements Checked {
     else if (type === Array && Array.isArray(value)) this.#list(value)
     else if (type === Map && isMap(value)) this.#map(value)
     else if (type === Set && isSet(value)) this.#set(value)
-    else if (type === Date && types.isDate(value)) this.#bare(value, 'a Date')
+    else if (isPlainDate(value, type)) this.#bare(value, 'a Date')
     else if (types.isPromise(value)) this.#refuse('a promise that was not awaited')
     else this.#refuse(`an instance of ${nameOf(type)}`)
     this.#above.pop()
@@ -189,7 +189,8 @@ class Check implements Checked {
 
   /** Dates, Maps, Sets and binary data come back without properties of their own, so they must not have any. */
   #bare(value: object, what: string): void {
-    const [property] = Reflect.ownKeys(value)
+    // The dates of fake timers hide their class behind a `constructor` of their own.
+    const property = Reflect.ownKeys(value).find((key) => key !== 'constructor' || !types.isDate(value))
     if (property !== undefined) this.#refuse(`${what} with a property ${String(property)}`)
   }
 

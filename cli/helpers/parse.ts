@@ -1,6 +1,7 @@
 // Parses and checks the values of the command line. Each parser throws a UsageError that shows the expected form.
 
 import { isAmount, MAX_AMOUNT } from '../../mesh/resources.ts'
+import { msOf } from '../../testnet/duration.ts'
 import { UsageError } from './errors.ts'
 
 /** `zone=a,disk=ssd` → labels. */
@@ -77,20 +78,6 @@ export function parseArgument(text: string): unknown {
       )
     return text
   }
-}
-
-const UNITS: Readonly<Record<string, number>> = {
-  '': 1,
-  ms: 1,
-  s: 1000,
-  m: 60_000,
-  h: 3600_000,
-  d: 86_400_000,
-}
-
-function msOf(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)?$/.exec(text)
-  return Number(match?.[1]) * (UNITS[match?.[2] ?? ''] ?? Number.NaN)
 }
 
 /** `1500`, `1500ms`, `5s`, `2m`, `1h` → milliseconds, as many as a timer can wait. */

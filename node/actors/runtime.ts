@@ -33,13 +33,14 @@ import { Client } from './call/client.ts'
 import { Creation, createAgain, optionsFor } from './call/creation.ts'
 import { Cycles } from './call/cycles.ts'
 import { Exchange } from './call/exchange.ts'
-import { makeRef } from './call/ref.ts'
+import { type Invoke, makeRef } from './call/ref.ts'
 import { Repeats } from './call/repeats.ts'
 import type { Target } from './call/target.ts'
 import { makeTarget } from './call/target.ts'
 import { Daemons, daemonsIn } from './daemons.ts'
 import { Ending } from './ending.ts'
-import type { OpenExecutor } from './execute/executor.ts'
+import type { Executor, OpenExecutor } from './execute/executor.ts'
+import type { LocalExecutorInit } from './execute/local-executor.ts'
 import { watchStrayErrors } from './execute/stray-errors.ts'
 import { type Home, makeHome } from './host/home.ts'
 import { Inspection } from './inspection.ts'
@@ -55,6 +56,16 @@ import { executorOpener } from './worker/open-executor.ts'
 import type { PeerCalls } from './worker/requests.ts'
 import { type StartThread, startWorkers } from './worker/thread.ts'
 
+/** The hooks of a test mesh, which moves its clock only while somebody waits for the mesh. */
+export interface Harness {
+  /** Makes the executor of every object, also of a type with isolation. */
+  readonly executor: (init: LocalExecutorInit) => Executor
+  /** Wraps the operations behind every reference. */
+  readonly invoke: (invoke: Invoke) => Invoke
+  /** The type of a class that only other peers have. */
+  readonly nameOf: (type: ActorClass) => string | undefined
+}
+
 export interface RuntimeInit {
   readonly mesh: MeshHandle
   readonly store: LogStore
@@ -69,6 +80,7 @@ export interface RuntimeInit {
   readonly pause?: () => Promise<void>
   /** For actors with isolation. Default: a worker thread for each. */
   readonly startThread?: StartThread
+  readonly harness?: Harness
   /** Answers `status()` of references. Without it, they return undefined. */
   readonly statusOf?: (actor: ActorKey) => ActorStatus | undefined
 }
@@ -98,6 +110,7 @@ export class Runtime {
   readonly #statusOf: NonNullable<RuntimeInit['statusOf']>
   readonly #pause: () => Promise<void>
   readonly #openExecutor: OpenExecutor
+  readonly #harness: Harness | undefined
   readonly #unwatch = watchStrayErrors()
   #home: Home
   #closed = false
@@ -113,7 +126,8 @@ export class Runtime {
     this.#limits = { ...defaultLimits, ...init.limits }
     this.#cipher = init.ciphers?.length ? new Keyring(init.ciphers, () => mesh.registry?.keyId) : undefined
     this.#pause = init.pause ?? (() => sleep(clock, 0))
-    this.#types = new ActorTypes(init.types, [kvShardOn(clock)])
+    this.#harness = init.harness
+    this.#types = new ActorTypes(init.types, [kvShardOn(clock)], init.harness)
     this.#indexes = new JournalIndexes(store)
     this.#reader = new JournalReader({
       mesh,
@@ -210,6 +224,7 @@ export class Runtime {
       makeRef: this.#makeRef,
       calls: this.#callsOfWorkers(),
       startThread: init.startThread ?? startWorkers(clock),
+      executor: init.harness?.executor,
     })
     this.#home = this.#makeHome()
     this.#follow()
@@ -238,6 +253,10 @@ export class Runtime {
   /** Number of waiting sends and alarms of the actors here. */
   get agenda(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
     return this.#home.host.agenda
+  }
+  /** No alarm of an actor here is due before this time of the wall clock. Infinity if there is none. */
+  get nextAlarmAt(): number {
+    return this.#home.wakeUps.next
   }
 
   ref<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
@@ -368,7 +387,7 @@ export class Runtime {
   }
 
   #refTo(target: Target): AnyRef {
-    return makeRef(target, {
+    const invoke: Invoke = {
       call: (method, args, options) =>
         target.info?.generators.has(method) === true
           ? this.#client.iterate(target, method, args, options)
@@ -379,7 +398,8 @@ export class Runtime {
       },
       status: () => this.#statusOf(target.key),
       ...this.#refs.membersOf(target),
-    })
+    }
+    return makeRef(target, this.#harness?.invoke(invoke) ?? invoke)
   }
 
   /** Makes a stored or received reference usable. */

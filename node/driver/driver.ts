@@ -156,6 +156,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#input({ type: 'load', load: actors })
   }
 
+  /** Monotonic milliseconds, as the protocol counts them. */
+  get now(): number {
+    return this.#options.clock.now()
+  }
   get boot(): BootId {
     return this.#boot
   }

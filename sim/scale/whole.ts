@@ -1,8 +1,8 @@
-// Measures whole peers, including the registry and its head, on the simulator's network (sim/mesh.ts). Every peer has
+// Measures whole peers, including the registry and its head, on the simulator's network (in-process/mesh.ts). Every peer has
 // its own tables and registry, so only hundreds of them fit into memory.
 
 import type { PeerId } from '../../mesh/ids.ts'
-import { nameOf, SimMesh } from '../mesh.ts'
+import { nameOf, SimMesh } from '../../testnet/in-process/mesh.ts'
 
 export interface WholeOptions {
   readonly size: number

@@ -6,7 +6,7 @@ import { decode } from '../../checkpoint/records/codec.ts'
 import type { LogKey, PeerId } from '../../mesh/ids.ts'
 import type { Keeper, Pointer } from '../../mesh/log-types.ts'
 import type { RegistryBlock } from '../../mesh/registry/blocks.ts'
-import type { SimMesh, SimPeer } from '../mesh.ts'
+import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 
 interface KeptSet {
   readonly key: LogKey

@@ -9,7 +9,7 @@ import type { Runtime } from '../../node/actors/runtime.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import type { KeyValueStore, KvEntry } from '../../node/api/kv.ts'
 import { checkList, type ListOperation } from '../../testnet/check/linearizability.ts'
-import type { SimMesh, SimPeer } from '../mesh.ts'
+import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import type { Named } from './looking-back.ts'
 import type { Profile } from './profile.ts'
 

@@ -26,6 +26,11 @@ export class WakeUps {
     this.#offset = clock.wall() - clock.now()
   }
 
+  /** No actor is due before this time of the wall clock. */
+  get next(): number {
+    return this.#due.size === 0 ? Number.POSITIVE_INFINITY : Math.max(this.#next, this.#clock.wall())
+  }
+
   /** Wall-clock milliseconds; undefined if the actor has no alarm. */
   dueAt(actor: ActorKey): number | undefined {
     return this.#due.get(actor)

@@ -112,7 +112,7 @@ export class Alarms {
     const again = services.clock.wall() + retryMs(failures)
     await commit([isLast ? afterRun(alarm, services.clock.wall()) : ['failed', id, again]])
     const event = { actor, id, method, attempt: failures + 1, willRetry: !isLast, error }
-    queueMicrotask(() => services.alarmFailed(event)) // an error of a listener must not end the agenda
+    void Promise.resolve(event).then(services.alarmFailed) // an error of a listener must not end the agenda
   }
 }
 

@@ -153,6 +153,6 @@ export class Outbox {
   #report({ target, method }: SendEntry, error: unknown): void {
     const { services, actor } = this.#init
     const event = { from: actor, type: typeOfActor(target), name: nameOfActor(target), method, error }
-    queueMicrotask(() => services.sendFailed(event)) // an error of a listener must not end the agenda
+    void Promise.resolve(event).then(services.sendFailed) // an error of a listener must not end the agenda
   }
 }

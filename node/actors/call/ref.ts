@@ -25,7 +25,13 @@ export interface Invoke {
  * Names that JavaScript itself looks up when an object is awaited or printed, which must not make a call. So references
  * cannot call methods with these names.
  */
-const NOT_METHODS: ReadonlySet<string> = new Set(['then', 'toJSON', 'constructor', 'prototype', '__proto__'])
+export const NOT_METHODS: ReadonlySet<string> = new Set([
+  'then',
+  'toJSON',
+  'constructor',
+  'prototype',
+  '__proto__',
+])
 
 export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions = {}): AnyRef {
   const key = actorKey(referent.type, referent.name)

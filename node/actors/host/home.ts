@@ -55,6 +55,7 @@ export interface HomeInit {
 export interface Home {
   readonly host: Host
   readonly journals: JournalWriter
+  readonly wakeUps: WakeUps
   /** For an object that only reads a copy of the state. */
   readonly context: (entry: ActorEntry) => ActorContext
 }
@@ -114,7 +115,7 @@ export function makeHome(init: HomeInit): Home {
       events.recovered?.({ actor: key, epoch, sequence, journal: source.journal })
     },
   })
-  return { host, journals, context: (entry) => context(entry, true) }
+  return { host, journals, wakeUps, context: (entry) => context(entry, true) }
 }
 
 function agendaServices(

@@ -7,16 +7,23 @@ import { checkModule } from './isolation.ts'
 import { describeType, type TypeInfo } from './type-info.ts'
 import { namesOf } from './type-names.ts'
 
+/** A test mesh has no threads that load modules, and knows the names of the classes of all its peers. */
+interface InTest {
+  readonly nameOf: (type: ActorClass) => string | undefined
+}
+
 export class ActorTypes {
+  readonly #inTest: InTest | undefined
   readonly #types = new Map<string, TypeInfo>()
   /** By class, because a reference is made from a class, whose own name may differ from that of its type. */
   readonly #classes = new Map<ActorClass, TypeInfo>()
 
   /** Throws BadInputError if something is no actor class, or a name is used twice. */
-  constructor(types: ActorClasses, builtIn: readonly ActorClass[] = []) {
+  constructor(types: ActorClasses, builtIn: readonly ActorClass[] = [], inTest?: InTest) {
+    this.#inTest = inTest
     for (const [type, name] of [...namesOf(builtIn), ...namesOf(types)]) {
       const info = describeType(type, name)
-      checkModule(info.name, info.isolation)
+      if (inTest === undefined) checkModule(info.name, info.isolation)
       const known = this.#types.get(info.name)
       if (known !== undefined && known.type !== type) {
         throw new BadInputError(
@@ -45,7 +52,7 @@ export class ActorTypes {
   /** Also describes an unknown class, because a peer can call actors that it cannot run. */
   find(type: string | ActorClass): TypeInfo | undefined {
     if (typeof type === 'string') return this.#types.get(type)
-    const info = this.#classes.get(type) ?? describeType(type)
+    const info = this.#classes.get(type) ?? describeType(type, this.#inTest?.nameOf(type))
     this.#classes.set(type, info)
     return info
   }

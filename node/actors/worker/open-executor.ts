@@ -2,8 +2,8 @@
 
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Clock } from '../../ports.ts'
-import type { OpenExecutor } from '../execute/executor.ts'
-import { LocalExecutor } from '../execute/local-executor.ts'
+import type { Executor, OpenExecutor } from '../execute/executor.ts'
+import { LocalExecutor, type LocalExecutorInit } from '../execute/local-executor.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import type { PeerCalls } from './requests.ts'
 import type { StartThread } from './thread.ts'
@@ -17,12 +17,15 @@ export interface OpenExecutorInit {
   readonly calls: PeerCalls
   readonly startThread: StartThread
   readonly pause: () => Promise<void>
+  /** Replaces both kinds of executors. */
+  readonly executor: ((init: LocalExecutorInit) => Executor) | undefined
 }
 
-export function executorOpener({ types, makeRef, ...settings }: OpenExecutorInit): OpenExecutor {
+export function executorOpener({ types, makeRef, executor, ...settings }: OpenExecutorInit): OpenExecutor {
   const generators = new Map(types.all.map((info) => [info.name, info.generators]))
   const limits = { maxBytes: settings.maxBytes, makeRef }
   return async (init) => {
+    if (executor !== undefined) return executor({ ...init, limits, faults: init })
     const { isolation } = init.info
     if (isolation === undefined) return new LocalExecutor({ ...init, limits, faults: init })
     return openWorkerExecutor(init, isolation, { ...settings, generators })

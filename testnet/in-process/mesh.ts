@@ -1,16 +1,16 @@
 // A whole mesh in one process, with the real core and driver, virtual time, and disks in memory.
 
-import { type Crash, MemoryDisk } from '../checkpoint/store/memory-disk.ts'
-import { type MemoryOperation, openMemoryStore } from '../checkpoint/store/memory-store.ts'
-import type { LogStore } from '../checkpoint/store/port.ts'
-import type { Abilities } from '../mesh/abilities.ts'
-import type { MeshEvent } from '../mesh/effect.ts'
-import { type PeerId, peerId } from '../mesh/ids.ts'
-import type { PeerDescription } from '../mesh/membership/types.ts'
-import { hash53 } from '../mesh/placement/hash.ts'
-import { defaultMeshSettings, type MeshSettings } from '../mesh/settings.ts'
-import { MeshDriver } from '../node/driver/driver.ts'
-import { randomHex, seededRandom } from '../testnet/random.ts'
+import { type Crash, MemoryDisk } from '../../checkpoint/store/memory-disk.ts'
+import { type MemoryOperation, openMemoryStore } from '../../checkpoint/store/memory-store.ts'
+import type { LogStore } from '../../checkpoint/store/port.ts'
+import type { Abilities } from '../../mesh/abilities.ts'
+import type { MeshEvent } from '../../mesh/effect.ts'
+import { type PeerId, peerId } from '../../mesh/ids.ts'
+import type { PeerDescription } from '../../mesh/membership/types.ts'
+import { hash53 } from '../../mesh/placement/hash.ts'
+import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
+import { MeshDriver } from '../../node/driver/driver.ts'
+import { randomHex, seededRandom } from '../random.ts'
 import { PeerClock, VirtualClock } from './clock.ts'
 import { SimNetwork } from './network.ts'
 
@@ -37,11 +37,7 @@ export interface SimOptions {
    */
   readonly steady?: boolean
   /** Additional parts of a peer's description. */
-  readonly describe?: (
-    id: PeerId,
-  ) => Partial<
-    Pick<PeerDescription, 'labels' | 'resources' | 'keyId' | 'previousKeyIds' | 'canHost' | 'canKeep'>
-  >
+  readonly describe?: (id: PeerId) => Partial<Omit<PeerDescription, 'store' | 'addresses'>>
   /** The abilities of the actors that `onStart` adds to the peer. */
   readonly abilities?: (id: PeerId) => Abilities
   /** Called for each new process, to add actors to it. */

@@ -2,8 +2,8 @@
 // are virtual. NEVER means that the condition does not hold at present. So the latest of several times stands for
 // "and", the earliest for "or". A majority of peers has been reachable since the time of the last one that it needs.
 
-import type { PeerId } from '../mesh/ids.ts'
-import { majority } from '../mesh/quorum.ts'
+import type { PeerId } from '../../mesh/ids.ts'
+import { majority } from '../../mesh/quorum.ts'
 
 export const NEVER = Number.POSITIVE_INFINITY
 

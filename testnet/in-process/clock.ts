@@ -1,7 +1,7 @@
 // Virtual time. Events run in the order of their times, and simultaneous ones in the order in which they were set. All
 // promises settle between two events, so a run depends only on its seed.
 
-import type { Clock } from '../node/ports.ts'
+import type { Clock } from '../../node/ports.ts'
 
 class Timer {
   readonly at: number
@@ -44,6 +44,25 @@ export class VirtualClock {
     const timer = new Timer(this.#now + Math.max(0, delayMs), this.#order++, callback)
     this.#push(timer)
     return timer
+  }
+
+  /** The time until the next event: 0 if it is overdue, Infinity if there is none. */
+  get nextInMs(): number {
+    while (this.#heap[0]?.cancelled) this.#pop()
+    return Math.max(0, (this.#heap[0]?.at ?? Number.POSITIVE_INFINITY) - this.#now)
+  }
+
+  /** Lets time pass without running events. Those in between become overdue. */
+  skip(ms: number): void {
+    this.#now += ms
+  }
+
+  /** Runs the next event, at its time unless it is overdue. */
+  step(): void {
+    const next = this.#next(Number.POSITIVE_INFINITY)
+    if (next === undefined) return
+    this.#now = Math.max(this.#now, next.at)
+    next.callback()
   }
 
   /** Runs all events of the next `ms` of virtual time, or stops after an event when `done` returns true. */

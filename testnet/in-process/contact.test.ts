@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
-import { type PeerId, peerId } from '../mesh/ids.ts'
-import { seededRandom } from '../testnet/random.ts'
+import { type PeerId, peerId } from '../../mesh/ids.ts'
+import { seededRandom } from '../random.ts'
 import { Contact, NEVER } from './contact.ts'
 
 const ids = ['a', 'b', 'c', 'd'].map(peerId)

@@ -2,15 +2,15 @@
 // and breaks. It keeps the promises of the Network port (in order, at most once, with reports of closed streams), and
 // no others.
 
-import { decode, encode } from '../checkpoint/records/codec.ts'
-import { FEATURES } from '../mesh/features.ts'
-import type { BootId, PeerId } from '../mesh/ids.ts'
-import type { ProbeResult } from '../mesh/input.ts'
-import type { Fact } from '../mesh/membership/types.ts'
-import type { MeshMessage } from '../mesh/messages.ts'
-import type { Network, NetworkListener, ServiceFrame } from '../node/ports.ts'
-import { decodeMeshMessage } from '../node/transport/codec.ts'
-import { LINK_DEAD_MS } from '../node/transport/limits.ts'
+import { decode, encode } from '../../checkpoint/records/codec.ts'
+import { FEATURES } from '../../mesh/features.ts'
+import type { BootId, PeerId } from '../../mesh/ids.ts'
+import type { ProbeResult } from '../../mesh/input.ts'
+import type { Fact } from '../../mesh/membership/types.ts'
+import type { MeshMessage } from '../../mesh/messages.ts'
+import type { Network, NetworkListener, ServiceFrame } from '../../node/ports.ts'
+import { decodeMeshMessage } from '../../node/transport/codec.ts'
+import { LINK_DEAD_MS } from '../../node/transport/limits.ts'
 import type { VirtualClock } from './clock.ts'
 import { Contact } from './contact.ts'
 

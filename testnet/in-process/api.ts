@@ -1,0 +1,82 @@
+// The public types of a test mesh.
+
+import type { ActorClasses } from '../../node/api/actor.ts'
+import type { MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
+import type { ActorStatus } from '../../node/api/status.ts'
+
+/** Options of one peer of a test mesh, as in `createNode`. */
+export type TestMeshPeerOptions = Pick<NodeOptions, 'actors' | 'labels' | 'resources' | 'host' | 'keep'>
+
+/** Options of `createTestMesh`. */
+export interface TestMeshOptions {
+  /** The actor classes of all peers that have none of their own, by the names of their types: `{ Counter, Cart }`. */
+  readonly actors?: ActorClasses
+  /** The number of peers from 1 to 20, or the options of each. Default 3. */
+  readonly peers?: number | readonly TestMeshPeerOptions[]
+  /** The time at which the mesh's clock starts, as a Date or in milliseconds since 1970. Default: `Date.now()`. */
+  readonly now?: Date | number
+  /**
+   * Real milliseconds for which `advance` waits for a method that awaits something outside the mesh, such as a file or a
+   * timer. After that, time passes without the method, and the log says so. Default 2000.
+   */
+  readonly patienceMs?: number
+  /** Meshes with the same seed make the same IDs, such as `context.callId`. Default 1. */
+  readonly seed?: number
+  /** Gets the warnings of the peers, such as that an alarm failed. Default: `console.error`. */
+  readonly log?: (line: string) => void
+}
+
+/**
+ * A mesh in this process, with disks and a network in memory. Its peers are numbers from 0. Methods throw or reject with
+ * BAD_INPUT for a peer that does not exist, and with MESH_UNAVAILABLE after `close`.
+ *
+ * `crash`, `restart`, `partition` and `heal` resolve when the mesh has recovered. If it cannot, as without a majority,
+ * they resolve after ten seconds of its clock.
+ */
+export interface TestMesh extends AsyncDisposable {
+  /**
+   * The test's own node, for code that takes a `MeshNode`. It runs no actors and keeps no copies, so no fault ends it or
+   * its references. Its methods for invites, secrets, backups, figures and accepted losses reject with BAD_INPUT.
+   */
+  readonly node: MeshNode
+  /** The same as `node.actor`. */
+  readonly actor: MeshNode['actor']
+  /** The same as `node.kv`. */
+  readonly kv: MeshNode['kv']
+  /** All peers, including those that do not run: `[0, 1, 2]`. */
+  readonly peers: readonly number[]
+  /** The mesh's time in milliseconds since 1970. Actors get it from `Date.now()` and `new Date()`. */
+  readonly now: number
+
+  /** The node of a running peer, with the limits of `node`. It ends with the peer; a restart makes another one. */
+  peer(peer: number): MeshNode
+  /** The peer on which an actor lives. Throws BAD_INPUT if it has none, with the reason. */
+  hostOf(actor: { status(): ActorStatus | undefined }): number
+  /** Subscribes to an event of all peers, also of those that restart later. Returns the function that ends that. */
+  on<E extends keyof NodeEvents>(
+    event: E,
+    listener: (detail: NodeEvents[E], peer: number) => void,
+  ): () => void
+
+  /**
+   * Lets time pass: milliseconds, or a text such as `'90s'`, `'2 hours'` or `'30 days'`. Alarms run in order, each at its
+   * time. Resolves when they have ended, with all calls and sends that they made.
+   */
+  advance(duration: number | string): Promise<void>
+  /** Waits for the work that is under way, such as sends. The same as `advance(0)`. */
+  settle(): Promise<void>
+
+  /** Ends running peers at once, like `kill -9`. Their disks stay. */
+  crash(...peers: number[]): Promise<void>
+  /**
+   * Starts a peer again with its disk. A running peer first hands its actors over, as in an upgrade. `options` replace
+   * those that it had, for example `{ actors: { Cart: NewCart } }`.
+   */
+  restart(peer: number, options?: TestMeshPeerOptions): Promise<void>
+  /** Cuts these peers off from all others, and from `node`. They still reach each other. */
+  partition(...peers: number[]): Promise<void>
+  /** Ends all partitions. */
+  heal(): Promise<void>
+  /** Closes all peers in good order, so `onDeactivate` runs. Open calls reject. Can be called again without effect. */
+  close(): Promise<void>
+}

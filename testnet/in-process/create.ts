@@ -1,0 +1,301 @@
+// A test mesh: its peers, and the faults that a test can make.
+
+import { EventEmitter } from 'node:events'
+import { type PeerId, peerId } from '../../mesh/ids.ts'
+import { namesOf } from '../../node/actors/type/type-names.ts'
+import type { ActorClass } from '../../node/api/actor.ts'
+import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
+import type { MeshNode, NodeEvents } from '../../node/api/node.ts'
+import type { ActorStatus } from '../../node/api/status.ts'
+import { type LogLine, logText } from '../../node/printable.ts'
+import { ending } from '../../node/runtime-events.ts'
+import { endDates } from './actor-date.ts'
+import type { TestMesh, TestMeshOptions, TestMeshPeerOptions } from './api.ts'
+import { nameOf, SimMesh, type SimPeer } from './mesh.ts'
+import { checkedOptions, checkPeerOptions, durationOf, type Settings, shown } from './options.ts'
+import { PeerNode } from './peer-node.ts'
+import { isRecovered } from './recovered.ts'
+import { IN_FLIGHT_MS, MeshTime } from './time.ts'
+
+/**
+ * Starts a mesh in this process, with the real protocol and the real actor runtime on disks and a network in memory. Its
+ * clock moves as far as awaited calls need, and by {@link TestMesh.advance}. Rejects with BAD_INPUT.
+ */
+export async function createTestMesh(options: TestMeshOptions = {}): Promise<TestMesh> {
+  return InProcessMesh.start(checkedOptions(options))
+}
+
+/** The longest wait for a recovery. Each time-out of the protocol on the way to it is less than half of this. */
+const RECOVERY_MS = 10_000
+/** With this factor, a sync ends within {@link IN_FLIGHT_MS}. */
+const DISK_SLOWNESS = 0.05
+
+/** Sorts after the IDs of all other peers, so it is the last one that tries to become the head. */
+const OWN_ID = peerId('test')
+
+/** A peer through all its starts. */
+interface Machine {
+  readonly id: PeerId
+  readonly name: string
+  options: TestMeshPeerOptions
+  /** Machines reach each other if they are on the same side. */
+  side: number
+  node: PeerNode | undefined
+}
+
+class InProcessMesh implements TestMesh {
+  readonly peers: readonly number[]
+  readonly #sim: SimMesh
+  readonly #time: MeshTime
+  readonly #log: (line: LogLine) => void
+  /** The last one is the test's own. */
+  readonly #machines: readonly Machine[]
+  /** The type of every class that a peer has had. */
+  readonly #types = new Map<ActorClass, string>()
+  readonly #listeners = new EventEmitter().setMaxListeners(0)
+  #node!: MeshNode
+  #sides = 0
+  #closing: Promise<void> | undefined
+
+  private constructor({ peers, own, now, patienceMs, seed, log }: Settings) {
+    this.peers = peers.map((_, index) => index)
+    this.#log = (line) => {
+      // A mesh that ends in the middle of a fault cannot save everything, and nobody needs it any more.
+      const isBroken = this.#machines.some(({ node, side }) => node === undefined || side !== 0)
+      if (this.#closing === undefined || !isBroken) log(logText(line))
+    }
+    this.#machines = [
+      ...peers.map((options, index) => ({ id: nameOf(index), name: `peer-${index}`, options })),
+      { id: OWN_ID, name: 'test', options: own },
+    ].map((machine) => ({ ...machine, side: 0, node: undefined }))
+    this.#sim = new SimMesh({
+      seed,
+      steady: true,
+      wire: false,
+      onStart: (peer) => this.#started(this.#machineOf(peer.id), peer),
+      abilities: (id) => this.#machineOf(id).node!.runtime.abilities,
+      describe: (id) => {
+        const { name, node, options } = this.#machineOf(id)
+        const { labels = {}, resources, host: canHost = true, keep: canKeep = true } = options
+        return { name, types: node!.runtime.types, labels, ...(resources && { resources }), canHost, canKeep }
+      },
+      onEvent: (id, event) => this.#machineOf(id).node?.events.mesh(event),
+    })
+    this.#time = new MeshTime({
+      protocol: this.#sim.clock,
+      startAt: now,
+      patienceMs,
+      nextAlarmAt: () => Math.min(...this.#running().map(({ runtime }) => runtime.nextAlarmAt)),
+      leapt: () => this.#setClocks(),
+      leftBehind: ({ work }) =>
+        this.#log({
+          actor: work.scope.chain.at(-1),
+          msg: `${work.method} has waited ${patienceMs} ms for something outside the mesh, so time passes without it. If it needs longer, give createTestMesh a larger patienceMs`,
+        }),
+    })
+    this.#sim.network.maxDelayMs = IN_FLIGHT_MS
+    this.#sim.network.traceService = () => this.#time.busy()
+    this.#sim.onDiskOperation = () => this.#time.busy()
+    for (const { id } of this.#machines) this.#sim.diskSlowness.set(id, DISK_SLOWNESS)
+  }
+
+  static async start(settings: Settings): Promise<TestMesh> {
+    const mesh = new InProcessMesh(settings)
+    await mesh.#time.during('fault', mesh.#start())
+    return mesh
+  }
+
+  async #start(): Promise<void> {
+    for (const [index, { id }] of this.#machines.entries()) await this.#sim.begin(id, index === 0)
+    this.#node = this.#machineOf(OWN_ID).node!.forApp
+    await this.#recovered()
+  }
+
+  get node(): MeshNode {
+    return this.#node
+  }
+  get actor(): MeshNode['actor'] {
+    return this.#node.actor
+  }
+  get kv(): MeshNode['kv'] {
+    return this.#node.kv
+  }
+  get now(): number {
+    return this.#time.now
+  }
+
+  peer(peer: number): MeshNode {
+    return this.#nodeOf(peer).forApp
+  }
+
+  hostOf(actor: { status(): ActorStatus | undefined }): number {
+    if (typeof actor?.status !== 'function')
+      throw new BadInputError(
+        `hostOf got ${shown(actor)}: give a reference, as in hostOf(mesh.actor(Cart, 'a'))`,
+      )
+    const status = actor.status()
+    if (status === undefined)
+      throw new BadInputError(`${actor} does not exist yet. Its first call creates it`)
+    if (status.peer === null || status.status === 'stopped' || status.status === 'dead')
+      throw new BadInputError(
+        `${actor} has no host: it is ${[status.status, status.cause ?? []].flat().join(': ')}`,
+      )
+    return this.#machines.findIndex(({ id }) => id === status.peer?.peerId)
+  }
+
+  on<E extends keyof NodeEvents>(
+    event: E,
+    listener: (detail: NodeEvents[E], peer: number) => void,
+  ): () => void {
+    const ends: (() => void)[] = []
+    const listen = (peer: number): void => {
+      const end = this.#machines[peer]!.node?.on(event, (detail) => listener(detail, peer))
+      if (end !== undefined) ends.push(end)
+    }
+    for (const peer of this.peers) listen(peer)
+    this.#listeners.on('start', listen)
+    return () => {
+      this.#listeners.off('start', listen)
+      for (const end of ends) end()
+    }
+  }
+
+  async advance(duration: number | string): Promise<void> {
+    this.#checkOpen()
+    await this.#time.advance(durationOf(duration))
+  }
+  settle(): Promise<void> {
+    return this.advance(0)
+  }
+
+  async crash(...peers: number[]): Promise<void> {
+    for (const node of some(peers, 'crash').map((peer) => this.#nodeOf(peer))) node.crash()
+    await this.#afterFault()
+  }
+
+  async restart(peer: number, options: TestMeshPeerOptions = {}): Promise<void> {
+    const machine = this.#machineAt(peer)
+    checkPeerOptions(options, 'options')
+    if (machine.node !== undefined) await this.#time.during('patient', machine.node.leave())
+    this.#checkOpen()
+    if (machine.node !== undefined || this.#sim.isStarting(machine.id))
+      throw new BadInputError(`peer ${peer} is restarting already. Await each restart before the next one`)
+    machine.options = { ...machine.options, ...options }
+    await this.#time.during('fault', this.#sim.begin(machine.id))
+    if (this.#closing !== undefined) this.#machineOf(machine.id).node?.crash()
+    await this.#afterFault()
+  }
+
+  async partition(...peers: number[]): Promise<void> {
+    const machines = some(peers, 'partition').map((peer) => this.#machineAt(peer))
+    const side = ++this.#sides
+    for (const machine of machines) machine.side = side
+    await this.#rewire()
+  }
+
+  async heal(): Promise<void> {
+    this.#checkOpen()
+    for (const machine of this.#machines) machine.side = 0
+    await this.#rewire()
+  }
+
+  close(): Promise<void> {
+    this.#closing ??= this.#close()
+    return this.#closing
+  }
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close()
+  }
+
+  /** No peer ends before all have finished, because each needs the others to save what `onDeactivate` changes. */
+  async #close(): Promise<void> {
+    await this.#time.during(
+      'fault',
+      Promise.all(this.#running().map(({ runtime }) => runtime.finish('closing'))),
+    )
+    for (const node of this.#running()) node.crash()
+    await this.#time.ended()
+    endDates(this.#time)
+  }
+
+  #started(machine: Machine, peer: SimPeer): void {
+    const { id, name, options } = machine
+    const { actors = {} } = options
+    for (const [type, given] of namesOf(actors)) if (given !== undefined) this.#types.set(type, given)
+    machine.node = new PeerNode({
+      name,
+      peer,
+      actors,
+      time: this.#time,
+      nameOf: (type) => this.#types.get(type),
+      log: this.#log,
+      kill: () => {
+        machine.node = undefined
+        this.#sim.kill(id)
+      },
+    })
+    this.#setClocks()
+    if (id === OWN_ID) return
+    machine.node.on('actor:recovered', () => {}) // only the test's own node logs bad news that all peers get
+    this.#listeners.emit('start', this.#machines.indexOf(machine))
+  }
+
+  /** The protocol's wall clock follows that of the actors. */
+  #setClocks(): void {
+    for (const { clock } of this.#sim.peers.values()) clock.jump(this.#time.clock.wall() - clock.wall())
+  }
+
+  #rewire(): Promise<void> {
+    const { network } = this.#sim
+    for (const a of this.#machines)
+      for (const b of this.#machines) {
+        if (a.side === b.side) network.mend(a.id, b.id)
+        else network.cut(a.id, b.id)
+      }
+    network.maintain()
+    return this.#afterFault()
+  }
+
+  async #afterFault(): Promise<void> {
+    await this.#time.during('fault', this.#recovered())
+    this.#time.faulted()
+  }
+
+  async #recovered(): Promise<void> {
+    const sides = () => [...Map.groupBy(this.#machines, ({ side }) => side).values()]
+    const isDone = () => sides().some((side) => isRecovered(side.flatMap(({ node }) => node ?? [])))
+    await ending(this.#time.clock, isDone, RECOVERY_MS, () => this.#closing !== undefined)
+  }
+
+  #running(): readonly PeerNode[] {
+    return this.#machines.flatMap(({ node }) => node ?? [])
+  }
+
+  #machineOf(id: PeerId): Machine {
+    return this.#machines.find((machine) => machine.id === id)!
+  }
+
+  #machineAt(peer: number): Machine {
+    this.#checkOpen()
+    if (this.peers.includes(peer)) return this.#machines[peer]!
+    throw new BadInputError(
+      `there is no peer ${shown(peer)}: give one of the numbers ${this.peers.join(', ')}`,
+    )
+  }
+
+  #nodeOf(peer: number): PeerNode {
+    const { node } = this.#machineAt(peer)
+    if (node !== undefined) return node
+    throw new BadInputError(`peer ${peer} is not running. restart(${peer}) starts it again`)
+  }
+
+  #checkOpen(): void {
+    if (this.#closing !== undefined)
+      throw new MeshUnavailableError('this test mesh is closed: create another', { executed: 'no' })
+  }
+}
+
+function some(peers: readonly number[], method: string): readonly number[] {
+  if (peers.length > 0) return peers
+  throw new BadInputError(`${method} got no peer: give at least one, as in ${method}(mesh.hostOf(cart))`)
+}

@@ -1,0 +1,28 @@
+// Lets the time of a test mesh pass while the test waits for a node, a reference or a stream.
+
+import { types } from 'node:util'
+import { runningCall } from '../../node/api/running-call.ts'
+import type { Need } from './time.ts'
+
+/** Lets time pass until the work is done. */
+export type Wait = (need: Need, work: Promise<unknown>) => Promise<unknown>
+
+/** The same object, whose methods pass their promises through `wait`. `items`: the need of its iterables. */
+export function driven<T extends object>(wait: Wait, object: T, need: Need = 'call', items = need): T {
+  const drive = (result: unknown): unknown => {
+    if (runningCall() !== undefined) return result // what a method waits for is up to whoever waits for the method
+    if (types.isPromise(result)) return wait(need, result)
+    if (!isAsyncIterable(result)) return result
+    return { [Symbol.asyncIterator]: () => driven(wait, result[Symbol.asyncIterator](), items) }
+  }
+  return new Proxy(object, {
+    get(target, name) {
+      const member: unknown = Reflect.get(target, name)
+      if (typeof member !== 'function' || name === 'constructor') return member
+      return (...args: unknown[]) => drive(member.apply(target, args))
+    },
+  })
+}
+
+const isAsyncIterable = (value: unknown): value is AsyncIterable<unknown> =>
+  typeof value === 'object' && value !== null && Symbol.asyncIterator in value

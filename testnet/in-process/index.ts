@@ -1,0 +1,12 @@
+// actor-mesh/test: a whole mesh in the process of a test, with a clock that the test moves (docs/testing.md).
+//
+//   await using mesh = await createTestMesh({ actors: { Trial } })
+//   const trial = mesh.actor(Trial, 'ada')
+//   await trial.begin()                     // sets an alarm for tomorrow
+//   await mesh.crash(mesh.hostOf(trial))
+//   await mesh.advance('1 day')             // the alarm runs on another peer
+
+import '#node-version'
+
+export type { TestMesh, TestMeshOptions, TestMeshPeerOptions } from './api.ts'
+export { createTestMesh } from './create.ts'

@@ -1,0 +1,110 @@
+// Checks what a test gives to its mesh, before anything starts or changes.
+
+import { inspect, types } from 'node:util'
+import { ActorTypes } from '../../node/actors/type/known-types.ts'
+import { checkLabels, checkResources } from '../../node/actors/type/placement.ts'
+import { BadInputError } from '../../node/api/errors.ts'
+import { checkNames } from '../../node/api/option-names.ts'
+import { msOf } from '../duration.ts'
+import type { TestMeshOptions, TestMeshPeerOptions } from './api.ts'
+
+/** As many as the tests with real processes have. */
+const MOST_PEERS = 20
+/** Longer than a request to a local service takes on a busy machine, and shorter than test runners wait for a test. */
+const PATIENCE_MS = 2000
+
+/** The options with their defaults. */
+export interface Settings extends Required<Pick<TestMeshOptions, 'patienceMs' | 'seed' | 'log'>> {
+  readonly peers: readonly TestMeshPeerOptions[]
+  /** Of the test's own node. */
+  readonly own: TestMeshPeerOptions
+  readonly now: number
+}
+
+const OPTIONS: Readonly<Record<keyof TestMeshOptions, true>> = {
+  actors: true,
+  peers: true,
+  now: true,
+  patienceMs: true,
+  seed: true,
+  log: true,
+}
+const PEER_OPTIONS: Readonly<Record<keyof TestMeshPeerOptions, true>> = {
+  actors: true,
+  labels: true,
+  resources: true,
+  host: true,
+  keep: true,
+}
+
+export const shown = (value: unknown): string => inspect(value, { depth: 1, breakLength: Infinity })
+
+function check(isRight: boolean, what: string, value: unknown, wanted: string): void {
+  if (!isRight) throw new BadInputError(`${what} is ${shown(value)}: give ${wanted}`)
+}
+
+const isObject = (value: unknown): boolean => typeof value === 'object' && value !== null
+
+/** Throws BadInputError. */
+export function checkedOptions(options: TestMeshOptions): Settings {
+  check(
+    isObject(options),
+    'the argument of createTestMesh',
+    options,
+    'options, such as { actors: { Counter } }',
+  )
+  checkNames(options, OPTIONS, 'options')
+  const { actors = {}, peers = 3, now = Date.now(), patienceMs = PATIENCE_MS, seed = 1 } = options
+  const { log = (line) => console.error(line) } = options
+  const count = typeof peers === 'number' ? peers : peers?.length
+  const isCount = Number.isInteger(count) && count >= 1 && count <= MOST_PEERS
+  check(
+    isCount && typeof peers !== 'string',
+    'peers',
+    peers,
+    `a number from 1 to ${MOST_PEERS}, or a list of options`,
+  )
+  const at = types.isDate(now) ? now.getTime() : now
+  check(Number.isFinite(at) && at > 0, 'now', now, 'a Date, or milliseconds since 1970')
+  check(
+    typeof patienceMs === 'number' && patienceMs >= 0,
+    'patienceMs',
+    patienceMs,
+    'a number of milliseconds',
+  )
+  check(Number.isInteger(seed), 'seed', seed, 'a whole number')
+  check(typeof log === 'function', 'log', log, 'a function that takes a line of text')
+  const given = typeof peers === 'number' ? Array.from({ length: peers }, () => ({})) : peers
+  checkPeerOptions({ actors }, 'options')
+  for (const [index, peer] of given.entries()) checkPeerOptions(peer, `peers[${index}]`)
+  const all = given.map((peer) => ({ actors, ...peer }))
+  return { peers: all, own: { actors, host: false, keep: false }, now: at, patienceMs, seed, log }
+}
+
+/** Throws BadInputError. */
+export function checkPeerOptions(options: TestMeshPeerOptions, where: string): void {
+  check(isObject(options), where, options, 'the options of a peer, such as { actors: { Counter } }')
+  checkNames(options, PEER_OPTIONS, where)
+  const { actors = {}, labels = {}, resources = {} } = options
+  check(
+    isObject(actors),
+    `${where}.actors`,
+    actors,
+    'classes by the names of their types, such as { Counter }',
+  )
+  new ActorTypes(actors, [], { nameOf: () => undefined })
+  checkLabels(labels, `${where}.labels`)
+  checkResources(resources, `${where}.resources`)
+}
+
+/** Milliseconds. Throws BadInputError. */
+export function durationOf(duration: number | string): number {
+  const ms = typeof duration === 'string' ? msOf(duration) : duration
+  check(
+    Number.isFinite(ms) && ms >= 0,
+    'the duration',
+    duration,
+    "milliseconds, or a text such as '90s' or '30 days'",
+  )
+  return ms
+}

@@ -1,0 +1,142 @@
+// One start of a peer of a test mesh: the real actor runtime on a simulated peer, as a MeshNode.
+
+import type { ActorKey } from '../../mesh/ids.ts'
+import { Runtime } from '../../node/actors/runtime.ts'
+import type { ActorClass, ActorClasses, DeactivateReason } from '../../node/api/actor.ts'
+import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
+import type { KeyValueStore } from '../../node/api/kv.ts'
+import type { MeshNode } from '../../node/api/node.ts'
+import { BaseNode } from '../../node/base/base-node.ts'
+import { ActorView } from '../../node/measure/actor-view.ts'
+import { inFull } from '../../node/measure/lasting-troubles.ts'
+import { meshTroubles } from '../../node/measure/mesh-troubles.ts'
+import { PeerQuestions } from '../../node/measure/peer-questions.ts'
+import { NodeEventSource } from '../../node/node-events.ts'
+import { actorStatusOf, peerRef } from '../../node/node-status.ts'
+import type { LogLine } from '../../node/printable.ts'
+import { beginDates } from './actor-date.ts'
+import { driven, type Wait } from './driven.ts'
+import type { SimPeer } from './mesh.ts'
+import { executorFor } from './runs.ts'
+import type { MeshTime } from './time.ts'
+
+export interface PeerNodeInit {
+  readonly name: string
+  readonly peer: SimPeer
+  readonly actors: ActorClasses
+  readonly time: MeshTime
+  readonly nameOf: (type: ActorClass) => string | undefined
+  readonly log: (line: LogLine) => void
+  /** Ends the simulated process. Called once. */
+  readonly kill: () => void
+}
+
+const missing = (method: string) => (): Promise<never> =>
+  Promise.reject(
+    new BadInputError(
+      `${method} needs real peers, and a test mesh has none. Use createNode, or createTestnet from actor-mesh/testnet`,
+    ),
+  )
+
+export class PeerNode extends BaseNode implements MeshNode {
+  readonly dataDir = ''
+  readonly dashboard = undefined
+  readonly peer: SimPeer
+  readonly runtime: Runtime
+  readonly events: NodeEventSource
+  readonly forApp: MeshNode
+  readonly #kv: KeyValueStore
+  #kill: (() => void) | undefined
+
+  constructor({ name, peer, actors, time, nameOf, log, kill }: PeerNodeInit) {
+    const { driver, store, clock } = peer
+    const warn = (fields: object, msg: string): void => log({ ...fields, msg })
+    const events = new NodeEventSource(peer.id, (other) => peerRef(driver, other), warn)
+    events.on('fenced', () => {}) // the test has made the fault, and needs no warning
+    // The disk of an ended process answers nothing, so whatever waits for it would keep the clock running for ever.
+    const gone = Promise.withResolvers<never>()
+    gone.promise.catch(() => {}) // perhaps nobody waits
+    const wait: Wait = (need, work) => time.during(need, Promise.race([work, gone.promise]))
+    const statusOf = (actor: ActorKey) => actorStatusOf(driver, runtime, actor)
+    const runtime: Runtime = new Runtime({
+      mesh: driver,
+      store,
+      clock: time.clock,
+      types: actors,
+      logger: { info: () => {}, warn },
+      events: events.ofActors,
+      statusOf,
+      harness: {
+        executor: (init) => executorFor(init, time),
+        invoke: (invoke) => driven(wait, invoke),
+        nameOf,
+      },
+    })
+    driver.onRegistry((state) => events.registry(state))
+    const startedAt = clock.now()
+    super({
+      name,
+      startedAt,
+      driver,
+      runtime,
+      events,
+      network: { missing: () => new Map() },
+      warnings: {
+        get full() {
+          return meshTroubles(driver, clock.now() - startedAt).map(inFull)
+        },
+      },
+      actorView: new ActorView({
+        driver,
+        runtime,
+        questions: new PeerQuestions(driver, time.clock),
+        statusOf,
+      }),
+    })
+    this.peer = peer
+    this.runtime = runtime
+    this.events = events
+    this.#kv = driven(wait, runtime.kv, 'call', 'watch')
+    this.forApp = driven(wait, this)
+    this.#kill = () => {
+      kill()
+      // In a later turn, so that the runtime's own errors come first: they say whether a call may have run.
+      time.clock.setTimer(0, () => gone.reject(new MeshUnavailableError('this node was closed')))
+      time.busy()
+    }
+    beginDates(time, runtime.kv)
+  }
+
+  override get kv(): KeyValueStore {
+    return this.#kv
+  }
+
+  readonly figures = missing('figures')
+  readonly invite = missing('invite')
+  readonly invites = (): readonly never[] => []
+  readonly withdrawInvite = missing('withdrawInvite')
+  readonly rotateSecret = missing('rotateSecret')
+  readonly expel = missing('expel')
+  readonly backup = missing('backup')
+  readonly backupPeer = missing('backupPeer')
+  readonly restoreActor = missing('restoreActor')
+  readonly rescue = missing('rescue')
+  readonly recover = missing('recover')
+
+  crash(): void {
+    this.#stop()
+    void this.close()
+  }
+
+  protected override async end(reason: DeactivateReason): Promise<void> {
+    await this.runtime.finish(reason)
+    this.#stop()
+  }
+
+  /** The process ends first, so that nothing more leaves it. */
+  #stop(): void {
+    this.#kill?.()
+    this.#kill = undefined
+    this.runtime.close()
+  }
+}

@@ -1,0 +1,32 @@
+// Whether a test mesh has done all that it can after a fault.
+
+import { live } from '../../node/measure/mesh-troubles.ts'
+import { copiesOf } from '../view.ts'
+import type { PeerNode } from './peer-node.ts'
+
+/** These peers, which reach each other and nobody else, are the whole mesh in each one's view, and have nothing to move or copy. */
+export function isRecovered(side: readonly PeerNode[]): boolean {
+  const drivers = side.map(({ peer }) => peer.driver)
+  const boots = String(drivers.map(({ boot }) => boot).sort())
+  const head = drivers.find(({ isHead }) => isHead)
+  const areAll = (some: readonly { readonly boot: string }[]): boolean =>
+    String(some.map(({ boot }) => boot).sort()) === boots
+  const agrees = drivers.every(
+    (driver) =>
+      driver.head() === head?.self &&
+      driver.registrySafe &&
+      areAll(live(driver)) &&
+      areAll([...(driver.registry?.boots.values() ?? [])].filter(({ status }) => status === 'live')),
+  )
+  return head !== undefined && agrees && head.recoveries().size === 0 && side.every(hasPlacedAll)
+}
+
+/** Actors that wait are left out: they have no home that fits them, or do not start, and time does not change that. */
+function hasPlacedAll(node: PeerNode): boolean {
+  const members = node.members()
+  const able = members.filter(({ keep, liveness }) => keep && liveness === 'alive').length
+  return node.actors().every((actor) => {
+    if (actor.status === 'running') return copiesOf(actor, members) >= Math.min(actor.keepersWanted, able)
+    return actor.status !== 'moving' && actor.status !== 'stopping'
+  })
+}

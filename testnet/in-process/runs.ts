@@ -1,0 +1,85 @@
+// Knows which methods of a test mesh are running, and whether they wait for the mesh or for something outside of it.
+
+import type { GeneratorRun, Invocation, Outcome } from '../../node/actors/execute/executor.ts'
+import { LocalExecutor, type LocalExecutorInit } from '../../node/actors/execute/local-executor.ts'
+import { isReserved } from '../../node/actors/type/reserved.ts'
+
+/** A method or hook that has not returned, or a generator that is making its next item. */
+export interface Run {
+  readonly work: Invocation
+  /** On the clock of {@link realMs}. */
+  readonly since: number
+}
+
+/** Fake timers replace `performance` and `process.hrtime`, but not this. */
+export const realMs = (): number => process.uptime() * 1000
+
+/** Where an executor reports. */
+export interface Runs {
+  readonly running: Set<Run>
+  /** Generators that have begun and not ended. */
+  readonly streams: Set<GeneratorRun>
+  /** Code of an actor is about to run, or has run. */
+  stirred(): void
+}
+
+export function waitsOutside({ work }: Run): boolean {
+  const { waits } = work.scope
+  return waits?.calls !== undefined && waits.actors.length === 0
+}
+
+/** The mesh's own actors wait for nothing but its clock. */
+export const executorFor = (init: LocalExecutorInit, runs: Runs): LocalExecutor =>
+  isReserved(init.info.name) ? new LocalExecutor(init) : new ReportingExecutor(init, runs)
+
+class ReportingExecutor extends LocalExecutor {
+  readonly #runs: Runs
+  /** Each takes one report back. */
+  readonly #open = new Set<() => void>()
+
+  constructor(init: LocalExecutorInit, runs: Runs) {
+    runs.stirred()
+    super(init)
+    this.#runs = runs
+  }
+
+  override run(work: Invocation): Outcome | Promise<Outcome> {
+    this.#runs.stirred()
+    const outcome = super.run(work)
+    return outcome instanceof Promise ? this.#during(work, outcome) : outcome
+  }
+
+  override stream(work: Invocation): GeneratorRun {
+    const stream = super.stream(work)
+    const ended = this.#report(this.#runs.streams, stream)
+    return {
+      next: async () => {
+        this.#runs.stirred()
+        const step = await this.#during(work, stream.next())
+        if (step.item === undefined) ended()
+        return step
+      },
+      end: () => this.#during(work, stream.end()).finally(ended),
+    }
+  }
+
+  /** The methods of a crashed peer continue in this process, but nobody waits for them. */
+  override end(): void {
+    super.end()
+    for (const takeBack of this.#open) takeBack()
+  }
+
+  #during<T>(work: Invocation, result: Promise<T>): Promise<T> {
+    return result.finally(this.#report(this.#runs.running, { work, since: realMs() }))
+  }
+
+  #report<T>(among: Set<T>, what: T): () => void {
+    const takeBack = (): void => {
+      among.delete(what)
+      if (this.#open.delete(takeBack)) this.#runs.stirred()
+    }
+    among.add(what)
+    this.#open.add(takeBack)
+    return takeBack
+  }
+}

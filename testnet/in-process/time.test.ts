@@ -1,0 +1,275 @@
+// The clock of a test mesh, as the test of an app meets it.
+
+import { execFile } from 'node:child_process'
+import { readFile } from 'node:fs/promises'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { promisify } from 'node:util'
+import { afterEach, expect, test, vi } from 'vitest'
+import { Actor } from '../../node/api/actor.ts'
+import { createTestMesh } from './index.ts'
+
+const HOUR = 3600_000
+const DAY = 24 * HOUR
+const START = Date.UTC(2040, 0, 1)
+
+/** What the method `wait` awaits. */
+let outside: () => Promise<unknown> = async () => {}
+afterEach(() => {
+  vi.useRealTimers()
+  outside = async () => {}
+})
+
+class Diary extends Actor<{ born: Date; lines: [string, number][]; loads: number }> {
+  override state = { born: new Date(), lines: [] as [string, number][], loads: 0 }
+  protected override onActivate() {
+    this.state.loads++
+  }
+  note(text: string) {
+    this.state.lines.push([text, Date.now()])
+  }
+  at(when: number, text: string) {
+    this.schedule.at(when, this.note, text)
+  }
+  every(ms: number, text: string) {
+    this.schedule.every(ms, this.note, text)
+  }
+  chain(left: number) {
+    this.note(`chain ${left}`)
+    if (left > 0) this.schedule.at(new Date(Date.now() + 7 * HOUR), this.chain, left - 1)
+  }
+  async wait(text: string) {
+    await outside()
+    this.note(text)
+  }
+  async ask(other: string) {
+    await outside()
+    await this.context.actor(Diary, other).wait('asked')
+  }
+  askIn(ms: number, other: string) {
+    this.schedule.after(ms, this.ask, other)
+  }
+  bounce() {
+    this.schedule.after(20, this.bounce)
+  }
+  failIn(ms: number) {
+    this.schedule.after(ms, this.fail)
+  }
+  fail() {
+    throw new Error('no luck')
+  }
+  reborn(date = new Date()) {
+    this.state.born = date
+  }
+  read() {
+    return this.state
+  }
+  texts() {
+    return this.state.lines.map(([text]) => text)
+  }
+  async *count(to: number) {
+    for (let n = 0; n < to; n++) yield n
+  }
+}
+const actors = { Diary }
+const never = (): Promise<never> => new Promise(() => {})
+
+test('time V4: alarms of several actors run at their times: single ones, repeating ones, and those that alarms set', async () => {
+  await using mesh = await createTestMesh({ actors, now: START })
+  const [a, b] = [mesh.actor(Diary, 'a'), mesh.actor(Diary, 'b')]
+  await a.at(START + 29 * DAY, 'late')
+  await a.at(START + 5000, 'early')
+  await a.at(START + 31 * DAY, 'too late')
+  await b.chain(0)
+  const since = mesh.now
+  await b.chain(3)
+  await b.every(10 * DAY, 'again')
+  await mesh.crash(mesh.hostOf(a))
+  await mesh.advance('30 days')
+  const seconds = (ms: number) => Math.round(ms / 1000) * 1000
+  expect((await a.read()).lines.map(([text, at]) => [text, seconds(at - START)])).toEqual([
+    ['early', 5000],
+    ['late', 29 * DAY],
+  ])
+  expect((await b.read()).lines.slice(1).map(([, at]) => seconds(at - since))).toEqual([
+    ...[0, 7, 14, 21].map((hours) => hours * HOUR),
+    ...[10, 20, 30].map((days) => days * DAY),
+  ])
+})
+
+test('an alarm does not run early, and the clock moves exactly as far as it is told', async () => {
+  await using mesh = await createTestMesh({ actors })
+  const diary = mesh.actor(Diary, 'a')
+  const due = mesh.now + DAY
+  await diary.at(due, 'due')
+  await mesh.advance(due - mesh.now - 1000)
+  expect(mesh.now).toBe(due - 1000)
+  await mesh.advance(980)
+  expect(await diary.texts()).toEqual([])
+  await mesh.advance(due - mesh.now)
+  expect((await diary.read()).lines.map(([, at]) => at - due)).toEqual([expect.closeTo(0, -1)])
+})
+
+test('time V3: years pass without a failover, and with few messages; idle actors are passivated meanwhile', async () => {
+  await using mesh = await createTestMesh({ actors })
+  const events: string[] = []
+  for (const event of ['peer:lost', 'head:changed', 'fenced', 'actor:recovered', 'actor:passivated'] as const)
+    mesh.on(event, () => events.push(event))
+  const diary = mesh.actor(Diary, 'a')
+  await diary.at(mesh.now + 3000 * DAY, 'at last')
+  const sent = () => mesh.peer(0).status().messages.sent
+  const before = sent()
+  await mesh.advance('2999 days')
+  expect(events).toEqual(['actor:passivated'])
+  expect(sent() - before).toBeLessThan(100)
+  await mesh.advance('1 day')
+  expect(await diary.read()).toMatchObject({ loads: 2, lines: [['at last', expect.any(Number)]] })
+})
+
+test('time V1: the clock stands still while the test does something else', async () => {
+  await using mesh = await createTestMesh({ actors })
+  await mesh.actor(Diary, 'a').note('first')
+  await mesh.settle()
+  const before = mesh.now
+  await sleep(60)
+  expect(mesh.now).toBe(before)
+})
+
+test('actors see the time of their own mesh, also in constructors; the test sees the real one', async () => {
+  const RealDate = Date
+  {
+    await using one = await createTestMesh({ actors, now: new Date(START) })
+    await using two = await createTestMesh({ actors, now: START + 1000 * DAY })
+    await Promise.all([one.advance('1 day'), two.advance('2 days')])
+    outside = () => sleep(2)
+    const diaries = [one, two].map((mesh) => mesh.actor(Diary, 'a'))
+    await Promise.all(diaries.map((diary) => diary.wait('now')))
+    const days = (at: number) => Math.round((at - START) / DAY)
+    const states = await Promise.all(diaries.map((diary) => diary.read()))
+    expect(states.map(({ born, lines }) => [days(born.getTime()), days(lines[0]![1])])).toEqual([
+      [1, 1],
+      [1002, 1002],
+    ])
+    expect(states[0]!.born).toBeInstanceOf(RealDate)
+    expect(Math.abs(Date.now() - RealDate.now())).toBeLessThan(1000)
+    expect(Math.abs(Number(new Date(new Date())) - RealDate.now())).toBeLessThan(1000)
+  }
+  expect(Date).toBe(RealDate)
+})
+
+test.each(['before', 'after'])(
+  'fake timers that begin %s the mesh neither stop it nor move it',
+  async (when) => {
+    if (when === 'before') vi.useFakeTimers({ now: START })
+    await using mesh = await createTestMesh({ actors, ...(when === 'after' && { now: START }) })
+    if (when === 'after') vi.useFakeTimers({ now: START })
+    const diary = mesh.actor(Diary, 'a')
+    await diary.at(START + DAY, 'due')
+    await diary.reborn(new Date())
+    expect((await diary.read()).born.getTime()).toBe(START)
+    vi.advanceTimersByTime(2 * DAY)
+    expect(await diary.texts()).toEqual([])
+    await mesh.crash(mesh.hostOf(diary))
+    await mesh.advance('1 day')
+    await diary.reborn()
+    expect(await diary.texts()).toEqual(['due'])
+    expect((await diary.read()).born.toISOString()).toMatch(/^2040-01-02T00:00/)
+    expect(Date.now()).toBe(START + 2 * DAY)
+    expect(vi.getTimerCount()).toBe(0)
+
+    // A timer in an actor is a fake one, too.
+    outside = () => new Promise((resolve) => setTimeout(resolve, 5000))
+    const waiting = diary.wait('slept')
+    await vi.waitFor(() => expect(vi.getTimerCount()).toBe(1), { interval: 5 })
+    vi.advanceTimersByTime(5000)
+    await waiting
+  },
+)
+
+test('time V2: methods that await files and real timers get no time-outs, also in nested calls and alarms', async () => {
+  await using mesh = await createTestMesh({ actors })
+  outside = () => Promise.all([sleep(40), readFile(import.meta.filename)])
+  const before = { mesh: mesh.now, real: performance.now() }
+  await mesh.actor(Diary, 'a').ask('b')
+  expect(mesh.now - before.mesh).toBeLessThan(performance.now() - before.real + 100)
+  await mesh.actor(Diary, 'a').askIn(HOUR, 'b')
+  await mesh.advance('1 day')
+  const { lines } = await mesh.actor(Diary, 'b').read()
+  expect(lines.map(([, at]) => Math.round((at - before.mesh) / 60_000))).toEqual([0, 60])
+})
+
+test('a method that never returns: its call times out in real time, or by advance, which says what it leaves behind', async () => {
+  const log: string[] = []
+  await using mesh = await createTestMesh({ actors, patienceMs: 20, log: (line) => log.push(line) })
+  outside = never
+  const short = mesh.actor(Diary, 'a').with({ timeoutMs: 50 }).wait('never')
+  await expect(short).rejects.toMatchObject({ code: 'CALL_TIMEOUT' })
+  const long = mesh
+    .actor(Diary, 'b')
+    .wait('never')
+    .catch((error: unknown) => error)
+  await mesh.advance('1 minute')
+  expect(await long).toMatchObject({ code: 'CALL_TIMEOUT' })
+  expect(log).toEqual([expect.stringMatching(/^actor-mesh: Diary\/b: wait has waited 20 ms .* patienceMs$/)])
+})
+
+test('a failing alarm is retried after its pauses, and reported', async () => {
+  const log: string[] = []
+  await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })
+  await mesh.actor(Diary, 'a').failIn(DAY)
+  const due = mesh.now + DAY
+  const seconds: number[] = []
+  mesh.on('alarm:failed', () => seconds.push(Math.round((mesh.now - due) / 1000)))
+  await mesh.advance('2 days')
+  expect(seconds).toEqual([0, 1, 5, 21, 85])
+  expect(log[0]).toMatch(/Diary\/a: the method of an alarm failed: no luck/)
+})
+
+test('an open stream and a watch continue after a long time', async () => {
+  await using mesh = await createTestMesh({ actors })
+  const seen: unknown[] = []
+  const watching = (async () => {
+    for await (const change of mesh.kv.watch('key')) if (seen.push(change.kind) === 2) return
+  })()
+  await mesh.kv.put('key', 1)
+  let sum = 0
+  for await (const n of mesh.actor(Diary, 'a').count(200)) {
+    if (n === 3) await mesh.advance('10 minutes')
+    sum += n
+  }
+  expect(sum).toBe(19_900)
+  await mesh.advance('30 days')
+  await mesh.kv.delete('key')
+  await watching
+  expect(seen).toEqual(['put', 'delete'])
+})
+
+test('an actor that is busy for ever does not keep advance and close from ending', async () => {
+  await using mesh = await createTestMesh({ actors })
+  await mesh.actor(Diary, 'a').bounce()
+  const before = mesh.now
+  await mesh.advance(10)
+  expect(mesh.now - before).toBeLessThan(2000)
+})
+
+test('a program loads neither libp2p nor hypercore, and ends by itself, with or without close', async () => {
+  const url = (path: string) => JSON.stringify(new URL(path, import.meta.url).href)
+  const program = `
+    import { registerHooks } from 'node:module'
+    const heavy = new Set()
+    registerHooks({ resolve(name, context, next) {
+      if (/libp2p|hypercore|corestore|rocksdb|sodium|pino/.test(name)) heavy.add(name)
+      return next(name, context)
+    } })
+    const { createTestMesh } = await import(${url('./index.ts')})
+    const { Actor } = await import(${url('../../node/api/actor.ts')})
+    class Clock extends Actor { begin() { this.schedule.every(1000, 'tick') } tick() {} }
+    const meshes = [await createTestMesh({ actors: { Clock } }), await createTestMesh({ actors: { Clock } })]
+    for (const mesh of meshes) await mesh.actor(Clock, 'a').begin()
+    await meshes[0].settle()
+    await meshes[1].close()
+    await new Promise(setImmediate).then(() => new Promise(setImmediate))
+    console.log([...heavy], process.getActiveResourcesInfo().filter((name) => /Timeout|Immediate/.test(name)))`
+  const args = ['--input-type=module', '-e', program]
+  const options = { env: { ...process.env, NODE_OPTIONS: '' }, timeout: 50_000 }
+  expect((await promisify(execFile)(process.execPath, args, options)).stdout).toBe('[] []\n')
+})

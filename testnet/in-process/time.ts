@@ -1,0 +1,229 @@
+// The time of a test mesh. It has two virtual clocks: that of the protocol, the network and the disks, and that of the
+// actors. Each turn of the event loop runs one event of either.
+//
+//  V1 Time passes only while somebody waits for the mesh, or the mesh is busy. Otherwise no real timer is set.
+//  V2 While a method waits for something outside the mesh, time passes no faster than real time, so the method meets no
+//     time-out that it would not meet on a real peer.
+//  V3 Only the actors' clock leaps. The protocol misses no heartbeat, so a leap makes no peer look lost.
+//  V4 A leap begins when the mesh is quiet, and ends at the next alarm at the latest. Other timers of the actors' clock
+//     fire late, by at most half of the time since an actor last ran: the many that only poll would take too long.
+
+import * as timers from 'node:timers'
+import { defaultMeshSettings } from '../../mesh/settings.ts'
+import type { GeneratorRun } from '../../node/actors/execute/executor.ts'
+import { STREAM_SILENT_MS } from '../../node/actors/messages/stream-limits.ts'
+import { outside } from '../../node/api/running-call.ts'
+import type { Clock } from '../../node/ports.ts'
+import { acts } from './actor-date.ts'
+import { VirtualClock } from './clock.ts'
+import { type Run, type Runs, realMs, waitsOutside } from './runs.ts'
+
+/** Taken now, because fake timers may replace them later. */
+const { setImmediate, setTimeout, clearTimeout } = timers
+
+/** The longest time that a message or a write takes: enough for a loop of calls to move the clock, too little for a test to see. */
+export const IN_FLIGHT_MS = 0.2
+/** The mesh is busy for this long after a call, a write or a method: the next step may wait for a tick. */
+const BUSY_MS = defaultMeshSettings.tickMs + 5
+/** The clock does not leap for this long after a fault, so that the head can replace keepers and move actors. */
+const AFTER_FAULT_MS = 5000
+/** Actors may keep each other busy for ever. `advance` ends at most this long after its time. */
+const LAST_WORK_MS = 1000
+/** More than the rounding error of the wall clock, so that an alarm at the very end of `advance` comes before that. */
+const ROUNDING_MS = 0.001
+/** A longer stall of this process, as at a breakpoint, does not count as time. */
+const LONGEST_PAUSE_MS = 50
+
+/**
+ * Why somebody waits, which decides how long a method can slow the time down (V2).
+ *
+ * - `call`: until the method's own time is over.
+ * - `patient`: for `patienceMs`.
+ * - `fault`: only hooks, for `patienceMs`. Tests hold methods back in order to make faults in the middle of them.
+ * - `watch`: for a change that may never come, so time is real time.
+ */
+export type Need = 'call' | 'patient' | 'fault' | 'watch'
+
+export interface TimeInit {
+  readonly protocol: VirtualClock
+  /** Wall-clock milliseconds. */
+  readonly startAt: number
+  readonly patienceMs: number
+  readonly nextAlarmAt: () => number
+  readonly leapt: () => void
+  /** Called once for a method that `advance` does not wait for any more. */
+  readonly leftBehind: (run: Run) => void
+}
+
+interface Advance {
+  /** On the actors' clock. */
+  readonly end: number
+  readonly resolve: () => void
+}
+
+type Pump =
+  | { readonly kind: 'resting' | 'turning' }
+  | { readonly kind: 'pausing'; readonly timer: NodeJS.Timeout; readonly since: number }
+
+export class MeshTime implements Runs {
+  readonly running = new Set<Run>()
+  readonly streams = new Set<GeneratorRun>()
+  readonly #init: TimeInit
+  readonly #protocol: VirtualClock
+  readonly #actors = new VirtualClock()
+  readonly #needs: Record<Need, number> = { call: 0, patient: 0, fault: 0, watch: 0 }
+  /** The earliest first. */
+  readonly #advances: Advance[] = []
+  readonly #leftBehind = new WeakSet<Run>()
+  #pump: Pump = { kind: 'resting' }
+  /** Both on the protocol's clock. */
+  #busyUntil = 0
+  #calmAt = 0
+  /** On the actors' clock. */
+  #ranAt = 0
+  /** Real time that has passed and that the clocks have not used yet (V2). */
+  #creditMs = 0
+
+  /** For the actor runtimes. */
+  readonly clock: Clock = {
+    now: () => this.#actors.now,
+    wall: () => this.#init.startAt + this.#actors.now,
+    setTimer: (delayMs, callback) => this.#actors.set(delayMs, callback),
+  }
+
+  constructor(init: TimeInit) {
+    this.#init = init
+    this.#protocol = init.protocol
+  }
+
+  get now(): number {
+    return Math.floor(this.clock.wall())
+  }
+
+  busy(): void {
+    this.#busyUntil = this.#protocol.now + BUSY_MS
+    this.#wake()
+  }
+
+  stirred(): void {
+    acts(this)
+    this.#ranAt = this.#actors.now
+    this.busy()
+  }
+
+  faulted(): void {
+    this.#calmAt = this.#protocol.now + AFTER_FAULT_MS
+  }
+
+  /** Lets time pass until the work is done. */
+  async during<T>(need: Need, work: Promise<T>): Promise<T> {
+    this.#needs[need]++
+    if (need === 'call') this.busy()
+    else this.#wake()
+    try {
+      return await work
+    } finally {
+      this.#needs[need]--
+    }
+  }
+
+  advance(ms: number): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>()
+    this.#actors.set(ms + ROUNDING_MS, () => {}) // the clock stops there
+    this.#advances.push({ end: this.#actors.now + (ms + ROUNDING_MS), resolve })
+    this.#advances.sort((a, b) => a.end - b.end)
+    return this.during('patient', promise)
+  }
+
+  /** Resolves when nobody waits for the mesh any more, and no real timer is left. */
+  async ended(): Promise<void> {
+    while (this.#pump.kind !== 'resting') await new Promise((resolve) => setImmediate(resolve))
+  }
+
+  #wake(): void {
+    const pump = this.#pump
+    if (pump.kind === 'turning') return
+    if (pump.kind === 'pausing') {
+      clearTimeout(pump.timer)
+      this.#creditMs += Math.min(realMs() - pump.since, LONGEST_PAUSE_MS)
+    }
+    this.#pump = { kind: 'turning' }
+    outside(() => setImmediate(this.#turn))
+  }
+
+  readonly #turn = (): void => {
+    const inMs = Math.min(this.#protocol.nextInMs, this.#actors.nextInMs)
+    const isInFlight = inMs === 0 || this.#protocol.nextInMs <= IN_FLIGHT_MS
+    const isBusy = isInFlight || this.#protocol.now + inMs <= this.#busyUntil
+    if (!isBusy) this.#busyUntil = 0 // a leap may bring a timer into the rest of that time
+    const { call, patient, fault, watch } = this.#needs
+    const isWanted = isBusy || call + patient + fault > 0
+    if (!isWanted && watch === 0) {
+      this.#pump = { kind: 'resting' } // V1
+      return
+    }
+    const isSlow = !isWanted || this.#isHeld()
+    if (isSlow && inMs > this.#creditMs) {
+      const timer = setTimeout(() => this.#wake(), Math.min(inMs - this.#creditMs, LONGEST_PAUSE_MS)) // V2
+      this.#pump = { kind: 'pausing', timer, since: realMs() }
+      return
+    }
+    this.#creditMs = isSlow ? this.#creditMs - inMs : 1
+    setImmediate(this.#turn) // comes first, because the event may throw
+    acts(this)
+    if (isSlow || !this.#hurry(isBusy)) this.#step(inMs)
+  }
+
+  #step(inMs: number): void {
+    if (this.#protocol.nextInMs === inMs) {
+      this.#actors.skip(inMs)
+      this.#protocol.step()
+    } else {
+      this.#protocol.skip(inMs)
+      this.#stepActors(inMs)
+    }
+  }
+
+  #stepActors(afterMs: number): void {
+    this.#actors.skip(afterMs)
+    // An actor that is woken for its alarm may have to be loaded first, and no leap must come in between (V4).
+    if (this.#alarmInMs <= ROUNDING_MS) this.stirred()
+    this.#actors.step()
+  }
+
+  get #alarmInMs(): number {
+    return this.#init.nextAlarmAt() - this.clock.wall()
+  }
+
+  /** Ends the first `advance`, or leaps towards its end. False if neither is possible now. */
+  #hurry(isBusy: boolean): boolean {
+    const [advance] = this.#advances
+    if (advance === undefined) return false
+    const leftMs = advance.end - this.#actors.now
+    if (leftMs <= (isBusy ? -LAST_WORK_MS : 0)) {
+      this.#advances.shift()
+      advance.resolve()
+      return true
+    }
+    if (isBusy || this.#needs.fault > 0 || this.#protocol.now < this.#calmAt) return false
+    // The host of a generator has to hear from its caller again and again.
+    const mostMs = this.streams.size > 0 ? STREAM_SILENT_MS / 3 : leftMs
+    const strideMs = Math.min(leftMs, mostMs, this.#alarmInMs, (this.#actors.now - this.#ranAt) / 2) // V4
+    this.#stepActors(Math.max(strideMs, this.#actors.nextInMs)) // V3
+    this.#init.leapt()
+    return true
+  }
+
+  #isHeld(): boolean {
+    const { fault, patient } = this.#needs
+    for (const run of this.running) {
+      const isGivenUp = run.work.scope.deadline - this.#actors.now < 1 // its caller's clock began a little earlier
+      if (isGivenUp || !waitsOutside(run)) continue
+      if (fault > 0 && run.work.kind !== 'hook') continue
+      if (fault + patient === 0 || realMs() - run.since < this.#init.patienceMs) return true
+      if (!this.#leftBehind.has(run)) this.#init.leftBehind(run)
+      this.#leftBehind.add(run)
+    }
+    return false
+  }
+}
