@@ -1,24 +1,21 @@
 // A copy of the sources in its own directory, to which one patch at a time is applied.
 
 import { spawn } from 'node:child_process'
-import { cpSync, mkdtempSync, readFileSync, realpathSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { applyHunk, type Hunk } from './mutant.ts'
 
-const COPIED = [
-  'bin',
-  'mesh',
-  'checkpoint',
-  'node',
-  'testnet',
-  'sim',
-  'test',
-  'package.json',
-  'package-lock.json',
-  'tsconfig.json',
-]
-const CONFIG = 'vitest.config.ts'
+const NOT_COPIED = /^(\..*|node_modules|dist)$/
 
 export interface Ended {
   /** Null if the process was ended after its time limit. */
@@ -32,7 +29,7 @@ export class Sandbox {
 
   constructor(project: string) {
     this.root = mkdtempSync(join(realpathSync(tmpdir()), 'mesh-mutants-'))
-    for (const name of [...COPIED, CONFIG])
+    for (const name of readdirSync(project).filter((name) => !NOT_COPIED.test(name)))
       cpSync(join(project, name), join(this.root, name), { recursive: true })
     symlinkSync(realpathSync(join(project, 'node_modules')), join(this.root, 'node_modules'))
   }
