@@ -5,8 +5,11 @@ import { expect, onTestFinished, test } from 'vitest'
 import { peerId } from '../../mesh/ids.ts'
 import { NO_ACCESS } from '../../mesh/registry/state.ts'
 import type { Access } from '../../mesh/registry/types.ts'
+import type { MeshDriver } from '../driver/driver.ts'
+import type { LibP2pNetwork } from '../transport/network.ts'
 import { idOfSecret, secretOfInvite } from '../transport/secret.ts'
 import { Credentials } from './credentials.ts'
+import { Doorkeeper } from './doorkeeper.ts'
 
 const [first, second, third] = [1, 2, 3].map((n) => new Uint8Array(32).fill(n)) as [
   Uint8Array,
@@ -65,6 +68,23 @@ test('an invite counts until the secret is there from which it comes', async () 
   expect([credentials.present, credentials.invite?.id]).toEqual([undefined, 'id'])
   credentials.receive([second, first])
   expect([credentials.present, credentials.invite]).toEqual([second, undefined])
+})
+
+test('doorkeeper D3: a new peer that reads the registry from its beginning never takes the expelled one for a member', async () => {
+  const self = peerId('new')
+  let read: (state: ReturnType<typeof table>) => void = () => expect.unreachable()
+  const onRegistry = (listener: typeof read) => {
+    read = listener
+  }
+  const driver = { self, admitted: false, onRegistry, onService() {}, onWay() {} }
+  const doorkeeper = new Doorkeeper(await onDisk().open(), driver as unknown as MeshDriver)
+  doorkeeper.start({} as LibP2pNetwork)
+  onTestFinished(() => doorkeeper.stop())
+  read(table({ known: [{ peer: gone, name: '' }] }))
+  expect(doorkeeper.standing(gone)).toBe('stranger')
+  driver.admitted = true
+  read(table({ known: [{ peer: self, name: '' }], expelled: [{ peer: gone, name: '', at: 0 }] }))
+  expect([doorkeeper.standing(self), doorkeeper.standing(gone)]).toEqual(['member', 'expelled'])
 })
 
 test('a damaged list is refused with what to do, and without its content', async () => {

@@ -282,15 +282,6 @@ describe('an expulsion', () => {
       expect(readFileSync(join(parentPath, name)).includes(present), name).toBe(false)
   })
 
-  test('doorkeeper D3: a new peer that reads a long registry does not meet the expelled one', async () => {
-    const a = await start({ settings: { catchUpBytes: 1 } })
-    const x = await start({ name: 'x', invite: await a.invite(), ...guest })
-    for (let n = 0; n < 600; n++) await a.createActor(Counter, `${n}`)
-    const lurking = await expelAndLurk(a, x)
-    await start({ invite: await a.invite() })
-    expect(lurking.of('connected')).toEqual([])
-  })
-
   test('holds for a peer that is restored from a later backup, or has lost its list of members', async () => {
     const [a, b] = await meshOf('a', 'b')
     const x = await start({ name: 'x', invite: await a.invite(), ...guest })
