@@ -23,7 +23,12 @@ const EXIT_GRACE_MS = 1_000
 const realServices: Services = {
   // Loaded only by the command that needs it, so that the others stay fast.
   createNode: async (options) => (await import('../node/create-node.ts')).createNode(options),
-  control: (dataDir) => new ControlClient(dataDir),
+  control: (dataDir) => new ControlClient(dataDir, sayWaiting),
+}
+
+function sayWaiting(): void {
+  if (process.stderr.isTTY)
+    process.stderr.write('Still waiting. "mesh status" says if the mesh is in trouble.\n')
 }
 
 /** Called by bin/mesh.mjs. Sets the process's exit code. */

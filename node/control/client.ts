@@ -25,11 +25,16 @@ const CALL_MARGIN_MS = 5_000
 const DEFAULT_CALL_MS = 30_000
 /** Enough for a hundred gigabytes. */
 const COPY_MS = 6 * 3600_000
+/** Longer than a usual failover. */
+const SLOW_MS = 3000
 
 export class ControlClient {
   readonly #socket: ControlSocket
+  readonly #onSlow: () => void
 
-  constructor(dataDir: string) {
+  /** `onSlow` is called for each order to the node that has no answer after three seconds. */
+  constructor(dataDir: string, onSlow: () => void = () => {}) {
+    this.#onSlow = onSlow
     this.#socket = new ControlSocket(dataDir, {
       what: `the node in ${dataDir}`,
       notRunning: `no node is running in ${dataDir}: start one with "mesh node --data-dir ${dataDir}", or name another with --data-dir`,
@@ -187,6 +192,8 @@ export class ControlClient {
     body?: ControlMethods[R]['request'],
     waitMs: number = ANSWER_MS,
   ): Promise<ControlMethods[R]['response']> {
-    return this.#socket.send(route, body, waitMs) as Promise<ControlMethods[R]['response']>
+    const timer = route.startsWith('POST') ? setTimeout(this.#onSlow, SLOW_MS) : undefined
+    const answer = this.#socket.send(route, body, waitMs) as Promise<ControlMethods[R]['response']>
+    return answer.finally(() => clearTimeout(timer))
   }
 }

@@ -56,6 +56,22 @@ test('a call passes its arguments and returns a readable result', async () => {
   expect(await client.call({ type: 'Counter', name: 'a', method: 'add', args: [] })).toBeUndefined()
 })
 
+test('a slow order is reported while it waits, and a quick one never', async () => {
+  const dir = dataDir()
+  const { node } = await serve(dir)
+  const onSlow = vi.fn()
+  const call = () => new ControlClient(dir, onSlow).call({ type: 'A', name: 'a', method: 'm', args: [] })
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+  onTestFinished(() => void vi.useRealTimers())
+  node.onCall = () => undefined
+  await call()
+  vi.advanceTimersByTime(3000)
+  expect(onSlow).not.toHaveBeenCalled()
+  node.onCall = () => void vi.advanceTimersByTime(3000)
+  await call()
+  expect(onSlow).toHaveBeenCalledOnce()
+})
+
 test('errors keep their code, message, class, stack, actor and causes', async () => {
   const { node, client } = await serve()
   node.onCall = () => {
