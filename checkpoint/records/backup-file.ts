@@ -13,7 +13,7 @@ import { crc32 } from 'node:zlib'
 import type { LogKey, Pointer, StoreFacts } from '../mesh-types.ts'
 import { bytes, count, list, number, object, text, tryRead, tuple } from '../shapes.ts'
 import { codeOf, reasonOf } from '../store/errors.ts'
-import { syncDirectory } from '../store/files.ts'
+import { openFile, syncDirectory } from '../store/files.ts'
 import { decode, encode } from './codec.ts'
 
 const MAGIC = Buffer.from('ACTOR-MESH BACKUP 1\n')
@@ -65,7 +65,7 @@ export async function writeBackup(
 ): Promise<number> {
   const file = await replaceable(name)
   const begun = `${file}.${randomBytes(4).toString('hex')}.part`
-  const handle = await open(begun, 'w', 0o600)
+  const handle = await openFile(begun, 'w', 0o600)
   try {
     await handle.write(MAGIC)
     let bytes = MAGIC.length + (await writeFrame(handle, head))

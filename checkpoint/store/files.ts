@@ -1,11 +1,22 @@
 // Small file operations that must be durable. A file is durable once both the file and its directory are synced.
 
-import { constants } from 'node:fs'
+import { constants, fdatasync, fsync } from 'node:fs'
 import { type FileHandle, open, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { promisify } from 'node:util'
+
+/** Opens a file that can be synced. Yarn's Plug'n'Play replaces the handles of Node.js by its own, which cannot. */
+export async function openFile(...how: Parameters<typeof open>): Promise<FileHandle> {
+  const handle = await open(...how)
+  if (process.versions['pnp'] === undefined) return handle
+  return Object.assign(handle, {
+    sync: () => promisify(fsync)(handle.fd),
+    datasync: () => promisify(fdatasync)(handle.fd),
+  })
+}
 
 export async function syncDirectory(directory: string): Promise<void> {
-  const handle = await open(directory, constants.O_RDONLY)
+  const handle = await openFile(directory, constants.O_RDONLY)
   try {
     await handle.sync()
   } finally {
@@ -14,7 +25,7 @@ export async function syncDirectory(directory: string): Promise<void> {
 }
 
 export async function syncFile(path: string): Promise<void> {
-  const handle = await open(path, constants.O_RDONLY)
+  const handle = await openFile(path, constants.O_RDONLY)
   try {
     await handle.sync()
   } finally {
@@ -34,7 +45,7 @@ export async function writeAll(handle: FileHandle, bytes: Uint8Array, position: 
 /** Replaces the file at `path` by a new one, durably or not at all. Returns the new file, still open. */
 export async function replaceFile(path: string, bytes: Uint8Array): Promise<FileHandle> {
   const next = `${path}.next`
-  const handle = await open(next, 'w+', 0o600)
+  const handle = await openFile(next, 'w+', 0o600)
   try {
     await writeAll(handle, bytes, 0)
     await handle.sync()

@@ -6,10 +6,10 @@
 // W3 a missing WAL was flushed: rocksdb syncs the tables and its manifest before it deletes one. But the current WAL
 //    always exists. If it seems to be missing, we look in the wrong place and must not report a sync.
 
-import { type FileHandle, open, readdir } from 'node:fs/promises'
+import { type FileHandle, readdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import { codeOf } from './errors.ts'
-import { syncDirectory } from './files.ts'
+import { openFile, syncDirectory } from './files.ts'
 
 /** The disk operations of a sync. Tests record them, and discard what was not synced. */
 export interface WalDisk {
@@ -102,7 +102,7 @@ export class RealWalDisk implements WalDisk {
 
 async function openOrGone(path: string): Promise<FileHandle | undefined> {
   try {
-    return await open(path, 'r')
+    return await openFile(path, 'r')
   } catch (error) {
     if (codeOf(error) === 'ENOENT') return undefined
     throw error

@@ -1,8 +1,9 @@
 // Small secret files: written whole or not at all, readable by their owner only.
 
 import { randomBytes } from 'node:crypto'
-import { chmod, mkdir, open, readFile, rename, rm, stat } from 'node:fs/promises'
+import { chmod, mkdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
+import { openFile } from '../../checkpoint/store/files.ts'
 
 const OWNER_ONLY = 0o600
 
@@ -10,7 +11,7 @@ const OWNER_ONLY = 0o600
 export const writePrivateFile = async (path: string, bytes: Uint8Array): Promise<void> => {
   await mkdir(dirname(path), { recursive: true })
   const temporary = `${path}.${randomBytes(4).toString('hex')}`
-  const file = await open(temporary, 'wx', OWNER_ONLY)
+  const file = await openFile(temporary, 'wx', OWNER_ONLY)
   try {
     await file.writeFile(bytes)
     await file.sync()
