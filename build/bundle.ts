@@ -4,6 +4,7 @@
 import { isAbsolute, join, relative, sep } from 'node:path'
 import { build, type Plugin } from 'rolldown'
 import { ENTRIES } from '../node/entries.ts'
+import { addonsTo } from './addons.ts'
 import { INSTALLED, ROOT } from './project.ts'
 
 /**
@@ -28,7 +29,11 @@ export async function bundle(dir: string, note: (file: string) => void): Promise
     external: [...INSTALLED],
     resolve: { alias: { 'cbor-extract': join(ROOT, 'build/cbor-texts.cjs') } },
     preserveEntrySignatures: 'strict',
-    plugins: [cheapBuiltins, { name: 'note', load: (id) => void (isAbsolute(id) && note(id)) }],
+    plugins: [
+      addonsTo(join(dir, 'prebuilds')),
+      cheapBuiltins,
+      { name: 'note', load: (id) => void (isAbsolute(id) && note(id)) },
+    ],
     // An import that is not found would otherwise fail only where users run it.
     onLog: (level, log, handle) => handle(level === 'warn' ? 'error' : level, log),
     output: {

@@ -1,10 +1,11 @@
 // Installs the package from its tarball without a registry, for tests and measurements of what users get.
 
 import { execFile } from 'node:child_process'
-import { cpSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, symlinkSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { promisify } from 'node:util'
 import { isFresh } from '../bin/fresh-build.cjs'
+import { PLATFORM } from '../node/platform/system.ts'
 import { manifestOf, ROOT } from './project.ts'
 
 const run = promisify(execFile)
@@ -24,6 +25,10 @@ export async function install(app: string, checkout = ROOT, more: readonly strin
   if (checkout === ROOT && !isFresh())
     await run(process.execPath, [join(ROOT, 'build/main.ts'), join(copy, 'dist')])
   else cpSync(join(checkout, 'dist'), join(copy, 'dist'), { recursive: true, filter: isBuilt })
+  // Compressing the binaries of other platforms would take most of the time.
+  const prebuilds = join(copy, 'dist/prebuilds')
+  for (const platform of existsSync(prebuilds) ? readdirSync(prebuilds) : [])
+    if (platform !== PLATFORM) rmSync(join(prebuilds, platform), { recursive: true })
   await run('npm', ['pack', '--offline'], { cwd: copy })
 
   const folder = join(app, 'node_modules', manifest.name)

@@ -8,14 +8,17 @@ import { manifestOf } from './project.ts'
 const ALLOWED = /^(MIT|ISC|Apache-2\.0|Apache-2\.0 OR MIT)$/
 const PACKAGE_FOLDER = /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/
 
+const INTRODUCTION = `The files in this folder contain code of the following packages.
+The binaries in prebuilds/ are unchanged copies from the packages of their names.
+They contain the libraries that these packages wrap, among them RocksDB (Apache-2.0) and libsodium (ISC).
+`
+
 /** `files`: all that were bundled or copied. Throws for a licence that nobody has looked at. */
 export function licencesOf(files: readonly string[]): string {
   const folders = new Set(files.flatMap((file) => PACKAGE_FOLDER.exec(file) ?? []))
   const byText = Map.groupBy([...folders].sort(), textOf)
   const sections = [...byText].map(([text, all]) => `${all.map(titleOf).join('\n')}\n\n${text}\n`)
-  return ['The files in this folder contain code of the following packages.\n', ...sections].join(
-    `\n${'='.repeat(80)}\n\n`,
-  )
+  return [INTRODUCTION, ...sections].join(`\n${'='.repeat(80)}\n\n`)
 }
 
 function titleOf(folder: string): string {

@@ -14,6 +14,7 @@ export interface Manifest {
   readonly author?: string | { readonly name: string }
   readonly homepage?: string
   readonly exports: Readonly<Record<string, string | { readonly types: string }>>
+  readonly scripts: Readonly<Record<string, string>>
   readonly dependencies?: Readonly<Record<string, string>>
   readonly peerDependencies?: Readonly<Record<string, string>>
 }

@@ -35,6 +35,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<CommandSpec>>> = {
   testnet: async () => (await import('./testnet.ts')).testnetCommand,
   chaos: async () => (await import('./chaos.ts')).chaosCommand,
   doctor: async () => (await import('./doctor.ts')).doctorCommand,
+  slim: async () => (await import('./slim.ts')).slimCommand,
 }
 
 /** Loads the command of this name. Any other word needs all of them: for the help, or to suggest a name. */

@@ -1,7 +1,7 @@
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { checkGlibc, checkNode } from './doctor.ts'
+import { checkNode } from './doctor.ts'
 import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
 
 test('on this machine, every check runs and prints its result', async () => {
@@ -62,12 +62,3 @@ test.each([
   ['22.18.0', 'ok'],
   ['24.0.0', 'ok'],
 ])('node %s: %s', (version, state) => expect(checkNode(version).state).toBe(state))
-
-test.each([
-  [undefined, 'problem', 'Alpine'],
-  ['2.31', 'problem', '2.34 or newer'],
-  ['2.34', 'ok', 'glibc 2.34'],
-  ['3.0', 'ok', 'glibc 3.0'],
-])('glibc %s: %s', (version, state, says) => {
-  expect(checkGlibc('linux x64', version)).toMatchObject({ state, text: expect.stringContaining(says) })
-})

@@ -7,16 +7,17 @@ import {
   fdatasyncSync,
   mkdtempSync,
   openSync,
-  readdirSync,
   rmSync,
   statfsSync,
   writeSync,
 } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { MeshError } from '../node/api/errors.ts'
 import type { NodeStatus } from '../node/api/node.ts'
 import type { ControlClient } from '../node/control/client.ts'
 import type { ControlError } from '../node/control/wire.ts'
 import { inSentences } from '../node/link-sentences.ts'
+import { glibcProblem, thisSystem } from '../node/platform/system.ts'
 import { printable } from '../node/printable.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -29,8 +30,6 @@ export interface Check {
 }
 
 const MIN_NODE = [22, 18] as const
-/** The minor version of glibc 2 that rocksdb-native's Linux builds need. */
-const MIN_GLIBC = 34
 const MIN_FREE_BYTES = 200 * 1024 * 1024
 /** A spinning disk syncs in about 10 ms. Slower disks delay `synced` actors noticeably. */
 const SLOW_SYNC_MS = 50
@@ -42,7 +41,7 @@ export const doctorCommand: CommandSpec = {
     const dataDir = resolve(run.io.cwd, run.options().dataDir)
     const checks = [
       checkNode(process.versions.node),
-      checkPlatform(),
+      checkSystem(),
       await checkAddon(),
       ...checkDataDir(dataDir),
       ...(await checkLinks(run.services.control(dataDir))),
@@ -69,28 +68,15 @@ export function checkNode(version: string): Check {
       }
 }
 
-function checkPlatform(): Check {
-  const where = `${process.platform} ${process.arch}`
-  if (process.platform !== 'linux') return { name: 'system', state: 'ok', text: where }
-  const report = process.report.getReport() as unknown as { header: { glibcVersionRuntime?: string } }
-  return checkGlibc(where, report.header.glibcVersionRuntime)
-}
-
-export function checkGlibc(where: string, version: string | undefined): Check {
-  if (version === undefined)
-    return {
-      name: 'system',
-      state: 'problem',
-      text: `${where} without glibc (Alpine?): use an image such as node:24-slim`,
-    }
-  const [major = 0, minor = 0] = version.split('.').map(Number)
-  if (major < 2 || (major === 2 && minor < MIN_GLIBC))
-    return {
-      name: 'system',
-      state: 'problem',
-      text: `${where} with glibc ${version}, but 2.${MIN_GLIBC} or newer is needed: Debian 12, Ubuntu 22.04, RHEL 9 or newer`,
-    }
-  return { name: 'system', state: 'ok', text: `${where}, glibc ${version}` }
+function checkSystem(): Check {
+  const system = thisSystem()
+  const problem = glibcProblem(system)
+  if (problem !== undefined) return { name: 'system', state: 'problem', text: problem }
+  return {
+    name: 'system',
+    state: 'ok',
+    text: system.platform + (system.glibc ? `, glibc ${system.glibc}` : ''),
+  }
 }
 
 /** Loads the storage engine, which is the only reliable test of its system libraries. */
@@ -99,29 +85,10 @@ async function checkAddon(): Promise<Check> {
     await import('../checkpoint/store/hypercore-store.ts')
     return { name: 'storage', state: 'ok', text: 'the native storage engine loads' }
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error)
-    const hint =
-      why.includes('libatomic') || !hasLibatomic()
-        ? ' Install libatomic: apt-get install libatomic1, or dnf install libatomic.'
-        : ''
-    return {
-      name: 'storage',
-      state: 'problem',
-      text: `the native storage engine does not load: ${why}.${hint}`,
-    }
+    // Sources that are not built load addons by their makers' code, which has the reason as a cause.
+    const why = error instanceof MeshError ? error : ((error as Error).cause ?? error)
+    return { name: 'storage', state: 'problem', text: (why as Error).message }
   }
-}
-
-function hasLibatomic(): boolean {
-  if (process.platform !== 'linux') return true
-  const roots = ['/lib', '/lib64', '/usr/lib', '/usr/lib64'].filter((root) => existsSync(root))
-  const folders = roots.flatMap((root) => [
-    root,
-    ...readdirSync(root, { withFileTypes: true })
-      .filter((e) => e.isDirectory() && e.name.includes('linux-gnu'))
-      .map((e) => join(root, e.name)),
-  ])
-  return folders.some((folder) => existsSync(join(folder, 'libatomic.so.1')))
 }
 
 function checkDataDir(dataDir: string): readonly Check[] {

@@ -21,8 +21,11 @@ export type Entry = keyof typeof ENTRIES
 
 export const IS_BUILT = !import.meta.url.endsWith('.ts')
 
-/** The folder with package.json, which is one level above both node/ and dist/. */
-export const PACKAGE_ROOT = new URL('..', import.meta.url)
+/**
+ * The folder with package.json, which is one level above both node/ and dist/. Bundlers of apps would take
+ * `new URL('..', …)` for an import.
+ */
+export const PACKAGE_ROOT = new URL(import.meta.url.replace(/[^/]+\/[^/]+$/, ''))
 
 /** The URL of an entry: by default in the build if the build is running, else in the sources. */
 export const entryUrl = (entry: Entry, isBuilt = IS_BUILT): string =>

@@ -70,6 +70,7 @@ export {
   UnknownMethodError,
   UnknownTypeError,
   UnserialisableStateError,
+  UnsupportedPlatformError,
   WrongKeyError,
   WrongSecretError,
 } from './api/errors.ts'

@@ -7,7 +7,7 @@ import type { MeshNode, NodeOptions, Restored } from './api/node.ts'
  * Starts a peer. Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
  * admitted, and a returning peer at once (its mesh may still be starting). Rejects with DATA_DIR_IN_USE,
  * DATA_DIR_COPIED, DATA_DIR_UNREADABLE, DATA_DIR_OTHER_MESH, DATA_DIR_TOO_NEW, WRONG_SECRET, WRONG_KEY, PORT_IN_USE,
- * JOIN_FAILED or BAD_INPUT.
+ * JOIN_FAILED, UNSUPPORTED_PLATFORM or BAD_INPUT.
  */
 export async function createNode(options: NodeOptions): Promise<MeshNode> {
   return (await import('./create-node.ts')).createNode(options)

@@ -1,13 +1,25 @@
-// The package as users get it: from its tarball, in a project that has only its dependencies.
+// The package as users get it: from its tarball, in a project that has nothing else. test/package/ tries it with other tools.
 
 import { execFile } from 'node:child_process'
-import { existsSync, mkdtempSync, readFileSync, realpathSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { install } from '../build/install.ts'
 import { manifestOf, ROOT } from '../build/project.ts'
 import { ENTRIES } from '../node/entries.ts'
+import { PLATFORM } from '../node/platform/system.ts'
 
 const app = realpathSync(mkdtempSync(join(tmpdir(), 'package-')))
 let installed = ''
@@ -115,4 +127,40 @@ test('it has every entry, and the licences of the bundled packages', () => {
   for (const name of ['libp2p', 'hypercore', 'cbor-x', 'uplot'])
     expect(licences).toContain(`\n${name}@${manifestOf(join(ROOT, 'node_modules', name)).version}, `)
   expect(licences).toContain('TERMS AND CONDITIONS FOR USE, REPRODUCTION, AND DISTRIBUTION')
+})
+
+test('users install no other package, and have no script to review', () => {
+  const manifest = manifestOf(ROOT)
+  expect(Object.keys(manifest).filter((key) => /^(optional|bundled?)?dependencies$/i.test(key))).toEqual([])
+  // npm asks about `prepare`, too, if the package comes from a file. `npm ci` in a clone builds by `postprepare`.
+  expect(Object.keys(manifest.scripts).filter((name) => /^((pre|post)?install|prepare)$/.test(name))).toEqual(
+    [],
+  )
+})
+
+test('the binaries are those of the tested addons', () => {
+  const folder = join(installed, 'dist/prebuilds', PLATFORM)
+  expect(readdirSync(folder)).toContain('rocksdb-native.node')
+  for (const file of readdirSync(folder)) {
+    const tested = join(ROOT, 'node_modules', basename(file, '.node'), 'prebuilds', PLATFORM, file)
+    expect(readFileSync(join(folder, file)).equals(readFileSync(tested)), file).toBe(true)
+  }
+})
+
+test('a second copy in the process refuses classes of the first, and says what its own binaries lack', async () => {
+  const copy = join(app, 'node_modules/second-copy')
+  cpSync(installed, copy, { recursive: true })
+  const program = `import { createNode } from 'second-copy'
+    import { Notes } from './actors.js'
+    const { code, message } = await createNode({ dataDir: 'second', actors: { Notes } }).catch((error) => error)
+    console.log(JSON.stringify({ code, message }))`
+  expect(await printedBy(program)).toEqual({
+    code: 'BAD_INPUT',
+    message: expect.stringContaining(`which lies in ${installed}/; this one lies in ${copy}/`),
+  })
+  renameSync(join(copy, 'dist/prebuilds', PLATFORM), join(copy, 'dist/prebuilds/other'))
+  expect(await printedBy(program)).toEqual({
+    code: 'UNSUPPORTED_PLATFORM',
+    message: expect.stringContaining(`no binaries for ${PLATFORM}, only for other`),
+  })
 })

@@ -29,6 +29,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
   checkpoint: { store: [], records: ['store'] },
   node: {
     api: [],
+    platform: ['api'],
     driver: ['api'],
     transport: [],
     trust: ['driver', 'transport'],

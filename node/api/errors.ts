@@ -248,6 +248,14 @@ export class JoinFailedError extends MeshError {
   }
 }
 
+/** No peer can run here: the system lacks a library, the package has no binaries for it, or it is inside a bundle. */
+export class UnsupportedPlatformError extends MeshError {
+  override name = 'UnsupportedPlatformError'
+  constructor(message: string, options?: MeshErrorOptions) {
+    super('UNSUPPORTED_PLATFORM', message, options)
+  }
+}
+
 /** An impossible option or value. Nothing was done. */
 export class BadInputError extends MeshError {
   override name = 'BadInputError'

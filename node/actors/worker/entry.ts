@@ -30,6 +30,7 @@ export {
   UnknownMethodError,
   UnknownTypeError,
   UnserialisableStateError,
+  UnsupportedPlatformError,
   WrongKeyError,
   WrongSecretError,
 } from '../../api/errors.ts'

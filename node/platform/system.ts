@@ -1,0 +1,43 @@
+// What the native addons need of a machine, and the sentence for each thing that can be missing.
+
+/** The minor version of glibc 2 that rocksdb-native's Linux builds need. */
+const MIN_GLIBC = 34
+
+export interface System {
+  /** As in `linux-x64`. */
+  readonly platform: string
+  /** Undefined with another C library. */
+  readonly glibc: string | undefined
+}
+
+export const PLATFORM = `${process.platform}-${process.arch}`
+
+export const IN_A_BUNDLE =
+  'actor-mesh cannot run inside a bundle, because it needs its own files. Make it external: --external:actor-mesh for esbuild, ssr.external for Vite, serverExternalPackages for Next.js'
+
+/** Slow: Node.js tells the version of glibc only in a whole report. */
+export function thisSystem(): System {
+  const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } }
+  return { platform: PLATFORM, glibc: header.glibcVersionRuntime }
+}
+
+/** Undefined if the C library is good enough. */
+export function glibcProblem({ platform, glibc }: System): string | undefined {
+  if (!platform.startsWith('linux-')) return undefined
+  if (glibc === undefined)
+    return 'actor-mesh needs glibc, which this system lacks (Alpine?). Use an image such as node:24-slim'
+  const [major = 0, minor = 0] = glibc.split('.').map(Number)
+  if (major > 2 || (major === 2 && minor >= MIN_GLIBC)) return undefined
+  return `actor-mesh needs glibc 2.${MIN_GLIBC} or newer, and this is ${glibc}. Use Debian 12, Ubuntu 22.04, RHEL 9 or newer`
+}
+
+/** `reason`: the message of the system's loader. `installed`: the platforms whose binaries the package has. */
+export function whyNotLoaded(reason: string, system: System, installed: readonly string[]): string {
+  if (installed.length === 0) return IN_A_BUNDLE
+  if (!installed.includes(system.platform))
+    return `actor-mesh has no binaries for ${system.platform}, only for ${installed.join(', ')}. If "mesh slim" has removed them, install the package again`
+  const help = reason.includes('libatomic')
+    ? '. Run: apt-get install libatomic1, or dnf install libatomic'
+    : ''
+  return glibcProblem(system) ?? `a native addon of actor-mesh does not load: ${reason}${help}`
+}

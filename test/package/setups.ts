@@ -1,0 +1,173 @@
+// The rows of the table in docs/compatibility.md.
+
+import * as apps from './apps.ts'
+import type { Setup } from './trial.ts'
+
+const ESBUILD = 'esbuild@0.28.2'
+const VITE = 'vite@8.4.6'
+const NEXT = ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1']
+const JEST = 'jest@30.5.2'
+const YARN = '@yarnpkg/cli-dist@4.19.0'
+
+const BUNDLED = 'actor-mesh cannot run inside a bundle'
+const EXTERNAL = { 'next.config.mjs': "export default { serverExternalPackages: ['actor-mesh'] }" }
+
+const onNode = (version: string, name: string): Setup => ({
+  name: `Node ${name}`,
+  tools: [`node@${version}`],
+  files: { ...apps.EVERYTHING, 'package.json': '{ "allowScripts": { "node": true } }' },
+  steps: [`node --version | grep -x v${version}`, 'node -e "require(\'actor-mesh\')"'],
+  app: 'node app.mjs',
+})
+
+/** Installs by another command, and runs the app after `mesh slim`. `exec` runs a program of the project. */
+const managed = (name: string, tools: readonly string[], install: string, exec: string): Setup => ({
+  name,
+  tools,
+  install,
+  files: apps.EVERYTHING,
+  steps: [`${exec} mesh slim | grep ^kept`, `${exec} mesh doctor`],
+  app: `${exec} node app.mjs`,
+})
+
+const typed = (version: string): Setup => ({
+  name: `strict TypeScript ${version.split('.')[0]}`,
+  tools: [`typescript@${version}`, '@types/node@22.18.0', '@opentelemetry/api@1.10.0'],
+  files: { 'app.mts': apps.ALL_TYPES, 'app.cts': apps.ALL_TYPES },
+  steps: [`tsc --strict --skipLibCheck false --module nodenext --types node app.mts app.cts`],
+  app: 'node app.cjs',
+  note: '`skipLibCheck: false`, `module: nodenext`; all entries, from ESM and CommonJS',
+})
+
+const bundled = (name: string, options: string, out: string): Setup => ({
+  name,
+  tools: [ESBUILD],
+  files: { 'app.ts': apps.TYPESCRIPT },
+  steps: [`esbuild app.ts --bundle --minify --platform=node ${options} --outfile=out/${out}`],
+  app: `node out/${out}`,
+})
+
+const withVite = (name: string, config: string): Setup => ({
+  name,
+  tools: [VITE],
+  files: { 'app.ts': apps.TYPESCRIPT, 'vite.config.mjs': `export default ${config}` },
+  steps: ['vite build --ssr app.ts'],
+  app: 'node dist/app.mjs',
+})
+
+const withNext = (name: string, config: Setup['files']): Setup => ({
+  name,
+  tools: NEXT,
+  files: { ...apps.NEXT, ...config },
+  steps: ['next build'],
+  app: 'next start --hostname 127.0.0.1 --port 0',
+  visit: '/count',
+})
+
+export const SETUPS: readonly Setup[] = [
+  onNode('22.18.0', '22, the oldest'),
+  onNode('24.21.0', '24'),
+  onNode('26.15.1', '26'),
+  {
+    ...onNode('20.20.2', '20'),
+    steps: [],
+    refusal: 'actor-mesh needs Node 22.18 or newer',
+  },
+  managed(
+    'npm',
+    ['npm@11.19.1'],
+    'npm install --no-audit --strict-allow-scripts ./actor-mesh.tgz',
+    'npx --no',
+  ),
+  managed('pnpm', ['pnpm@12.30.1'], 'pnpm add --store-dir ../store ./actor-mesh.tgz', 'pnpm exec'),
+  managed('Yarn 1', ['yarn@1.22.22'], 'yarn add --cache-folder ../cache ./actor-mesh.tgz', 'yarn --silent'),
+  managed(
+    'Yarn 4, Plug’n’Play',
+    [YARN],
+    'yarn config set globalFolder ../cache && yarn add ./actor-mesh.tgz',
+    'yarn',
+  ),
+  { name: 'ESM', files: { 'app.mjs': apps.ESM }, app: 'node app.mjs' },
+  { name: 'CommonJS', files: { 'app.cjs': apps.COMMON_JS }, app: 'node app.cjs' },
+  { name: 'TypeScript, run by Node', files: { 'app.mts': apps.TYPESCRIPT }, app: 'node app.mts' },
+  typed('7.0.2'),
+  typed('5.9.3'),
+  { name: 'tsx, ESM', tools: ['tsx@4.23.16'], files: { 'app.mts': apps.TYPESCRIPT }, app: 'tsx app.mts' },
+  {
+    name: 'tsx, CommonJS',
+    tools: ['tsx@4.23.16'],
+    files: { 'app.cts': apps.TYPESCRIPT },
+    app: 'tsx app.cts',
+  },
+  {
+    name: '`node --watch`',
+    files: { 'app.mjs': apps.ESM },
+    app: 'node --watch --watch-preserve-output app.mjs',
+    edit: 'app.mjs',
+    note: 'the count continues after an edit',
+  },
+  {
+    ...bundled('esbuild', '--external:actor-mesh', 'app.cjs'),
+    note: '`--external:actor-mesh`; minified',
+  },
+  { ...bundled('esbuild, not external, ESM', '--format=esm', 'app.mjs'), refusal: BUNDLED },
+  { ...bundled('esbuild, not external, CommonJS', '', 'app.cjs'), refusal: BUNDLED },
+  { ...withVite('Vite', '{}'), note: '`vite build --ssr` leaves packages external' },
+  { ...withVite('Vite, not external', '{ ssr: { noExternal: true } }'), refusal: BUNDLED },
+  { ...withNext('Next.js', EXTERNAL), note: '[as below](#nextjs)' },
+  {
+    ...withNext('Next.js, `next dev`', EXTERNAL),
+    steps: [],
+    app: 'next dev --hostname 127.0.0.1 --port 0',
+    edit: 'mesh.js',
+    note: 'the count continues after an edit',
+  },
+  { ...withNext('Next.js, not external', {}), refusal: BUNDLED },
+  {
+    name: 'vitest',
+    tools: ['vitest@5.1.1'],
+    files: { 'a.test.mjs': apps.testsFor('vitest') },
+    steps: ['vitest run'],
+  },
+  {
+    name: 'jest, ESM',
+    tools: [JEST],
+    files: { 'a.test.mjs': apps.testsFor('@jest/globals') },
+    steps: ['NODE_OPTIONS=--experimental-vm-modules jest'],
+    note: '`NODE_OPTIONS=--experimental-vm-modules`',
+  },
+  {
+    name: 'jest, CommonJS',
+    tools: [JEST],
+    files: { 'a.test.js': apps.COMMON_JS_TESTS + apps.FAKE_TIMERS },
+    steps: ['NODE_OPTIONS=--experimental-vm-modules jest'],
+    note: 'the same option; `createTestMesh` also under fake timers',
+  },
+  {
+    name: 'jest without that option',
+    tools: [JEST],
+    files: { 'a.test.js': apps.COMMON_JS_TESTS },
+    steps: ['jest'],
+    refusal: 'experimental-vm-modules',
+  },
+  {
+    name: '`node --test`',
+    files: { 'a.test.mjs': apps.testsFor('node:test') },
+    steps: ['node --test a.test.mjs'],
+  },
+  {
+    name: 'two copies in one process',
+    files: { 'app.mjs': apps.TWO_COPIES },
+    steps: ['cp -R node_modules/actor-mesh node_modules/second-copy'],
+    app: 'node app.mjs',
+    note: '[each with its own classes](#two-copies)',
+  },
+  {
+    name: 'Bun',
+    tools: ['bun@1.5.0'],
+    files: { 'app.mjs': apps.ESM, 'package.json': '{ "allowScripts": { "bun": true } }' },
+    app: 'bun app.mjs',
+    refusal: 'actor-mesh does not run on Bun',
+    note: 'it lacks functions of libuv that the storage engine calls',
+  },
+]
