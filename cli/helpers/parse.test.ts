@@ -78,8 +78,9 @@ test.each([
   ['500ms', 500],
   ['5s', 5000],
   ['1.5m', 90_000],
+  ['2 hours', 7_200_000],
 ])('duration %s', (text, ms) => expect(parseDuration(text, '--timeout')).toBe(ms))
-test.each(['0', '-1s', '5y', 'soon', '99999m'])('duration %s is refused', (text) => {
+test.each(['0', '-1s', '5y', '1 month', '5 ', 'soon', '99999m'])('duration %s is refused', (text) => {
   expect(() => parseDuration(text, '--timeout')).toThrow('--timeout')
 })
 

@@ -29,6 +29,7 @@ import { CallScope, currentScope } from './call/scope.ts'
 import type { Target } from './call/target.ts'
 import { encodeArguments } from './call/target.ts'
 import { Draft } from './execute/draft.ts'
+import type { WatchRun } from './execute/executor.ts'
 import { makeInstance } from './execute/instance.ts'
 import { explain, refuseChange } from './execute/method-errors.ts'
 import type { JournalReader } from './journal/journal-reader.ts'
@@ -64,6 +65,7 @@ export interface BoundedReadsInit {
   readonly mesh: MeshHandle
   readonly clock: Clock
   readonly reader: JournalReader
+  readonly watchRun?: WatchRun | undefined
   readonly makeRef: MakeRef
   /** The newest record of an actor that lives here, as its host reports it to other peers (D1). */
   readonly newest: (life: Life) => Promise<Newest | undefined>
@@ -199,7 +201,9 @@ export class BoundedReads {
       try {
         const methods = actor as AnyActor & Record<string, (...args: unknown[]) => unknown>
         const given = decodeUser(args, makeRef) as unknown[]
-        const result = draft.encodeResult(await scope.run(() => methods[method]!(...given)))
+        const returned = scope.run(() => methods[method]!(...given))
+        const watched = this.#init.watchRun?.({ kind: 'read', method, scope: run }, returned)
+        const result = draft.encodeResult(await (watched ?? returned))
         refuseChange(info, method, draft.finish(copy.state))
         return () => decodeUser(result, makeRef)
       } finally {

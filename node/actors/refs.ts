@@ -13,6 +13,7 @@ import { BoundedReads, type Life } from './bounded-reads.ts'
 import type { Client } from './call/client.ts'
 import type { Invoke } from './call/ref.ts'
 import type { Target } from './call/target.ts'
+import type { WatchRun } from './execute/executor.ts'
 import { fork } from './fork.ts'
 import type { Home } from './host/home.ts'
 import { HistoryReader } from './journal/history-reader.ts'
@@ -32,6 +33,7 @@ export interface RefsInit {
   /** The home of the present boot. */
   readonly home: () => Home
   readonly client: () => Client
+  readonly watchRun: WatchRun | undefined
   /** Throws if the node is closed. */
   readonly checkOpen: () => void
   /** Reports an error that nobody can catch, from an object that only served reads of a copy. */
@@ -62,7 +64,8 @@ export class Refs {
       wall: () => clock.wall(),
     })
     const context: Home['context'] = (entry) => home().context(entry)
-    this.bounded = new BoundedReads({ mesh, clock, reader, makeRef, newest, context, strayed: init.strayed })
+    const { strayed, watchRun } = init
+    this.bounded = new BoundedReads({ mesh, clock, reader, makeRef, newest, context, strayed, watchRun })
   }
 
   membersOf(target: Target): Pick<Invoke, 'history' | 'restore' | 'fork'> {

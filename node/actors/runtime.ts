@@ -39,7 +39,7 @@ import type { Target } from './call/target.ts'
 import { makeTarget } from './call/target.ts'
 import { Daemons, daemonsIn } from './daemons.ts'
 import { Ending } from './ending.ts'
-import type { Executor, OpenExecutor } from './execute/executor.ts'
+import type { Executor, OpenExecutor, WatchRun } from './execute/executor.ts'
 import type { LocalExecutorInit } from './execute/local-executor.ts'
 import { watchStrayErrors } from './execute/stray-errors.ts'
 import { type Home, makeHome } from './host/home.ts'
@@ -60,6 +60,8 @@ import { type StartThread, startWorkers } from './worker/thread.ts'
 export interface Harness {
   /** Makes the executor of every object, also of a type with isolation. */
   readonly executor: (init: LocalExecutorInit) => Executor
+  /** For reads of a copy. */
+  readonly watchRun: WatchRun
   /** Wraps the operations behind every reference. */
   readonly invoke: (invoke: Invoke) => Invoke
   /** The type of a class that only other peers have. */
@@ -147,6 +149,7 @@ export class Runtime {
       home: () => this.#home,
       client: () => this.#client,
       checkOpen: () => this.#checkOpen(),
+      watchRun: init.harness?.watchRun,
       strayed: (actor, err) =>
         this.#logger.warn({ actor, err }, 'code of an actor failed outside of its calls'),
     })

@@ -1,12 +1,11 @@
-// One actor as people see it from another peer, with real peers in this process.
+// One actor as people see it from another peer, with real peers in this process. What needs time to pass is in
+// in-process/actor-view.test.ts.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import { Actor, createNode, type MeshNode, type NodeOptions } from '../index.ts'
-
-const YEAR = new Date().getUTCFullYear() + 2
 
 class Cart extends Actor<{ lines: string[] }> {
   override state = { lines: [] as string[] }
@@ -19,23 +18,6 @@ class Cart extends Actor<{ lines: string[] }> {
   async ship(line: string): Promise<void> {
     this.state.lines.push(line)
     await shipped
-  }
-  async plan(): Promise<void> {
-    for (let day = 22; day > 0; day--)
-      this.schedule.with({ id: `${day}` }).at(Date.UTC(YEAR, 0, day), this.fail)
-    for (const line of ['tea', 'cups']) await this.context.actor(Cart, 'ada').send.ship(line)
-  }
-  async ask(other: string): Promise<void> {
-    await this.context.actor(Cart, other).add('asked')
-  }
-}
-
-/** Changes stay in memory for as long as possible. */
-class Lazy extends Actor<{ count: number }> {
-  static readonly options = { checkpoint: { everyMs: 600_000 } }
-  override state = { count: 0 }
-  increment(): number {
-    return ++this.state.count
   }
 }
 
@@ -54,14 +36,6 @@ class Picky extends Actor<object> {
   ping(): void {}
 }
 
-class Curious extends Actor<object> {
-  override state = {}
-  override async onActivate(): Promise<void> {
-    await this.context.actor(Cart, 'ada').add('asked')
-  }
-  ping(): void {}
-}
-
 let shipped: Promise<void>
 let ship: () => void
 const open: MeshNode[] = []
@@ -75,7 +49,7 @@ afterEach(async () => {
 async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
   const dataDir = mkdtempSync(join(tmpdir(), 'actor-view-'))
   dirs.push(dataDir)
-  const node = await createNode({ dataDir, actors: { Cart, Lazy, Broken, Picky, Curious }, ...options })
+  const node = await createNode({ dataDir, actors: { Cart, Broken, Picky }, ...options })
   open.push(node)
   return node
 }
@@ -97,6 +71,8 @@ test('a peer without the class reads states: of a busy actor, as of a record, an
     expect(state).toEqual({ lines: ['tea'] })
     expect(notes.join()).toContain('ship has been running')
   })
+  const { calls } = await other.explainActor('Cart', 'ada')
+  expect(calls?.running).toMatchObject([{ method: 'ship', by: 'host', waitsFor: [] }])
   ship()
   await late
   expect((await other.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea', 'cups'] })
@@ -104,23 +80,6 @@ test('a peer without the class reads states: of a busy actor, as of a record, an
   await expect(other.actorState('Cart', 'nobody')).rejects.toMatchObject({ code: 'BAD_INPUT' })
   await host.stopActor('Cart', 'ada')
   expect((await other.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea', 'cups'] })
-})
-
-test('changes that a relaxed policy has put off are in the state', async () => {
-  const { host, other } = await two()
-  for (const count of [1, 2, 3]) expect(await host.actor(Lazy, 'x').increment()).toBe(count)
-  expect(await other.actorState('Lazy', 'x')).toMatchObject({ state: { count: 3 }, notes: [] })
-})
-
-test('a state comes with the next alarms, and the sends that are not delivered yet', async () => {
-  const { host, other } = await two()
-  await host.actor(Cart, 'bob').plan()
-  const { agenda } = await other.actorState('Cart', 'bob')
-  expect(agenda[0]).toBe(`The alarm "1" runs fail at ${YEAR}-01-01T00:00:00.000Z.`)
-  expect(agenda.slice(20)).toEqual([
-    'It has 2 later alarms.',
-    'It still has to deliver 2 sends of ship to Cart/ada.',
-  ])
 })
 
 test('the state of an encrypted actor needs the key', async () => {
@@ -135,29 +94,6 @@ test('the state of an encrypted actor needs the key', async () => {
   const figures = JSON.stringify(await keyless.figures())
   expect(figures).toContain('"text":"RangeError"')
   expect(figures).not.toContain('too many')
-})
-
-test('explains what a busy actor waits for, and names the call to end', async () => {
-  const { host, other } = await two()
-  const late = host.actor(Cart, 'ada').ship('cups')
-  const asked = host.actor(Cart, 'bob').ask('ada')
-  await vi.waitFor(
-    async () => {
-      const { answers, sentences, advice, calls } = await other.explainActor('Cart', 'bob')
-      expect(answers).toBe(false)
-      expect(calls?.running[0]).toMatchObject({ method: 'ask', by: 'host', waitsFor: ['Cart/ada'] })
-      expect(sentences[0]).toMatch(
-        /^Cart\/bob is busy: ask has been running for \d s, called by host\. It waits for an answer from Cart\/ada\.$/,
-      )
-      expect(sentences[1]).toMatch(/^Cart\/ada is busy: ship has been running for \d s/)
-      expect(advice[0]).toContain('mesh kill Cart/ada')
-    },
-    { timeout: 10_000, interval: 200 },
-  )
-  ship()
-  await Promise.all([late, asked])
-  const { answers, sentences } = await other.explainActor('Cart', 'bob')
-  expect({ answers, first: sentences[0] }).toEqual({ answers: true, first: 'Cart/bob answers calls.' })
 })
 
 test('explains actors that cannot start, have no home, or have ended', async () => {
@@ -182,20 +118,4 @@ test('explains actors that cannot start, have no home, or have ended', async () 
     expect(await first('Cart', 'ada')).toBe('Cart/ada was stopped, and answers no calls.')
   })
   await expect(other.explainActor('Cart', 'nobody')).rejects.toMatchObject({ code: 'BAD_INPUT' })
-})
-
-test('an actor that waits for another one in onActivate names it', async () => {
-  const { host, other } = await two()
-  const late = host.actor(Cart, 'ada').ship('cups')
-  const asked = host.actor(Curious, 'x').ping()
-  await vi.waitFor(
-    async () => {
-      const { sentences } = await other.explainActor('Curious', 'x')
-      expect(sentences[0]).toContain('onActivate has been running')
-      expect(sentences[1]).toContain('Cart/ada is busy: ship')
-    },
-    { timeout: 10_000, interval: 200 },
-  )
-  ship()
-  await Promise.all([late, asked])
 })

@@ -35,6 +35,11 @@ export function acts(mesh: Dated): void {
   if (!covered.has(Date)) globalThis.Date = cover(Date)
 }
 
+/** A real peer in this process may make objects from now on. */
+export function rests(mesh: Dated): void {
+  if (acting === mesh) acting = undefined
+}
+
 /** Undefined for code that belongs to no actor of an open test mesh. */
 function actorTime(): number | undefined {
   const call = running.getStore()
@@ -46,7 +51,8 @@ function actorTime(): number | undefined {
 function cover(before: DateConstructor): DateConstructor {
   const now = (): number => actorTime() ?? before.now()
   const proxy: DateConstructor = new Proxy(before, {
-    get: (target, name) => (name === 'now' ? now : Reflect.get(target, name)),
+    // Only actors get `now`. A test that saved it and put it back after a mock would make it call itself.
+    get: (target, name) => (name === 'now' && actorTime() !== undefined ? now : Reflect.get(target, name)),
     apply: () => String(new proxy()),
     construct(target, given, made) {
       const time = given.length === 0 ? actorTime() : undefined

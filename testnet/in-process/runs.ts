@@ -6,7 +6,7 @@ import { isReserved } from '../../node/actors/type/reserved.ts'
 
 /** A method or hook that has not returned, or a generator that is making its next item. */
 export interface Run {
-  readonly work: Invocation
+  readonly work: Omit<Invocation, 'args' | 'base'>
   /** On the clock of {@link realMs}. */
   readonly since: number
 }
@@ -25,7 +25,13 @@ export interface Runs {
 
 export function waitsOutside({ work }: Run): boolean {
   const { waits } = work.scope
-  return waits?.calls !== undefined && waits.actors.length === 0
+  return waits === undefined || (waits.calls !== undefined && waits.actors.length === 0)
+}
+
+export function watchRun(runs: Runs, work: Run['work'], returned: unknown): Promise<unknown> {
+  const run = { work, since: realMs() }
+  runs.running.add(run)
+  return Promise.resolve(returned).finally(() => runs.running.delete(run))
 }
 
 /** The mesh's own actors wait for nothing but its clock. */

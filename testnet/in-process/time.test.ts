@@ -185,6 +185,18 @@ test.each(['before', 'after'])(
   },
 )
 
+test('a test can mock Date.now and put it back while a mesh is open', async () => {
+  await using mesh = await createTestMesh({ actors, now: START })
+  const { now } = Date
+  Date.now = () => 5
+  await mesh.actor(Diary, 'a').note('mocked')
+  const mocked = Date.now()
+  Date.now = now
+  expect(mocked).toBe(5)
+  expect(Date.now()).toBeGreaterThan(5)
+  expect((await mesh.actor(Diary, 'a').read()).lines[0]![1]).toBeGreaterThan(START)
+})
+
 test('time V2: methods that await files and real timers get no time-outs, also in nested calls and alarms', async () => {
   await using mesh = await createTestMesh({ actors })
   outside = () => Promise.all([sleep(40), readFile(import.meta.filename)])
@@ -195,6 +207,20 @@ test('time V2: methods that await files and real timers get no time-outs, also i
   await mesh.advance('1 day')
   const { lines } = await mesh.actor(Diary, 'b').read()
   expect(lines.map(([, at]) => Math.round((at - before.mesh) / 60_000))).toEqual([0, 60])
+})
+
+test('time V2: a read of a copy may await real timers, too', async () => {
+  class Slow extends Actor {
+    static readonly options = { readOnly: ['peek'] }
+    async peek() {
+      await sleep(30)
+    }
+  }
+  await using mesh = await createTestMesh({ actors: { Slow } })
+  const slow = mesh.actor(Slow, 'a').with({ reads: { maxLagMs: HOUR } })
+  const before = { mesh: mesh.now, real: performance.now() }
+  for (let n = 0; n < 3; n++) await slow.peek()
+  expect(mesh.now - before.mesh).toBeLessThan(performance.now() - before.real + 100)
 })
 
 test('a method that never returns: its call times out in real time, or by advance, which says what it leaves behind', async () => {

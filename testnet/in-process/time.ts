@@ -14,7 +14,7 @@ import type { GeneratorRun } from '../../node/actors/execute/executor.ts'
 import { STREAM_SILENT_MS } from '../../node/actors/messages/stream-limits.ts'
 import { outside } from '../../node/api/running-call.ts'
 import type { Clock } from '../../node/ports.ts'
-import { acts } from './actor-date.ts'
+import { acts, rests } from './actor-date.ts'
 import { VirtualClock } from './clock.ts'
 import { type Run, type Runs, realMs, waitsOutside } from './runs.ts'
 
@@ -152,6 +152,7 @@ export class MeshTime implements Runs {
   }
 
   readonly #turn = (): void => {
+    rests(this)
     const inMs = Math.min(this.#protocol.nextInMs, this.#actors.nextInMs)
     const isInFlight = inMs === 0 || this.#protocol.nextInMs <= IN_FLIGHT_MS
     const isBusy = isInFlight || this.#protocol.now + inMs <= this.#busyUntil
