@@ -12,9 +12,10 @@ import { INSTALLED, ROOT } from './project.ts'
  * program longer to load than their code.
  */
 const GROUPS = Object.entries({
+  common: /^node\/(entries|api\/figures)\.ts$/,
   api: /^node\/index\.ts$/,
   control: /^(node\/(control\/client|measure\/summary|printable)|mesh\/peer-names)\.ts$/,
-  commands: /^cli\/(main|helpers\/(command|peers))\.ts$/,
+  commands: /^cli\/(main|status|helpers\/(command|peers))\.ts$/,
 }).map(([name, modules]) => ({
   name,
   test: (id: string) => modules.test(relative(ROOT, id).replaceAll(sep, '/')),
@@ -49,7 +50,7 @@ export async function bundle(dir: string, note: (file: string) => void): Promise
 }
 
 const COSTLY_IMPORT =
-  /^import (?:([\w$]+)(?:, )?)?(\{.*\})? from ("(?:node:)?(?:crypto|fs|http|module|process|util)");$/gm
+  /^import (?:([\w$]+)(?:, )?)?(\{.*\})? from ("(?:node:)?(?:child_process|cluster|crypto|events|fs|http|module|os|path|process|tty|url|util)");$/gm
 
 /** An `import` of these reads all their exports, some of which load more: for node:http, the whole of `fetch`, with 13 MiB. */
 const cheapBuiltins: Plugin = {

@@ -42,6 +42,8 @@ export async function main(argv: readonly string[]): Promise<void> {
   process.exitCode = await run(argv, processIo(), realServices)
   // Normally nothing is open any more. If a closed node left something behind, the command must still end.
   setTimeout(() => process.exit(), EXIT_GRACE_MS).unref()
+  // Unlike the usual end, this does not take the heap apart first.
+  process.once('beforeExit', () => process.exit())
 }
 
 /** Runs one command line (without `node` and the script) and resolves with its exit code. Never rejects. */

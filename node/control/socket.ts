@@ -1,8 +1,8 @@
 // The client's side of a local socket (serve.ts): one request per connection, and errors as ControlError with the server's code.
 
-import { request } from 'node:http'
+import { type ClientRequest, type IncomingMessage, request } from 'node:http'
+import { connect } from 'node:net'
 import { resolve } from 'node:path'
-import { createInterface } from 'node:readline'
 import { readLocation } from './location.ts'
 import { ControlError, errorFromWire } from './wire.ts'
 
@@ -26,9 +26,8 @@ export class ControlSocket {
 
   /** Resolves with the body of the answer. Rejects with a ControlError: the server's, NOT_RUNNING, NOT_ALLOWED or NO_ANSWER. */
   send(route: string, body: unknown, waitMs: number): Promise<unknown> {
-    const [method, path] = route.split(' ')
     return new Promise((done, fail) => {
-      const outgoing = request({ socketPath: this.#path, method, path, agent: false }, (response) => {
+      const outgoing = this.#request(route, (response) => {
         const chunks: Buffer[] = []
         response.on('data', (chunk: Buffer) => chunks.push(chunk))
         response.on('error', (error) => fail(this.#failure(error)))
@@ -57,9 +56,9 @@ export class ControlSocket {
    * aborted. Rejects with an error that the callback throws, and like {@link send}, also if the server ends the answer.
    */
   lines(route: string, body: unknown, heard: (line: unknown) => void, signal: AbortSignal): Promise<void> {
-    const [method, path] = route.split(' ')
+    const { createInterface } = process.getBuiltinModule('node:readline')
     return new Promise((done, fail) => {
-      const outgoing = request({ socketPath: this.#path, method, path, agent: false }, (response) => {
+      const outgoing = this.#request(route, (response) => {
         const lines = createInterface({ input: response })
         lines.on('line', (line) => {
           const value = parse(line)
@@ -80,6 +79,12 @@ export class ControlSocket {
       })
       outgoing.end(JSON.stringify(body))
     })
+  }
+
+  #request(route: string, answered: (response: IncomingMessage) => void): ClientRequest {
+    const [method, path] = route.split(' ')
+    // Not `socketPath`: its agent takes a tenth of the processor time of a command.
+    return request({ createConnection: () => connect({ path: this.#path }), method, path }, answered)
   }
 
   #failure(error: NodeJS.ErrnoException): ControlError {
