@@ -14,12 +14,18 @@ import { INSTALLED, ROOT } from './project.ts'
 const GROUPS = Object.entries({
   common: /^node\/(entries|api\/figures)\.ts$/,
   api: /^node\/index\.ts$/,
-  control: /^(node\/(control\/client|measure\/summary|printable)|mesh\/peer-names)\.ts$/,
+  control: /^(node\/(control\/client|measure\/summary|printable)|mesh\/(peer-names|resources))\.ts$/,
   commands: /^cli\/(main|status|helpers\/(command|peers))\.ts$/,
 }).map(([name, modules]) => ({
   name,
   test: (id: string) => modules.test(relative(ROOT, id).replaceAll(sep, '/')),
 }))
+
+const REPLACED = {
+  'cbor-extract': join(ROOT, 'build/cbor-texts.cjs'),
+  '@chainsafe/as-chacha20poly1305': join(ROOT, 'build/unused-wasm.mjs'),
+  '@chainsafe/as-sha256': join(ROOT, 'build/unused-wasm.mjs'),
+}
 
 /** Resolves with the files whose code is in the bundle. `note` gets each file before it is read. */
 export async function bundle(dir: string, note: (file: string) => void): Promise<readonly string[]> {
@@ -28,7 +34,7 @@ export async function bundle(dir: string, note: (file: string) => void): Promise
     input: ENTRIES,
     platform: 'node',
     external: [...INSTALLED],
-    resolve: { alias: { 'cbor-extract': join(ROOT, 'build/cbor-texts.cjs') } },
+    resolve: { alias: REPLACED },
     preserveEntrySignatures: 'strict',
     plugins: [
       addonsTo(join(dir, 'prebuilds')),

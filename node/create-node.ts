@@ -43,7 +43,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
   if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')
   const ciphers = ciphersOf(options.encryption)
-  const logger = options.logger ?? defaultLog()
+  const logger = options.logger ?? defaultLog
   const directory = await openDataDirectory(resolve(options.dataDir), options.moved)
   const undo: (() => unknown)[] = [() => directory.store.close()]
   try {

@@ -13,7 +13,6 @@ const PACKAGES = [
   'libp2p',
   '@libp2p/crypto/keys',
   '@libp2p/gossipsub',
-  '@libp2p/identify',
   '@libp2p/mdns',
   '@libp2p/noise',
   '@libp2p/noise/crypto',

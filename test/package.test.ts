@@ -6,7 +6,7 @@ import {
   existsSync,
   mkdtempSync,
   readdirSync,
-  readFileSync,
+  readdirSync, readFileSync,
   realpathSync,
   renameSync,
   rmSync,
@@ -110,6 +110,14 @@ test.each([
   const kiB = files.reduce((sum, file) => sum + statSync(file).size / 1024, 0)
   expect(kiB).toBeGreaterThan(10)
   expect(kiB, files.join('\n')).toBeLessThan(mostKiB)
+})
+
+test('a node loads no part of the command line', () => {
+  const files = new Set(readdirSync(join(installed, 'dist')).filter((name) => name.startsWith('create-node-')))
+  const textOf = (file: string): string => readFileSync(join(installed, 'dist', file), 'utf8')
+  for (const file of files) for (const [, next] of textOf(file).matchAll(/^import .*"\.\/(.+)";$/gm)) files.add(next!)
+  expect(files.size).toBeGreaterThan(5)
+  expect([...files].filter((file) => /^\/\/ (cli|testnet)\//m.test(textOf(file)))).toEqual([])
 })
 
 test('the types of all exports are complete', async () => {

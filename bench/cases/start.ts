@@ -16,7 +16,7 @@ import { spread } from '../harness/statistics.ts'
 const FLOOR = 'node -e 0'
 /** Linux counts in steps of 10 ms, so a short program is repeated until it has used this much. */
 const LEAST_MS = 400
-/** V8 gives back the memory of a start after some 8 s without work. */
+/** By then, V8 has made its young generation small again. */
 const REST_MS = 15_000
 
 const ACTORS = `import { Actor } from 'actor-mesh'
@@ -26,10 +26,11 @@ export class Counter extends Actor {
 }`
 const APP = `import { createNode } from 'actor-mesh'
 import { Counter } from './actors.mjs'
-const node = await createNode({ dataDir: process.argv[2], actors: { Counter } })
+const invite = process.env.MESH_INVITE
+const node = await createNode({ dataDir: process.argv[2], actors: { Counter }, invite })
 await node.actor(Counter, 'a').increment()
 console.log('is up')
-if (process.argv[3] !== 'stay') process.exit()`
+if (invite === undefined) process.exit()`
 const MESH = 'node_modules/actor-mesh/bin/mesh.mjs'
 
 type Cache = 'cold' | 'warm'
@@ -100,11 +101,19 @@ class Subject {
 
   async measure(note: Note): Promise<void> {
     const dataDir = this.#bench.directory()
-    const peers = new Map([
-      ['an app', this.#start(['app.mjs', this.#bench.directory(), 'stay'], 'cold')],
-      ['mesh node', this.#start([MESH, 'node', '--data-dir', dataDir, '--actors', 'actors.mjs'], 'warm')],
+    const meshNode = (directory: string) => [MESH, 'node', '--data-dir', directory, '--actors', 'actors.mjs']
+    const founder = this.#start(meshNode(dataDir), 'warm')
+    await founder.says('is up')
+    const invited = await this.#start([MESH, 'invite', '--uses', '2', '--data-dir', dataDir], 'warm').says(
+      'MESH_INVITE=',
+    )
+    const invite = /MESH_INVITE=(\S+)/.exec(invited)![1]
+    const joiners = new Map([
+      ['mesh node, cold', this.#start(meshNode(this.#bench.directory()), 'cold', invite)],
+      ['an app, cold', this.#start(['app.mjs', this.#bench.directory()], 'cold', invite)],
     ])
-    for (const peer of peers.values()) await peer.says('is up')
+    await Promise.all([...joiners.values()].map((peer) => peer.says('is up')))
+    const peers = new Map([['mesh node, warm, the founder', founder], ...joiners])
     const rested = sleep(REST_MS)
     note(FLOOR, 'ms', await this.#processorMs(() => ['-e', '0'], 'cold'))
     for (const cache of ['cold', 'warm'] as const) {
@@ -116,7 +125,7 @@ class Subject {
     await rested
     for (const [name, { child }] of peers) {
       const kiB = /VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'latin1'))![1]
-      note(`resident at rest, ${name}`, 'MiB', Number(kiB) / 1024)
+      note(`a peer of three at rest: ${name}`, 'MiB', Number(kiB) / 1024)
     }
     for (const cache of ['cold', 'warm'] as const)
       note(
@@ -158,20 +167,20 @@ class Subject {
   }
 
   /** Node.js has no compile cache unless a program asks for it, as `mesh` does. `cold` is then its very first start. */
-  #start(args: readonly string[], cache: Cache) {
+  #start(args: readonly string[], cache: Cache, invite?: string) {
     const env =
       cache === 'warm'
         ? { NODE_COMPILE_CACHE: join(this.#app, 'cache') }
         : { NODE_COMPILE_CACHE: undefined, TMPDIR: this.#bench.directory() }
     const child = spawn(process.execPath, args, {
       cwd: this.#app,
-      env: { ...process.env, ...env },
+      env: { ...process.env, ...env, MESH_INVITE: invite },
       stdio: ['ignore', 'pipe', 'ignore'],
     })
     this.#bench.teardown(() => child.kill('SIGKILL'))
     const ended = once(child, 'exit')
-    const says = async (text: string): Promise<void> => {
-      for await (const line of createInterface({ input: child.stdout })) if (line.includes(text)) return
+    const says = async (text: string): Promise<string> => {
+      for await (const line of createInterface({ input: child.stdout })) if (line.includes(text)) return line
       throw new Error(`node ${args.join(' ')} ended before it said "${text}"`)
     }
     return { child, ended, says }

@@ -1,9 +1,16 @@
-// Configures libp2p: TCP, noise, yamux, identify, gossip, and mDNS if requested. Its dialler, its redialler and its
+// Configures libp2p: TCP, noise, yamux, gossip, and mDNS if requested. Its dialler, its redialler and its
 // connection monitor are not used, because they give up, or notice losses too late.
 
 import type { Server } from 'node:net'
-import { identify } from '@libp2p/identify'
-import type { Libp2p, Listener, PeerInfo, Startable, Transport, Upgrader } from '@libp2p/interface'
+import {
+  type Libp2p,
+  type Listener,
+  type PeerInfo,
+  type Startable,
+  serviceCapabilities,
+  type Transport,
+  type Upgrader,
+} from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
@@ -78,8 +85,9 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
       outboundStreamProtocolNegotiationTimeout: NEGOTIATION_TIMEOUT_MS,
     },
     services: {
-      // gossipsub requires the service. Nobody needs its answers, because the handshake of a link says the same.
-      identify: identify({ runOnConnectionOpen: false }),
+      // gossipsub requires this service. The handshake of a link does its work, and the real one would tell every stranger
+      // the addresses of this peer.
+      identify: () => ({ [serviceCapabilities]: ['@libp2p/identify'] }),
       gossip: init.gossip.service,
       transports: ({ transportManager }: { transportManager: Transports }) => {
         transports = transportManager
@@ -92,8 +100,6 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
   } catch (error) {
     throw listenError(error, init.listen)
   }
-  // identify would tell every stranger the addresses of this peer, and sign them each time.
-  await node.unhandle('/ipfs/id/1.0.0')
   // libp2p would remember every identity that ever connected.
   node.addEventListener('peer:disconnect', ({ detail }) => void node.peerStore.delete(detail).catch(() => {}))
   return {
