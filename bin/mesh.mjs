@@ -13,7 +13,8 @@ const require = modules.createRequire(import.meta.url)
 
 let tooOld = ''
 try {
-  require('./node-version.cjs')
+  // The first `require` of a file takes a twentieth of a short command, and 24 is new enough.
+  if (Number.parseInt(process.versions.node, 10) < 24) require('./node-version.cjs')
 } catch (error) {
   tooOld = error.message
 }

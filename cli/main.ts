@@ -13,6 +13,7 @@ import { viewError } from './helpers/errors.ts'
 import { EXIT, EXIT_CODE_TABLE, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import { guarded, type Io, processIo, type Services } from './helpers/io.ts'
 import { wrap } from './helpers/output.ts'
+import { collectStartGarbage } from './helpers/start-garbage.ts'
 
 /** The data directory if neither --data-dir nor MESH_DATA_DIR is set. */
 const DEFAULT_DATA_DIR = './mesh-data'
@@ -22,7 +23,11 @@ const EXIT_GRACE_MS = 1_000
 
 const realServices: Services = {
   // Loaded only by the command that needs it, so that the others stay fast.
-  createNode: async (options) => (await import('../node/create-node.ts')).createNode(options),
+  async createNode(options) {
+    const node = await (await import('../node/create-node.ts')).createNode(options)
+    collectStartGarbage()
+    return node
+  },
   control: (dataDir) => new ControlClient(dataDir, sayWaiting),
 }
 

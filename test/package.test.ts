@@ -6,7 +6,7 @@ import {
   existsSync,
   mkdtempSync,
   readdirSync,
-  readdirSync, readFileSync,
+  readFileSync,
   realpathSync,
   renameSync,
   rmSync,
@@ -113,9 +113,12 @@ test.each([
 })
 
 test('a node loads no part of the command line', () => {
-  const files = new Set(readdirSync(join(installed, 'dist')).filter((name) => name.startsWith('create-node-')))
+  const files = new Set(
+    readdirSync(join(installed, 'dist')).filter((name) => name.startsWith('create-node-')),
+  )
   const textOf = (file: string): string => readFileSync(join(installed, 'dist', file), 'utf8')
-  for (const file of files) for (const [, next] of textOf(file).matchAll(/^import .*"\.\/(.+)";$/gm)) files.add(next!)
+  for (const file of files)
+    for (const [, next] of textOf(file).matchAll(/^import .*"\.\/(.+)";$/gm)) files.add(next!)
   expect(files.size).toBeGreaterThan(5)
   expect([...files].filter((file) => /^\/\/ (cli|testnet)\//m.test(textOf(file)))).toEqual([])
 })

@@ -13,9 +13,8 @@ import type { Bench, Case, FigureRow } from '../harness/case.ts'
 import { endedChildrenUs } from '../harness/processor.ts'
 import { spread } from '../harness/statistics.ts'
 
-const FLOOR = 'node -e 0'
 /** Linux counts in steps of 10 ms, so a short program is repeated until it has used this much. */
-const LEAST_MS = 400
+const LEAST_MS = 1000
 /** By then, V8 has made its young generation small again. */
 const REST_MS = 15_000
 
@@ -34,7 +33,8 @@ if (invite === undefined) process.exit()`
 const MESH = 'node_modules/actor-mesh/bin/mesh.mjs'
 
 type Cache = 'cold' | 'warm'
-type Note = (name: string, unit: string, value: number) => void
+type Measured = { readonly value: number; readonly floor?: number }
+type Note = (name: string, unit: string, measured: Measured) => void
 
 export const start: Case = {
   name: 'start',
@@ -43,28 +43,22 @@ export const start: Case = {
     const checkouts = [ROOT, ...(bench.beside === undefined ? [] : [bench.beside])]
     const subjects = []
     for (const checkout of checkouts) subjects.push(await Subject.install(bench, checkout))
-    const figures = new Map<string, { group: string; name: string; unit: string; values: number[] }>()
+    const figures = new Map<string, { group: string; name: string; unit: string; all: Measured[] }>()
     for (let round = 1; round <= bench.rounds; round += 1) {
       for (const subject of subjects) {
         const group = subject.checkout === ROOT ? 'this checkout' : 'the other checkout'
         bench.say(`round ${round}: ${group}`)
-        await subject.measure((name, unit, value) => {
-          const figure = figures.get(group + name) ?? { group, name, unit, values: [] }
+        await subject.measure((name, unit, measured) => {
+          const figure = figures.get(group + name) ?? { group, name, unit, all: [] }
           figures.set(group + name, figure)
-          figure.values.push(value)
+          figure.all.push(measured)
         })
       }
     }
-    return [...figures.values()].map(({ values, ...figure }): FigureRow => {
-      const floors = figures.get(figure.group + FLOOR)!.values
-      const median = spread(values.map((value, round) => value / floors[round]!)).median
-      const hasRatio = figure.unit === 'ms' && figure.name !== FLOOR
-      return {
-        kind: 'figure',
-        ...figure,
-        value: spread(values),
-        ...(hasRatio && { ratio: { to: FLOOR, median } }),
-      }
+    return [...figures.values()].map(({ all, ...figure }): FigureRow => {
+      const ratios = all.flatMap(({ value, floor }) => (floor === undefined ? [] : [value / floor]))
+      const ratio = ratios.length > 0 && { ratio: { to: 'node -e 0', median: spread(ratios).median } }
+      return { kind: 'figure', ...figure, value: spread(all.map(({ value }) => value)), ...ratio }
     })
   },
 }
@@ -115,7 +109,6 @@ class Subject {
     await Promise.all([...joiners.values()].map((peer) => peer.says('is up')))
     const peers = new Map([['mesh node, warm, the founder', founder], ...joiners])
     const rested = sleep(REST_MS)
-    note(FLOOR, 'ms', await this.#processorMs(() => ['-e', '0'], 'cold'))
     for (const cache of ['cold', 'warm'] as const) {
       const timed = async (name: string, args: () => readonly string[]) =>
         note(`${name}, ${cache}`, 'ms', await this.#processorMs(args, cache))
@@ -125,7 +118,7 @@ class Subject {
     await rested
     for (const [name, { child }] of peers) {
       const kiB = /VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'latin1'))![1]
-      note(`a peer of three at rest: ${name}`, 'MiB', Number(kiB) / 1024)
+      note(`a peer of three at rest: ${name}`, 'MiB', { value: Number(kiB) / 1024 })
     }
     for (const cache of ['cold', 'warm'] as const)
       note(
@@ -146,24 +139,30 @@ class Subject {
         )
   }
 
-  async #processorMs(args: () => readonly string[], cache: Cache): Promise<number> {
-    const before = endedChildrenUs()
-    for (let runs = 1; ; runs += 1) {
-      const [code] = await this.#start(args(), cache).ended
-      if (code !== 0) throw new Error(`node ${args().join(' ')} exited with ${code}`)
-      const ms = (endedChildrenUs() - before) / 1000
-      if (ms >= LEAST_MS) return ms / runs
+  /** Runs the program in turn with `node -e 0`. */
+  async #processorMs(args: () => readonly string[], cache: Cache): Promise<Measured> {
+    const run = async (args: readonly string[], cache: Cache): Promise<number> => {
+      const before = endedChildrenUs()
+      const [code] = await this.#start(args, cache).ended
+      if (code !== 0) throw new Error(`node ${args.join(' ')} exited with ${code}`)
+      return (endedChildrenUs() - before) / 1000
     }
+    let [ms, floorMs, runs] = [0, 0, 0]
+    for (; ms < LEAST_MS; runs += 1) {
+      floorMs += await run(['-e', '0'], 'cold')
+      ms += await run(args(), cache)
+    }
+    return { value: ms / runs, floor: floorMs / runs }
   }
 
-  async #demo(mesh: string, cache: Cache): Promise<number> {
+  async #demo(mesh: string, cache: Cache): Promise<Measured> {
     const since = performance.now()
     const demo = this.#start([mesh, 'testnet'], cache)
     await demo.says('creating 50 actors')
     const seconds = (performance.now() - since) / 1000
     demo.child.kill('SIGINT')
     await demo.ended
-    return seconds
+    return { value: seconds }
   }
 
   /** Node.js has no compile cache unless a program asks for it, as `mesh` does. `cold` is then its very first start. */
