@@ -3,6 +3,7 @@
 import { deepStrictEqual, equal, ok } from 'node:assert/strict'
 import { once } from 'node:events'
 import type { MessageStream } from '@libp2p/interface'
+import { Encoder } from 'cbor-x'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { FEATURES } from '../../../mesh/features.ts'
 import type { BootId, LogKey, PeerId } from '../../../mesh/ids.ts'
@@ -41,9 +42,11 @@ function fromPlain(bytes: Uint8Array): unknown {
   return decoded.ok ? decoded.value : undefined
 }
 
+const untagged = new Encoder({ useRecords: false, tagUint8Array: false })
+const withBuffers = (value: unknown): unknown => fromPlain(Buffer.from(untagged.encode(value)))
+
 /** Equal, except that bytes may have another class and that CBOR has no -0. */
-const same = (one: unknown, other: unknown): void =>
-  deepStrictEqual(fromPlain(plain(one)), fromPlain(plain(other)))
+const same = (one: unknown, other: unknown): void => deepStrictEqual(withBuffers(one), withBuffers(other))
 
 /** A reader of plain data. What it accepts must arrive unchanged when this peer passes it on. */
 const passedOn = (seeds: readonly unknown[], read: (value: unknown) => unknown) =>
