@@ -182,6 +182,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const disk = inTime(realClock, () => diskUse(directory.path, store, keptLogs(driver)))
     const questions = new PeerQuestions(driver, realClock)
     const actorView = new ActorView({
+      clock: realClock,
       driver,
       runtime,
       questions,

@@ -15,6 +15,7 @@ import type { MethodFigures } from '../api/figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { ActorStatus } from '../api/status.ts'
 import type { MeshDriver } from '../driver/driver.ts'
+import type { Clock } from '../ports.ts'
 import { agendaText } from './agenda-text.ts'
 import { explain, type SeenActor } from './explain.ts'
 import { readFigures } from './figures-schema.ts'
@@ -34,6 +35,7 @@ export interface ActorViewInit {
   readonly driver: MeshDriver
   readonly runtime: Pick<Runtime, 'inspection'>
   readonly questions: PeerQuestions
+  readonly clock: Pick<Clock, 'wall'>
   readonly statusOf: (actor: ActorKey) => ActorStatus | undefined
 }
 
@@ -133,7 +135,7 @@ export class ActorView {
       nameOf,
       reports: driver.registry?.reports ?? [],
       methods: await this.#methodsOf(chain[0]!),
-      now: Date.now(),
+      now: this.#init.clock.wall(),
     })
     return { ...explained, sentences: explained.sentences.map((sentence) => withNames(sentence, nameOf)) }
   }

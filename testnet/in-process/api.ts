@@ -50,7 +50,7 @@ export interface TestMesh extends AsyncDisposable {
 
   /** The node of a running peer, with the limits of `node`. It ends with the peer; a restart makes another one. */
   peer(peer: number): MeshNode
-  /** The peer on which an actor lives. Throws BAD_INPUT if it has none, with the reason. */
+  /** The peer on which an actor lives, as far as the node of the reference knows. Throws BAD_INPUT if it has none, with the reason. */
   hostOf(actor: { status(): ActorStatus | undefined }): number
   /** Subscribes to an event of all peers, also of those that restart later. Returns the function that ends that. */
   on<E extends keyof NodeEvents>(
@@ -59,8 +59,8 @@ export interface TestMesh extends AsyncDisposable {
   ): () => void
 
   /**
-   * Lets time pass: milliseconds, or a text such as `'90s'`, `'2 hours'` or `'30 days'`. Alarms run in order, each at its
-   * time. Resolves when they have ended, with all calls and sends that they made.
+   * Lets time pass: milliseconds, or a text such as `'90s'`, `'2 hours'` or `'30 days'`, up to 100 years. Alarms run in
+   * order, each at its time. Resolves when they have ended, with all calls and sends that they made.
    */
   advance(duration: number | string): Promise<void>
   /** Waits for the work that is under way, such as sends. The same as `advance(0)`. */

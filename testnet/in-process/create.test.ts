@@ -132,6 +132,8 @@ test('settle waits for sends, also to new actors; returned references, streams, 
   const items = []
   for await (const n of friend.upTo()) items.push(n)
   expect(items).toEqual([1, 2])
+  const stream = friend.upTo() as AsyncGenerator<number> // as on a real node
+  expect([await stream.next(), await stream.return(0)]).toMatchObject([{ value: 1 }, { done: true }])
   expect(await mesh.actor(Counter, 'copy').add(0)).toBe(7)
 })
 
@@ -249,6 +251,7 @@ test.each<[unknown, string]>([
   [{ peers: '3' }, "peers is '3'"],
   [{ peers: [{ label: {} }] }, 'peers[0].label does not exist'],
   [{ now: '2030' }, "now is '2030': give a Date"],
+  [{ now: 1e18 }, 'give a Date'],
 ])('the options %j are refused', async (options, text) => {
   const refused = { code: 'BAD_INPUT', message: expect.stringContaining(text) }
   await expect(createTestMesh(options as TestMeshOptions)).rejects.toMatchObject(refused)
@@ -260,6 +263,7 @@ test('mistakes in a test say what to do, and change nothing', async () => {
     "the duration is '1 month': give milliseconds, or a text",
   )
   await expect(mesh.advance(-1)).rejects.toThrow('the duration is -1')
+  await expect(mesh.advance(1e18)).rejects.toThrow('give at most 100 years')
   await expect(mesh.crash(0, 3)).rejects.toThrow('there is no peer 3: give one of the numbers 0, 1, 2')
   await expect(mesh.crash()).rejects.toThrow('crash got no peer')
   await expect(mesh.partition([0] as never)).rejects.toThrow('there is no peer [ 0 ]')

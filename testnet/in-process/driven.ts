@@ -9,20 +9,20 @@ export type Wait = (need: Need, work: Promise<unknown>) => Promise<unknown>
 
 /** The same object, whose methods pass their promises through `wait`. `items`: the need of its iterables. */
 export function driven<T extends object>(wait: Wait, object: T, need: Need = 'call', items = need): T {
-  const drive = (result: unknown): unknown => {
+  const drive = (method: string | symbol, result: unknown): unknown => {
     if (runningCall() !== undefined) return result // what a method waits for is up to whoever waits for the method
     if (types.isPromise(result)) return wait(need, result)
-    if (!isAsyncIterable(result)) return result
-    return { [Symbol.asyncIterator]: () => driven(wait, result[Symbol.asyncIterator](), items) }
+    const hasItems = method === Symbol.asyncIterator || isAsyncIterable(result)
+    return hasItems ? driven(wait, result as object, items) : result
   }
   return new Proxy(object, {
     get(target, name) {
       const member: unknown = Reflect.get(target, name)
       if (typeof member !== 'function' || name === 'constructor') return member
-      return (...args: unknown[]) => drive(member.apply(target, args))
+      return (...args: unknown[]) => drive(name, member.apply(target, args))
     },
   })
 }
 
-const isAsyncIterable = (value: unknown): value is AsyncIterable<unknown> =>
+const isAsyncIterable = (value: unknown): boolean =>
   typeof value === 'object' && value !== null && Symbol.asyncIterator in value

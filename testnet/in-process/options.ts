@@ -12,6 +12,8 @@ import type { TestMeshOptions, TestMeshPeerOptions } from './api.ts'
 const MOST_PEERS = 20
 /** Longer than a request to a local service takes on a busy machine, and shorter than test runners wait for a test. */
 const PATIENCE_MS = 2000
+/** Much later, the clocks would round milliseconds. */
+const LONGEST_MS = 36_600 * 86_400_000
 
 /** The options with their defaults. */
 export interface Settings extends Required<Pick<TestMeshOptions, 'patienceMs' | 'seed' | 'log'>> {
@@ -65,7 +67,8 @@ export function checkedOptions(options: TestMeshOptions): Settings {
     `a number from 1 to ${MOST_PEERS}, or a list of options`,
   )
   const at = types.isDate(now) ? now.getTime() : now
-  check(Number.isFinite(at) && at > 0, 'now', now, 'a Date, or milliseconds since 1970')
+  const isTime = typeof at === 'number' && at >= 0 && !Number.isNaN(new Date(at).getTime())
+  check(isTime, 'now', now, 'a Date, or milliseconds since 1970')
   check(
     typeof patienceMs === 'number' && patienceMs >= 0,
     'patienceMs',
@@ -106,5 +109,6 @@ export function durationOf(duration: number | string): number {
     duration,
     "milliseconds, or a text such as '90s' or '30 days'",
   )
+  check(ms <= LONGEST_MS, 'the duration', duration, 'at most 100 years')
   return ms
 }

@@ -92,6 +92,7 @@ export class PeerNode extends BaseNode implements MeshNode {
         runtime,
         questions: new PeerQuestions(driver, time.clock),
         statusOf,
+        clock: time.clock,
       }),
     })
     this.peer = peer

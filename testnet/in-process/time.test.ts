@@ -2,6 +2,7 @@
 
 import { execFile } from 'node:child_process'
 import { readFile } from 'node:fs/promises'
+import { mock } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { afterEach, expect, test, vi } from 'vitest'
@@ -16,6 +17,7 @@ const START = Date.UTC(2040, 0, 1)
 let outside: () => Promise<unknown> = async () => {}
 afterEach(() => {
   vi.useRealTimers()
+  mock.timers.reset()
   outside = async () => {}
 })
 
@@ -156,6 +158,23 @@ test('actors see the time of their own mesh, also in constructors; the test sees
   expect(Date).toBe(RealDate)
 })
 
+test('the fake timers of node:test can begin while a mesh is open, and a mesh can start at their time of 0', async () => {
+  await using first = await createTestMesh({ actors, now: START })
+  mock.timers.enable({ apis: ['Date'] })
+  await using second = await createTestMesh({ actors })
+  const states = await Promise.all([first, second].map((mesh) => mesh.actor(Diary, 'a').read()))
+  expect(states.map(({ born }) => born.getUTCFullYear())).toEqual([2040, 1970])
+})
+
+test('explanations count by the time of the mesh', async () => {
+  await using mesh = await createTestMesh({ actors, now: START })
+  const diary = mesh.actor(Diary, 'a')
+  await diary.note('first')
+  await mesh.crash(mesh.hostOf(diary))
+  await mesh.advance('5 minutes')
+  expect((await mesh.node.explainActor('Diary', 'a')).sentences.join()).toMatch(/5 ?m\w* ago/)
+})
+
 test.each(['before', 'after'])(
   'fake timers that begin %s the mesh neither stop it nor move it',
   async (when) => {
@@ -209,6 +228,17 @@ test('time V2: methods that await files and real timers get no time-outs, also i
   expect(lines.map(([, at]) => Math.round((at - before.mesh) / 60_000))).toEqual([0, 60])
 })
 
+test('time V2: a method keeps its real time after its call has timed out, so the next call does not time out', async () => {
+  await using mesh = await createTestMesh({ actors })
+  const diary = mesh.actor(Diary, 'a')
+  await diary.note('first')
+  outside = () => sleep(200)
+  await expect(diary.with({ timeoutMs: 20 }).wait('late')).rejects.toMatchObject({ code: 'CALL_TIMEOUT' })
+  const before = { mesh: mesh.now, real: performance.now() }
+  expect(await diary.texts()).toEqual(['first', 'late'])
+  expect(mesh.now - before.mesh).toBeLessThan(performance.now() - before.real + 100)
+})
+
 test('time V2: a read of a copy may await real timers, too', async () => {
   class Slow extends Actor {
     static readonly options = { readOnly: ['peek'] }
@@ -235,7 +265,9 @@ test('a method that never returns: its call times out in real time, or by advanc
     .catch((error: unknown) => error)
   await mesh.advance('1 minute')
   expect(await long).toMatchObject({ code: 'CALL_TIMEOUT' })
-  expect(log).toEqual([expect.stringMatching(/^actor-mesh: Diary\/b: wait has waited 20 ms .* patienceMs$/)])
+  expect(
+    log.map((line) => /^actor-mesh: (\S+): wait has waited 20 ms .* patienceMs$/.exec(line)?.[1]),
+  ).toEqual(['Diary/a', 'Diary/b'])
 })
 
 test('a failing alarm is retried after its pauses, and reported', async () => {

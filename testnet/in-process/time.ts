@@ -37,7 +37,7 @@ const LONGEST_PAUSE_MS = 50
 /**
  * Why somebody waits, which decides how long a method can slow the time down (V2).
  *
- * - `call`: until the method's own time is over.
+ * - `call`: until the method returns, also after its own call has timed out, because other calls wait behind it.
  * - `patient`: for `patienceMs`.
  * - `fault`: only hooks, for `patienceMs`. Tests hold methods back in order to make faults in the middle of them.
  * - `watch`: for a change that may never come, so time is real time.
@@ -218,8 +218,7 @@ export class MeshTime implements Runs {
   #isHeld(): boolean {
     const { fault, patient } = this.#needs
     for (const run of this.running) {
-      const isGivenUp = run.work.scope.deadline - this.#actors.now < 1 // its caller's clock began a little earlier
-      if (isGivenUp || !waitsOutside(run)) continue
+      if (!waitsOutside(run)) continue
       if (fault > 0 && run.work.kind !== 'hook') continue
       if (fault + patient === 0 || realMs() - run.since < this.#init.patienceMs) return true
       if (!this.#leftBehind.has(run)) this.#init.leftBehind(run)
