@@ -18,6 +18,7 @@ export const isSet = (value: unknown): value is ReadonlySet<unknown> =>
 export function typeOf(value: object): unknown {
   const prototype = Object.getPrototypeOf(value) as { readonly constructor?: unknown } | null
   if (prototype === Object.prototype) return Object
+  if (prototype === Array.prototype) return Array
   if (prototype === null) return undefined
   return Object.hasOwn(prototype, 'constructor') ? prototype.constructor : prototype
 }

@@ -5,11 +5,11 @@
 // cbor-x believes that a tag has the content that belongs to it. It takes `{ length: 4e9 }` for the bytes of a number,
 // and the inside of a byte string for the values of an object. So the content of each tag is checked, too.
 
-const BYTES = 2
-const TEXT = 3
-const LIST = 4
-const MAP = 5
-const TAG = 6
+export const BYTES = 2
+export const TEXT = 3
+export const LIST = 4
+export const MAP = 5
+export const TAG = 6
 const SIMPLE = 7
 
 const TYPED_ARRAYS = [64, 65, 66, 67, 68, 69, 70, 71, 72, 73, 74, 75, 77, 78, 79, 81, 82, 85, 86]
@@ -25,9 +25,9 @@ const TAGS: ReadonlyMap<number, readonly number[]> = new Map([
 const LAST_PLAIN_TAG = 259
 
 /** The tag of an object that defines its keys: `[tag, keys, ...values]`. Later objects have that tag, and only values. */
-const DEFINITION = 0xdfff
-const FIRST_RECORD = 0xe000
-const RECORDS = 256
+export const DEFINITION = 0xdfff
+export const FIRST_RECORD = 0xe000
+export const RECORDS = 256
 
 /** 500 levels of a user's value, each of which is at most two tags and two lists, plus the structures around it. */
 const MAX_DEPTH = 2100

@@ -3,7 +3,7 @@
 
 import { types } from 'node:util'
 import { classHere, isMap, isPlainDate, isSet, typeOf } from '../realms.ts'
-import { isExactLeaf, isPlain, isTaken, MAX_HOLES } from './exact.ts'
+import { isPlain, MAX_HOLES } from './exact.ts'
 import { Reference } from './reference.ts'
 
 /** A value that cannot be stored. `path` leads to it (`state.items[3].socket`), `what` describes it. */
@@ -29,8 +29,8 @@ export const TOO_DEEP = `nested more than ${MAX_DEPTH} levels deep`
  */
 const MAX_REPEATED = 1_000_000
 
-/** On average: some numbers take one, others nine. */
-const LEAF_BYTES = 4
+/** The most for a number, and for the head of anything else. Room that is never written costs little. */
+const ITEM_BYTES = 9
 
 const ARRAY_TYPES: ReadonlySet<unknown> = new Set([
   Uint8Array,
@@ -47,20 +47,12 @@ const ARRAY_TYPES: ReadonlySet<unknown> = new Set([
   Buffer,
 ])
 
-/** What is known of a value after it was checked. */
-export interface Checked {
-  /** About how many it has when it is encoded. */
-  readonly bytes: number
-  /** It comes back unchanged without a special form; see exact.ts. */
-  readonly isExact: boolean
-}
-
-/** Throws {@link UnserialisableValue}; `root` names the value in it. */
-export function checkUser(value: unknown, root: string): Checked {
+/** Returns about how many bytes the value has when it is encoded. Throws {@link UnserialisableValue}; `root` names the value in it. */
+export function checkUser(value: unknown, root: string): number {
   try {
     const check = new Check(root)
     check.value(value)
-    return check
+    return check.bytes
   } catch (error) {
     handleRejections(value)
     throw error
@@ -82,14 +74,13 @@ function handleRejections(refused: unknown): void {
   }
 }
 
-class Check implements Checked {
+class Check {
   readonly #root: string
   /** The containers around the present value… */
   readonly #above: object[] = []
   /** …and the place of the next one in each: a key or an index. In a Map, keys and values are counted in turn. */
   readonly #steps: (string | number)[] = []
   bytes = 0
-  isExact = true
   #containers = 0
   /** Those after the first {@link MAX_REPEATED}: few values have as many, and only theirs are worth remembering. */
   #seen: Set<object> | undefined
@@ -110,9 +101,8 @@ class Check implements Checked {
   #object(value: object): void {
     if (this.#above.includes(value)) this.#refuse('a reference to an object that contains it')
     if (isTooDeep(this.#above.length)) this.#refuse(TOO_DEEP)
-    const given = typeOf(value)
-    const type = classHere(given)
-    if (type !== given) this.isExact = false
+    const type = classHere(typeOf(value))
+    this.bytes += ITEM_BYTES
     if (type === Reference) return
     if (ArrayBuffer.isView(value) && ARRAY_TYPES.has(type)) {
       this.bytes += value.byteLength
@@ -136,8 +126,7 @@ class Check implements Checked {
   }
 
   #leaf(value: unknown): void {
-    this.bytes += typeof value === 'string' ? LEAF_BYTES + value.length : LEAF_BYTES
-    if (!isExactLeaf(value)) this.isExact = false
+    this.bytes += typeof value === 'string' ? ITEM_BYTES + value.length : ITEM_BYTES
   }
 
   #below(step: string | number, value: unknown): void {
@@ -156,7 +145,6 @@ class Check implements Checked {
       this.#refuse(`an object with ${hiddenIn(value)}`)
     for (const key of keys) {
       if (key === '__proto__') this.#refuse('an object with a key __proto__')
-      if (isTaken(key)) this.isExact = false
       this.#below(key, (value as Readonly<Record<string, unknown>>)[key])
     }
   }
@@ -167,7 +155,6 @@ class Check implements Checked {
     if (last !== undefined && !isIndex(last)) this.#refuse(`a list with a property ${last}`)
     const holes = value.length - there.length
     if (holes > MAX_HOLES) this.#refuse(`a list with ${holes} holes`)
-    if (holes > 0) this.isExact = false
     if (holes === 0) for (let index = 0; index < value.length; index++) this.#below(index, value[index])
     else for (const index of there) this.#below(Number(index), value[Number(index)])
   }

@@ -1,7 +1,8 @@
 import { isDeepStrictEqual } from 'node:util'
+import { Encoder } from 'cbor-x'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { decode, decodeUser, encodeUser, UnserialisableValue } from './codec.ts'
+import { decode, decodeUser, encode, encodeUser, UnserialisableValue } from './codec.ts'
 
 /** Also draws halves of surrogate pairs. */
 const text = fc.string({
@@ -44,6 +45,53 @@ describe('codec', () => {
         expect(isDeepStrictEqual(decodeUser(encodeUser(original, 'value'), undefined), original)).toBe(true)
       }),
     )
+  })
+
+  test('plain data has the bytes that cbor-x gives it, which earlier releases have written', () => {
+    const library = new Encoder({ useRecords: true, mapsAsObjects: false, tagUint8Array: true })
+    const around = [0, 23, 24, 2 ** 8, 2 ** 16, 2 ** 31, 2 ** 32].flatMap((n) => [n - 1, n, n + 1])
+    const lengths = around.filter((n) => n >= 0 && n < 2 ** 17)
+    const arrays = [
+      Uint8Array,
+      Uint8ClampedArray,
+      Int8Array,
+      Uint16Array,
+      Int16Array,
+      Uint32Array,
+      Int32Array,
+    ]
+    const usual = [
+      ...around.flatMap((n) => [n, -n || 0.5, BigInt(n), BigInt(-n), new Date(n * 1000), new Date(n)]),
+      ...[
+        Number.NaN,
+        -Infinity,
+        2n ** 64n - 1n,
+        1n - 2n ** 64n,
+        new Date(Number.NaN),
+        null,
+        undefined,
+        true,
+        false,
+      ],
+      ...lengths.flatMap((n) => ['x'.repeat(n), `${'x'.repeat(n)}é🙂`, Buffer.alloc(n, 1), Array(n).fill(1)]),
+      ...[...arrays, Float32Array, Float64Array].map((type) => type.of(1, 2, 3).subarray(1)),
+      ...[BigUint64Array.of(1n), BigInt64Array.of(-1n), new Set([1, {}]), new Map([[{ a: 1 }, { a: 2 }]])],
+      Object.assign(Object.create(null), { b: 1, a: { a: { a: 1, b: 2 }, b: 3 } }),
+      // More kinds of objects than there are tags for them.
+      Array.from({ length: 1000 }, (_, n) => ({ [`key ${n % 300}`]: n, inner: { n } })),
+    ]
+    for (const each of [...usual, usual]) expect(Buffer.compare(encode(each), library.encode(each))).toBe(0)
+  })
+
+  test('a getter may encode another value meanwhile', () => {
+    const outer = {
+      before: 1,
+      get inner() {
+        return encode({ other: 2 })
+      },
+      after: { before: 3 },
+    }
+    expect(decodeUser(encodeUser(outer, 'value'), undefined)).toEqual({ ...outer })
   })
 
   test.each([

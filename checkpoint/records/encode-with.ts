@@ -18,7 +18,7 @@ export function encodeWith(encoder: Encoder, value: unknown, about = 0): Buffer 
 }
 
 /**
- * For bytes that stay in memory longer than what they came with, such as a frame or the buffer above: a copy, unless they are
+ * For bytes that stay in memory longer than what they came with, such as a frame or an encoder's buffer: a copy, unless they are
  * large themselves.
  */
 export const kept = (bytes: Uint8Array): Uint8Array =>

@@ -1,14 +1,15 @@
 // Some values would change on their way through CBOR or cbor-x. They are written in a special form that keeps them as
-// they are. They are rare, so only a value that contains one is copied.
+// they are.
 
-import { addExtension, Tag } from 'cbor-x'
-import { asOfHere, isBytes } from '../realms.ts'
+import { addExtension } from 'cbor-x'
+import { isBytes } from '../realms.ts'
 
 /**
  * The special form is a table of packed CBOR, `51([[note], [], [], plain])`, whose value does not refer to the table.
- * So release 0.1.0 reads the nearest plain value, which is what it would have written itself.
+ * So release 0.1.0 reads the nearest plain value, which is what it would have written itself. These bytes come before
+ * the note.
  */
-const PACKED_TAG = 51
+export const SPECIAL_HEAD: readonly number[] = [0xd8, 51, 0x84, 0x81]
 /** The library would skip the note, so the form gets this tag from the first-come range just before it is decoded. */
 const TAG = 43_122
 
@@ -19,12 +20,7 @@ type Note =
   | readonly ['holes', ...indexes: number[]]
   | readonly ['keys', ...keys: unknown[]]
 
-class Exact {
-  readonly content: unknown
-  constructor(note: Note, plain: unknown) {
-    this.content = [[note], [], [], plain]
-  }
-}
+export type Special = readonly [Note, plain: unknown]
 
 /** Copies bytes with special forms at these offsets, each as `43122([note, [], [], plain])`. */
 export function withNotes(bytes: Uint8Array, offsets: readonly number[]): Uint8Array {
@@ -42,39 +38,10 @@ export const MAX_HOLES = 10_000
 
 export const holesIn = (list: readonly unknown[]): number => list.length - Object.keys(list).length
 
-/** cbor-x writes and reads numbers beyond 64 bits byte by byte, which is slow. */
-const isLong = (value: bigint): boolean => value >= LONGEST || value <= -LONGEST
-/** cbor-x caches the keys of objects under this key, and would give other objects the wrong keys. */
+/** Such a number is written as bytes with a tag. */
+export const isLong = (value: bigint): boolean => value >= LONGEST || value <= -LONGEST
+/** The encoder of cbor-x, which earlier releases use, gives other objects the wrong keys after one with `__keys__`. */
 export const isTaken = (key: string): boolean => key === '__keys__' || !key.isWellFormed()
-
-/** Whether a value of plain data, and no object, comes back unchanged without a special form. */
-export function isExactLeaf(value: unknown): boolean {
-  if (typeof value === 'string') return value.isWellFormed() // half of a surrogate pair is no text in UTF-8
-  if (typeof value === 'number') return value !== 0 || !Object.is(value, -0)
-  return typeof value !== 'bigint' || !isLong(value)
-}
-
-/** The same for any value of plain data. */
-export function isExact(value: unknown): boolean {
-  if (typeof value !== 'object' || value === null) return isExactLeaf(value)
-  if (Array.isArray(value)) {
-    if (Object.getPrototypeOf(value) !== Array.prototype) return false // of another realm
-    for (let index = 0; index < value.length; index++) {
-      const item: unknown = value[index]
-      if (item === undefined ? !(index in value) : !isExact(item)) return false
-    }
-  } else if (value instanceof Uint8Array) {
-    return true
-  } else if (value instanceof Map) {
-    for (const [key, item] of value) if (!isExact(key) || !isExact(item)) return false
-  } else if (value instanceof Set) {
-    for (const item of value) if (!isExact(item)) return false
-  } else if (isPlain(value)) {
-    for (const key in value)
-      if (isTaken(key) || !isExact((value as Readonly<Record<string, unknown>>)[key])) return false
-  } else return asOfHere(value) === value
-  return true
-}
 
 /** An object without a class of its own. */
 export function isPlain(value: object): boolean {
@@ -82,45 +49,24 @@ export function isPlain(value: object): boolean {
   return prototype === Object.prototype || prototype === null
 }
 
-/** Copies a value of plain data, with the special form in place of everything that would change. */
-export function exactly(given: unknown): unknown {
-  const value = typeof given === 'object' && given !== null ? asOfHere(given) : given
-  if (typeof value === 'string')
-    return value.isWellFormed()
-      ? value
-      : new Exact(['text', Buffer.from(value, 'utf16le')], value.toWellFormed())
-  if (typeof value === 'number') return Object.is(value, -0) ? new Exact(['-0'], 0) : value
-  if (typeof value === 'bigint') return isLong(value) ? longWhole(value) : value
-  if (Array.isArray(value)) return exactList(value)
-  if (value instanceof Map) return new Map([...value].map(([key, item]) => [exactly(key), exactly(item)]))
-  if (value instanceof Set) return new Set([...value].map(exactly))
-  if (typeof value !== 'object' || value === null || !isPlain(value)) return value
-  const members = Object.entries(value).map(([key, item]) => [key, exactly(item)] as const)
-  return members.some(([key]) => isTaken(key)) ? exactRecord(members) : Object.fromEntries(members)
-}
-
-/** The usual form of CBOR. */
-function longWhole(value: bigint): Tag {
-  const hex = (value < 0n ? -1n - value : value).toString(16)
-  return new Tag(Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex'), value < 0n ? 3 : 2)
-}
-
-function exactRecord(members: readonly (readonly [string, unknown])[]): Exact {
-  const keys = new Set(members.map(([key]) => key))
-  const plain = members.map(([key, item], at) => {
+/** For an object with a key that {@link isTaken}. */
+export function specialRecord(record: object): Special {
+  const given = Object.keys(record)
+  const keys = new Set(given)
+  const plain = Object.entries(record).map(([key, item], at) => {
     if (!isTaken(key)) return [key, item]
     let other = key.toWellFormed()
     while (keys.has(other)) other += `\ufffd${at}`
     keys.add(other)
     return [other, item]
   })
-  return new Exact(['keys', ...members.map(([key]) => exactly(key))], Object.fromEntries(plain))
+  return [['keys', ...given], Object.fromEntries(plain)]
 }
 
-function exactList(list: readonly unknown[]): unknown {
-  const plain = Array.from(list, exactly)
-  if (holesIn(list) === 0) return plain
-  return new Exact(['holes', ...[...plain.keys()].filter((index) => !(index in list))], plain)
+/** Undefined if the list has no holes. */
+export function specialList(list: readonly unknown[]): Special | undefined {
+  const holes = [...list.keys()].filter((index) => !(index in list))
+  return holes.length === 0 ? undefined : [['holes', ...holes], [...list]]
 }
 
 /** A key of an object, as it was read from bytes. Throws for one that no stored object has. */
@@ -169,12 +115,6 @@ function ofEarlierForm([kind, ...rest]: readonly unknown[]): unknown {
   return list
 }
 
-// With `tag`, the library would also lose its own reader of packed tables, which the app may need.
-addExtension({
-  Class: Exact,
-  getTag: () => PACKED_TAG,
-  encode: ({ content }: Exact, encode: (value: unknown) => Uint8Array): Uint8Array => encode(content),
-} as never)
 addExtension({ tag: TAG, decode: restored } as never)
 
 // The library's own reader takes a second for 100 kB of a long number.
@@ -183,7 +123,7 @@ addExtension({ tag: 2, decode: whole } as never)
 addExtension({ tag: 3, decode: (bytes: Uint8Array) => -1n - whole(bytes) } as never)
 
 /** V8 keeps this many bytes inside an array's object. Asking for their `buffer` costs far more than copying them. */
-const INLINE_BYTES = 64
+export const INLINE_BYTES = 64
 
 // The library's own reader copies the bytes that it was given, which are a copy already where one is wanted.
 addExtension({

@@ -15,7 +15,7 @@ import { bytes, count, list, nullable, number, optional, type Reader, text, tupl
 import { reasonOf } from '../store/errors.ts'
 import { type AgendaChange, type AgendaData, agendaChange, agendaData } from './agenda.ts'
 import { type CallTableData, callTableData, type SettledCall } from './call-table.ts'
-import { decode, encode, encodeExact } from './codec.ts'
+import { decode, encode } from './codec.ts'
 
 /** The headers of formats 1 and 2 have neither a time nor notes. */
 const VERSION = 3
@@ -123,9 +123,7 @@ export function encodeDelta({ patches, calls, agenda }: DeltaBody): Uint8Array {
     call.floors.all,
     call.result,
   ])
-  return agenda.length === 0
-    ? encodeExact([patches, lines], patches.length)
-    : encode([patches, lines, agenda], patches.length)
+  return encode(agenda.length === 0 ? [patches, lines] : [patches, lines, agenda], patches.length)
 }
 
 type CallLine = [SettledCall['caller'], number, string, number, number, Uint8Array]

@@ -2,10 +2,16 @@
 
 import { addExtension } from 'cbor-x'
 import { isBytes } from '../realms.ts'
-import { type MakeRef, REFERENT, Reference } from './reference.ts'
+import { type MakeRef, REFERENT, type Reference } from './reference.ts'
 
 /** A CBOR tag from the first-come range. It is on disk and on the wire, so it never changes. */
-const TAG = 43_121
+export const REFERENCE_TAG = 43_121
+
+/** What is written after the tag. */
+export function contentOf(reference: Reference): readonly unknown[] {
+  const { type, name, init } = reference[REFERENT]
+  return init.length === 0 ? [type, name] : [type, name, init]
+}
 
 /** The present reader. Decoding is synchronous, and cbor-x does not tell its extensions who is decoding. */
 let reader: MakeRef | undefined
@@ -21,16 +27,11 @@ export function reading<T>(makeRef: MakeRef | undefined, decode: () => T): T {
   }
 }
 
-/** The encoder cannot write half of a surrogate pair here, so such a name would change when it is passed on. */
+/** No actor has a name with half of a surrogate pair. */
 const isName = (value: unknown): value is string => typeof value === 'string' && value.isWellFormed()
 
 addExtension({
-  Class: Reference,
-  tag: TAG,
-  encode: (reference: Reference, encode: (value: unknown) => Uint8Array): Uint8Array => {
-    const { type, name, init } = reference[REFERENT]
-    return encode(init.length === 0 ? [type, name] : [type, name, init])
-  },
+  tag: REFERENCE_TAG,
   decode: (value: unknown): unknown => {
     const [type, name, init = new Uint8Array()] = Array.isArray(value) ? (value as unknown[]) : []
     if (!isName(type) || !isName(name) || !isBytes(init))
@@ -38,4 +39,4 @@ addExtension({
     if (reader === undefined) throw new Error(`a reference to ${type}/${name} where none belongs`)
     return reader({ type, name, init })
   },
-})
+} as never)

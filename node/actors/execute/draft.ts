@@ -20,8 +20,8 @@ export class Draft implements CallState, LateDraft {
   assignments: Assignments | undefined
   readonly #base: object
   readonly #views = new Views()
-  /** The view of a state that began without a draft. */
-  readonly #view: object | undefined
+  /** The view of a state that began without a draft. Made when the method first uses its state. */
+  #view: object | undefined
   #made: Made | undefined
   /** Set if the method has assigned another value to `this.state`. */
   #replaced: { readonly by: unknown } | undefined
@@ -29,9 +29,7 @@ export class Draft implements CallState, LateDraft {
 
   constructor(base: object) {
     this.#base = base
-    if (Object.getPrototypeOf(base) !== Object.prototype) return
-    this.assignments = new Assignments(base)
-    this.#view = this.#views.ofState(this)
+    if (Object.getPrototypeOf(base) === Object.prototype) this.assignments = new Assignments(base)
   }
 
   get draft(): object {
@@ -47,6 +45,7 @@ export class Draft implements CallState, LateDraft {
 
   get state(): unknown {
     if (this.#replaced !== undefined) return this.#views.of(this.#replaced.by)
+    if (this.assignments !== undefined) this.#view ??= this.#views.ofState(this)
     return this.#view ?? this.#views.of(this.draft)
   }
   set state(value: unknown) {
@@ -62,7 +61,8 @@ export class Draft implements CallState, LateDraft {
   /** Encodes the method's result, with the real values in place of drafts. Call it before {@link finish}. */
   encodeResult(result: unknown): Uint8Array {
     this.#views.refuseCircles()
-    return encodeUser(undraft(result), 'result')
+    const isUntouched = this.#view === undefined && this.#made === undefined
+    return encodeUser(isUntouched ? result : undraft(result), 'result')
   }
 
   /**
@@ -117,7 +117,7 @@ export class Draft implements CallState, LateDraft {
 function checkedBytes(patches: Patches): number {
   let bytes = 0
   for (const { path, value } of patches)
-    if (typeof value !== 'number') bytes += checkUser(value, pathText(path as readonly unknown[])).bytes
+    if (typeof value !== 'number') bytes += checkUser(value, pathText(path as readonly unknown[]))
   return bytes
 }
 
@@ -129,7 +129,7 @@ function wholeState(value: unknown): Uint8Array {
   if (typeof value !== 'object' || value === null) {
     throw new StateError(`state was set to ${String(value)}: it must stay an object`)
   }
-  const { bytes } = checkUser(value, 'state')
+  const bytes = checkUser(value, 'state')
   return encode([{ op: 'replace', path: [], value }], bytes)
 }
 

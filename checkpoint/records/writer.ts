@@ -1,0 +1,255 @@
+// Writes plain data as CBOR, in one pass, with the special forms of exact.ts. docs/protocol/wire.md has the layout.
+// cbor-x reads these bytes. It would write the same ones, but much more slowly (docs/adr/0030).
+
+import { Buffer } from 'node:buffer'
+import { types } from 'node:util'
+import { asOfHere, typeOf } from '../realms.ts'
+import { BYTES, DEFINITION, FIRST_RECORD, LIST, MAP, RECORDS, TAG, TEXT } from '../sound.ts'
+import { isLong, isTaken, SPECIAL_HEAD, type Special, specialList, specialRecord } from './exact.ts'
+import { Reference } from './reference.ts'
+import { contentOf, REFERENCE_TAG } from './reference-tag.ts'
+
+const WHOLE = 0
+const NEGATIVE = 1
+const [FALSE, TRUE, NULL, UNDEFINED, FLOAT] = [0xf4, 0xf5, 0xf6, 0xf7, 0xfb]
+/** Added to a major type: the number follows in 1, 2, 4 or 8 bytes. */
+const [IN_1, IN_2, IN_4, IN_8] = [24, 25, 26, 27]
+const LONGEST_HEAD = 9
+const [DATE_TAG, LONG_TAG, LONG_NEGATIVE_TAG, SET_TAG] = [1, 2, 3, 258]
+
+/** The tags of RFC 8746, little-endian. A Buffer has none. */
+const ARRAY_TAGS = new Map<unknown, number>([
+  [Uint8Array, 64],
+  [Uint8ClampedArray, 68],
+  [Uint16Array, 69],
+  [Uint32Array, 70],
+  [BigUint64Array, 71],
+  [Int8Array, 72],
+  [Int16Array, 77],
+  [Int32Array, 78],
+  [BigInt64Array, 79],
+  [Float32Array, 85],
+  [Float64Array, 86],
+])
+
+/** Up to this length, a loop copies a text faster than a call of Node.js. */
+const SHORT_TEXT = 23
+const { charCodeAt } = String.prototype
+
+/** Small values share buffers of this length. A larger one gets its own, which no small one keeps in memory. */
+const SHARED_BYTES = 8192
+
+/** Between two values. A getter that writes another value finds none, and makes its own. */
+let idle: Writer | undefined
+
+/** `about` is the length of the result, as far as known. Throws for functions and symbols. */
+export function write(value: unknown, about: number): Uint8Array {
+  const writer = idle ?? new Writer()
+  idle = undefined
+  const bytes = writer.whole(value, about)
+  if (writer.isShared) idle = writer
+  return bytes
+}
+
+class Writer {
+  #bytes = Buffer.allocUnsafeSlow(SHARED_BYTES)
+  /** The beginning of the present value, and its end so far. */
+  #start = 0
+  #at = 0
+  /** The keys of each kind of object in the present value. Beyond {@link RECORDS} kinds, the oldest is replaced. */
+  #kinds: (readonly string[])[] = []
+  #defined = 0
+
+  get isShared(): boolean {
+    return this.#bytes.length === SHARED_BYTES
+  }
+
+  whole(value: unknown, about: number): Uint8Array {
+    this.#start = this.#at
+    this.#kinds = []
+    this.#defined = 0
+    this.#room(about)
+    this.#value(value)
+    return this.#bytes.subarray(this.#start, this.#at)
+  }
+
+  #value(value: unknown): void {
+    if (typeof value === 'string') this.#text(value)
+    else if (typeof value === 'number') this.#number(value)
+    else if (value === null) this.#byte(NULL)
+    else if (typeof value === 'object') this.#object(value)
+    else if (typeof value === 'boolean') this.#byte(value ? TRUE : FALSE)
+    else if (value === undefined) this.#byte(UNDEFINED)
+    else if (typeof value === 'bigint') this.#bigint(value)
+    else throw new Error(`a ${typeof value} is no plain data`)
+  }
+
+  #object(value: object): void {
+    if (Array.isArray(value)) this.#list(value)
+    else if (Object.getPrototypeOf(value) === Object.prototype) this.#record(value)
+    else this.#instance(asOfHere(value))
+  }
+
+  #instance(value: object): void {
+    if (ArrayBuffer.isView(value)) this.#binary(value)
+    else if (value instanceof Map) this.#map(value)
+    else if (value instanceof Set) this.#tagged(SET_TAG, [...value])
+    else if (types.isDate(value)) this.#date(value.getTime() / 1000)
+    else if (value instanceof Reference) this.#tagged(REFERENCE_TAG, contentOf(value))
+    else this.#record(value)
+  }
+
+  #list(list: readonly unknown[]): void {
+    const special = list.includes(undefined) ? specialList(list) : undefined
+    if (special !== undefined) return this.#special(special)
+    const { length } = list
+    this.#head(LIST, length)
+    for (let index = 0; index < length; index++) this.#value(list[index])
+  }
+
+  #map(map: ReadonlyMap<unknown, unknown>): void {
+    this.#head(MAP, map.size)
+    for (const [key, item] of map) {
+      this.#value(key)
+      this.#value(item)
+    }
+  }
+
+  /** The first object with these keys defines a tag for them. Later ones have that tag, and only their values. */
+  #record(record: object): void {
+    const keys = Object.keys(record)
+    const kind = this.#kinds.findIndex((known) => areSame(known, keys))
+    if (kind >= 0) {
+      this.#head(TAG, FIRST_RECORD + kind)
+      this.#head(LIST, keys.length)
+    } else if (keys.some(isTaken)) return this.#special(specialRecord(record))
+    else this.#define(keys)
+    for (const key of keys) this.#value((record as Readonly<Record<string, unknown>>)[key])
+  }
+
+  #define(keys: readonly string[]): void {
+    const kind = this.#defined++ % RECORDS
+    this.#kinds[kind] = keys
+    this.#head(TAG, DEFINITION)
+    this.#head(LIST, 2 + keys.length)
+    this.#head(WHOLE, FIRST_RECORD + kind)
+    this.#list(keys)
+  }
+
+  #special([note, plain]: Special): void {
+    for (const byte of SPECIAL_HEAD) this.#byte(byte)
+    for (const item of [note, [], [], plain]) this.#value(item)
+  }
+
+  #tagged(tag: number, content: unknown): void {
+    this.#head(TAG, tag)
+    this.#value(content)
+  }
+
+  #text(text: string): void {
+    if (text.length <= SHORT_TEXT && this.#ascii(text)) return
+    // Half of a surrogate pair is no text in UTF-8.
+    if (!text.isWellFormed())
+      return this.#special([['text', Buffer.from(text, 'utf16le')], text.toWellFormed()])
+    const length = Buffer.byteLength(text)
+    this.#head(TEXT, length)
+    this.#room(length)
+    this.#at += this.#bytes.write(text, this.#at)
+  }
+
+  /** False if the text has other characters. Then nothing is written. */
+  #ascii(text: string): boolean {
+    const { length } = text
+    this.#room(1 + length)
+    const bytes = this.#bytes
+    const at = this.#at
+    for (let index = 0; index < length; index++) {
+      const code = charCodeAt.call(text, index)
+      if (code >= 0x80) return false
+      bytes[at + 1 + index] = code
+    }
+    bytes[at] = (TEXT << 5) | length
+    this.#at = at + 1 + length
+    return true
+  }
+
+  #binary(view: ArrayBufferView): void {
+    const tag = ARRAY_TAGS.get(typeOf(view))
+    if (tag !== undefined) this.#head(TAG, tag)
+    const bytes =
+      view instanceof Uint8Array ? view : new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
+    this.#head(BYTES, bytes.length)
+    this.#room(bytes.length)
+    this.#bytes.set(bytes, this.#at)
+    this.#at += bytes.length
+  }
+
+  #number(value: number): void {
+    if (Object.is(value, -0)) this.#special([['-0'], 0])
+    else if (isCount(value)) this.#head(WHOLE, value)
+    else if (Number.isInteger(value) && isCount(-1 - value)) this.#head(NEGATIVE, -1 - value)
+    else this.#float(value)
+  }
+
+  #float(value: number): void {
+    this.#byte(FLOAT)
+    this.#at = this.#bytes.writeDoubleBE(value, this.#at)
+  }
+
+  #date(seconds: number): void {
+    this.#head(TAG, DATE_TAG)
+    if (!isCount(seconds)) return this.#float(seconds)
+    this.#byte(IN_4)
+    this.#at = this.#bytes.writeUInt32BE(seconds, this.#at)
+  }
+
+  #bigint(value: bigint): void {
+    const count = value < 0n ? -1n - value : value
+    if (isLong(value)) {
+      const hex = count.toString(16)
+      const digits = Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex')
+      return this.#tagged(value < 0n ? LONG_NEGATIVE_TAG : LONG_TAG, digits)
+    }
+    this.#byte(((value < 0n ? NEGATIVE : WHOLE) << 5) | IN_8)
+    this.#at = this.#bytes.writeBigUInt64BE(count, this.#at)
+  }
+
+  #head(major: number, count: number): void {
+    const short = count < IN_1 ? count : count < 0x100 ? IN_1 : count < 0x10000 ? IN_2 : IN_4
+    this.#byte((major << 5) | short)
+    if (short < IN_1) return
+    for (let left = 1 << (short - IN_1); left > 0; left--)
+      this.#bytes[this.#at++] = count >>> (8 * (left - 1))
+  }
+
+  /** The first byte of an item. Makes room for the number that may follow it. */
+  #byte(byte: number): void {
+    this.#room(LONGEST_HEAD)
+    this.#bytes[this.#at++] = byte
+  }
+
+  #room(more: number): void {
+    if (this.#at + more > this.#bytes.length) this.#move(more)
+  }
+
+  /** Continues in a new buffer. Results in the old one stay as they are. */
+  #move(more: number): void {
+    const written = this.#at - this.#start
+    const needed = written + more
+    const length = needed <= SHARED_BYTES / 2 ? SHARED_BYTES : needed + written + SHARED_BYTES
+    const bytes = Buffer.allocUnsafeSlow(length)
+    this.#bytes.copy(bytes, 0, this.#start, this.#at)
+    this.#bytes = bytes
+    this.#start = 0
+    this.#at = written
+  }
+}
+
+/** Whether a number is whole, and fits into four bytes without a sign. */
+const isCount = (value: number): boolean => value >>> 0 === value
+
+function areSame(some: readonly string[], others: readonly string[]): boolean {
+  if (some.length !== others.length) return false
+  for (let at = 0; at < some.length; at++) if (some[at] !== others[at]) return false
+  return true
+}
