@@ -42,6 +42,10 @@ export const writeHeader = (
   target[at + 3] = length & 0xff
 }
 
+/** No Buffer, because the byte arrays of a message get the class of its frame. */
+const plainView = (bytes: Uint8Array, from: number, to: number): Uint8Array =>
+  new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from)
+
 export class ChunkReader {
   readonly #onFrame: (lane: Lane, payload: Uint8Array) => void
   readonly #parts: Uint8Array[][] = LANES.map(() => [])
@@ -73,7 +77,7 @@ export class ChunkReader {
         continue
       }
       const end = Math.min(bytes.length, at + this.#missing)
-      this.#parts[this.#lane]?.push(bytes.subarray(at, end))
+      this.#parts[this.#lane]?.push(plainView(bytes, at, end))
       this.#missing -= end - at
       at = end
       if (this.#missing === 0) this.#end()
@@ -100,10 +104,11 @@ export class ChunkReader {
     this.#headerHas = 0
     if (!this.#last) return
     const lane = this.#lane
-    // Always a separate copy, so that views into it (byte arrays of a message) keep nothing else in memory.
-    const payload = Buffer.concat(this.#parts[lane] as Uint8Array[], this.#sizes[lane])
-    this.#parts[lane] = []
+    const parts = this.#parts[lane] as Uint8Array[]
+    const size = this.#sizes[lane] as number
     this.#sizes[lane] = 0
-    this.#onFrame(lane, new Uint8Array(payload.buffer, payload.byteOffset, payload.length))
+    // A frame in one piece needs no copy. It keeps its packet in memory, which has 64 KiB at most.
+    const payload = parts.length === 1 ? parts.pop()! : plainView(Buffer.concat(parts.splice(0)), 0, size)
+    this.#onFrame(lane, payload)
   }
 }

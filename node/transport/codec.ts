@@ -1,8 +1,10 @@
 // Encodes and decodes messages. A message is encoded when it is sent, so later changes of the object are not sent.
 // Decoding never throws: for any bytes, it returns a value of the declared type, or undefined.
 
+import { Buffer } from 'node:buffer'
 import { Encoder } from 'cbor-x'
 import { isBytes } from '../../checkpoint/realms.ts'
+import { asBuffer } from '../../checkpoint/records/codec.ts'
 import { encodeWith } from '../../checkpoint/records/encode-with.ts'
 import { tryRead } from '../../checkpoint/shapes.ts'
 import { isSoundPlain } from '../../checkpoint/sound.ts'
@@ -69,7 +71,7 @@ export function readBytesFrame(payload: Uint8Array): ServiceFrame | undefined {
   if (length === 0 || length > MAX_SERVICE_NAME || payload.length <= length) return undefined
   let service = ''
   for (let at = 1; at <= length; at++) service += String.fromCharCode(payload[at]!)
-  return { service, body: payload.subarray(1 + length) }
+  return { service, body: asBuffer(payload, 1 + length) }
 }
 
 /**

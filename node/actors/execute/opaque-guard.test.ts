@@ -7,12 +7,12 @@ afterEach(() => void vi.restoreAllMocks())
 test('replaced values are dropped before comparing them costs more than a walk through the state', () => {
   const compare = vi.spyOn(Buffer, 'compare')
   const guard = new OpaqueGuard()
-  const state = { data: new Uint8Array(64), others: Array.from({ length: 20 }, () => new Uint8Array(8)) }
+  const state = { data: new Uint8Array(65), others: Array.from({ length: 20 }, () => new Uint8Array(65)) }
   guard.reset(state)
   const CALLS = 1000
   for (let call = 0; call < CALLS; call++) {
     guard.check()
-    state.data = new Uint8Array(64)
+    state.data = new Uint8Array(65)
     guard.watch(state.data)
     if (guard.isWasteful) guard.reset(state)
   }
@@ -23,6 +23,18 @@ test('replaced values are dropped before comparing them costs more than a walk t
   expect(state.data[3]).toBe(0)
   state.others[7]![0] = 1
   expect(() => guard.check()).toThrow(StateError)
+})
+
+test.each([1, 64, 65])('a change of the first or last of %d bytes is found and undone', (length) => {
+  const guard = new OpaqueGuard()
+  const data = new Uint8Array(length)
+  guard.reset({ data })
+  for (const at of [0, length - 1]) {
+    guard.check()
+    data[at] = 1
+    expect(() => guard.check()).toThrow(StateError)
+    expect(data[at]).toBe(0)
+  }
 })
 
 test('a large state is not walked through for each small change', () => {

@@ -3,12 +3,20 @@
 // ends, it finds such a change, undoes it, and lets the call fail with a message that says what to write instead.
 
 import { isOpaque } from '../../../checkpoint/records/codec.ts'
+import { INLINE_BYTES } from '../../../checkpoint/records/exact.ts'
 import { StateError } from '../../api/errors.ts'
 
 type Opaque = Date | ArrayBufferView
 
 const bytesOf = (view: ArrayBufferView): Uint8Array =>
   view instanceof Uint8Array ? view : new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
+
+/** `Buffer.compare` would move short arrays out of V8's heap, which costs far more than a loop. */
+function areEqual(bytes: Uint8Array, copy: Uint8Array): boolean {
+  if (bytes.length > INLINE_BYTES || bytes.length !== copy.length) return Buffer.compare(bytes, copy) === 0
+  for (let at = 0; at < bytes.length; at++) if (bytes[at] !== copy[at]) return false
+  return true
+}
 
 /** The cost of checking one value. Comparing BYTES bytes costs 1. */
 const costOf = (value: object): number => (ArrayBuffer.isView(value) ? 1 + value.byteLength / BYTES : 1)
@@ -67,7 +75,7 @@ export class OpaqueGuard {
         if (Object.is(value.getTime(), copy)) continue
         value.setTime(copy as number)
       } else {
-        if (Buffer.compare(bytesOf(value), copy as Uint8Array) === 0) continue
+        if (areEqual(bytesOf(value), copy as Uint8Array)) continue
         bytesOf(value).set(copy as Uint8Array)
       }
       changed = value

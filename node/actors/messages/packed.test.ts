@@ -6,7 +6,7 @@ import { pack, readBody } from './packed.ts'
 
 const count = fc.nat({ max: Number.MAX_SAFE_INTEGER })
 const text = fc.string({ unit: 'grapheme', maxLength: 300 })
-const bytes = fc.uint8Array({ maxLength: 300 })
+const bytes = fc.uint8Array({ maxLength: 300 }).map((each) => Buffer.from(each))
 const call: fc.Arbitrary<CallFrame> = fc.record({
   t: fc.constant('call' as const),
   token: text,

@@ -1,7 +1,9 @@
 // A compact form for the usual call and its result, which are nearly all frames. Every other call or answer travels as
 // plain data (frames.ts). docs/protocol/calls.md has the layout.
 
+import { Buffer } from 'node:buffer'
 import { isBytes } from '../../../checkpoint/realms.ts'
+import { asBuffer } from '../../../checkpoint/records/codec.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import { type CallFrame, type Frame, readFrame } from './frames.ts'
 
@@ -113,7 +115,7 @@ class Reader {
   isWhole = true
 
   constructor(bytes: Uint8Array) {
-    this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length)
+    this.#bytes = asBuffer(bytes)
   }
 
   /** Returns `likely` itself if that is the text. */
@@ -139,10 +141,6 @@ class Reader {
   }
 
   rest(): Uint8Array {
-    return new Uint8Array(
-      this.#bytes.buffer,
-      this.#bytes.byteOffset + Math.min(this.#at, this.#bytes.length),
-      Math.max(0, this.#bytes.length - this.#at),
-    )
+    return this.#bytes.subarray(this.#at)
   }
 }
