@@ -39,6 +39,7 @@ export async function bundle(dir: string, note: (file: string) => void): Promise
     plugins: [
       addonsTo(join(dir, 'prebuilds')),
       cheapBuiltins,
+      oneLoader,
       { name: 'note', load: (id) => void (isAbsolute(id) && note(id)) },
     ],
     // An import that is not found would otherwise fail only where users run it.
@@ -68,5 +69,18 @@ const cheapBuiltins: Plugin = {
           names === undefined ? [] : `const ${names} = globalThis.process.getBuiltinModule(${name});`,
         )
         .join(' '),
+    ),
+}
+
+/**
+ * For an app in CommonJS, tsx compiles our files to CommonJS, but leaves `import()` as it is. What is loaded on demand
+ * would then get a second class Actor. `node -e` has a global `require`, which is not ours.
+ */
+const oneLoader: Plugin = {
+  name: 'one-loader',
+  renderChunk: (code) =>
+    code.replace(
+      /\bimport\(("\.\/[^"]+")\)/g,
+      '(typeof require === "function" && require !== globalThis.require ? (async () => require($1))() : $&)',
     ),
 }

@@ -18,6 +18,8 @@ const REQUIRE = "const { Actor, createNode } = require('actor-mesh')"
 
 export const ESM = [IMPORT, PLAIN, COUNT].join('\n')
 export const COMMON_JS = [REQUIRE, PLAIN, COUNT].join('\n')
+/** Ends by itself, and leaves the data of other programs alone. */
+export const ONCE = `${REQUIRE}\ncreateNode({ dataDir: './once' }).then((node) => node.close())`
 export const TYPESCRIPT = [IMPORT, TYPED, COUNT].join('\n')
 
 /** Uses the types of every entry. The last line is an error only if references have types. */

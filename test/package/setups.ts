@@ -15,8 +15,12 @@ const EXTERNAL = { 'next.config.mjs': "export default { serverExternalPackages: 
 const onNode = (version: string, name: string): Setup => ({
   name: `Node ${name}`,
   tools: [`node@${version}`],
-  files: { ...apps.EVERYTHING, 'package.json': '{ "allowScripts": { "node": true } }' },
-  steps: [`node --version | grep -x v${version}`, 'node -e "require(\'actor-mesh\')"'],
+  files: {
+    ...apps.EVERYTHING,
+    'once.cjs': apps.ONCE,
+    'package.json': '{ "allowScripts": { "node": true } }',
+  },
+  steps: [`node --version | grep -x v${version}`, 'node -e "$(cat once.cjs)"'],
   app: 'node app.mjs',
 })
 
@@ -122,7 +126,7 @@ export const SETUPS: readonly Setup[] = [
     edit: 'mesh.js',
     note: 'the count continues after an edit',
   },
-  { ...withNext('Next.js, not external', {}), refusal: BUNDLED },
+  { ...withNext('Next.js, not external', {}), note: 'Turbopack finds the files in `node_modules`' },
   {
     name: 'vitest',
     tools: ['vitest@5.1.1'],
@@ -148,7 +152,8 @@ export const SETUPS: readonly Setup[] = [
     tools: [JEST],
     files: { 'a.test.js': apps.COMMON_JS_TESTS },
     steps: ['jest'],
-    refusal: 'experimental-vm-modules',
+    refusal: 'Must use import to load ES Module',
+    note: 'the message is from jest',
   },
   {
     name: '`node --test`',
