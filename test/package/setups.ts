@@ -7,6 +7,7 @@ const ESBUILD = 'esbuild@0.28.2'
 const VITE = 'vite@8.4.6'
 const NEXT = ['next@16.5.3', 'react@19.3.1', 'react-dom@19.3.1']
 const JEST = 'jest@30.5.2'
+const PNPM = 'pnpm@12.30.1'
 const YARN = '@yarnpkg/cli-dist@4.19.0'
 
 const BUNDLED = 'actor-mesh cannot run inside a bundle'
@@ -30,7 +31,12 @@ const managed = (name: string, tools: readonly string[], install: string, exec: 
   tools,
   install,
   files: apps.EVERYTHING,
-  steps: [`${exec} mesh slim | grep ^kept`, `${exec} mesh doctor`],
+  steps: [
+    `${exec} mesh slim | grep ^removed`,
+    `rm -rf node_modules .yarn/unplugged && ${install}`,
+    `${exec} mesh slim | grep '^removed darwin-arm64'`,
+    `${exec} mesh doctor`,
+  ],
   app: `${exec} node app.mjs`,
 })
 
@@ -83,7 +89,19 @@ export const SETUPS: readonly Setup[] = [
     'npm install --no-audit --strict-allow-scripts ./actor-mesh.tgz',
     'npx --no',
   ),
-  managed('pnpm', ['pnpm@12.30.1'], 'pnpm add --store-dir ../store ./actor-mesh.tgz', 'pnpm exec'),
+  managed('pnpm', [PNPM], 'pnpm add --store-dir ../store ./actor-mesh.tgz', 'pnpm exec'),
+  {
+    name: 'pnpm, global virtual store',
+    tools: [PNPM],
+    install: 'pnpm add --store-dir ../store ./actor-mesh.tgz',
+    files: {
+      ...apps.EVERYTHING,
+      'pnpm-workspace.yaml': 'enableGlobalVirtualStore: true\nstoreDir: ../store',
+    },
+    steps: ["pnpm exec mesh slim 2>&1 | grep 'other projects may need it'"],
+    app: 'node app.mjs',
+    note: '`mesh slim` refuses, because projects share the package',
+  },
   managed('Yarn 1', ['yarn@1.22.22'], 'yarn add --cache-folder ../cache ./actor-mesh.tgz', 'yarn --silent'),
   managed(
     'Yarn 4, Plug’n’Play',
