@@ -48,9 +48,11 @@ export async function attempt(setup: Setup, tarball: string, folder: string): Pr
   await start(install ? `${npm} --prefix ../tools && ${install}` : `${npm} ./actor-mesh.tgz`).succeeds()
   const outcome = use(setup, start, app)
   if (refusal === undefined) return outcome
+  // As a message: Node.js also prints the line that threw, which in a minified bundle has every sentence.
+  const said = new RegExp(`(^ *|Error]?: )${refusal}`, 'm')
   await outcome.then(
     () => Promise.reject(new Error('it works, but the table would say that it does not')),
-    (error: Error) => (error.message.includes(refusal) ? undefined : Promise.reject(error)),
+    (error: Error) => (said.test(error.message) ? undefined : Promise.reject(error)),
   )
 }
 
