@@ -10,7 +10,11 @@ const PACKAGE_FOLDER = /^.*node_modules[\\/](?:@[^\\/]+[\\/])?[^\\/]+/
 
 const INTRODUCTION = `The files in this folder contain code of the following packages.
 The binaries in prebuilds/ are unchanged copies from the packages of their names.
-They contain the libraries that these packages wrap, among them RocksDB (Apache-2.0) and libsodium (ISC).
+They contain the libraries that these packages wrap. Two of these have other authors.
+Later sections have the texts of their licences.
+
+RocksDB, Apache-2.0: Copyright (c) 2011-present Facebook, Inc., and the LevelDB Authors
+libsodium, ISC: Copyright (c) 2013-present Frank Denis
 `
 
 /** `files`: all that were bundled or copied. Throws for a licence that nobody has looked at. */
