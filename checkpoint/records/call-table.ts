@@ -43,10 +43,14 @@ export type Lookup =
   /** The record with this sequence number has the call's change. */
   | { readonly kind: 'settled'; readonly result: Uint8Array; readonly sequence: number }
 
+/** An encoded result, or a function that encodes it. Few results are ever needed again. */
+type Result = Uint8Array | (() => Uint8Array)
+const bytesOf = (result: Result): Uint8Array => (typeof result === 'function' ? result() : result)
+
 interface Entry {
   readonly n: number
   readonly path: string
-  readonly result: Uint8Array
+  readonly result: Result
   readonly sequence: number
 }
 
@@ -92,7 +96,9 @@ export class CallTable {
       boot,
       own,
       all,
-      [...entries.values()].map((entry) => [entry.n, entry.path, entry.result, entry.sequence] as const),
+      [...entries.values()].map(
+        (entry) => [entry.n, entry.path, bytesOf(entry.result), entry.sequence] as const,
+      ),
     ])
   }
 
@@ -116,14 +122,15 @@ export class CallTable {
     const caller = this.#callers.get(id.caller)
     if (caller === undefined) return { kind: 'new' }
     const entry = caller.entries.get(entryKey(id))
-    if (entry !== undefined) return { kind: 'settled', result: entry.result, sequence: entry.sequence }
+    if (entry !== undefined)
+      return { kind: 'settled', result: bytesOf(entry.result), sequence: entry.sequence }
     return { kind: id.n < (id.path === '' ? caller.own : caller.all) ? 'expired' : 'new' } // T2
   }
 
-  settle(call: SettledCall, sequence: number): void {
+  settle(call: Omit<SettledCall, 'result'> & { readonly result: Result }, sequence: number): void {
     this.raise(call.caller, call.floors)
     const { n, path } = call
-    const result = kept(call.result)
+    const result = typeof call.result === 'function' ? call.result : kept(call.result)
     this.#caller(call.caller).entries.set(entryKey(call), { n, path, result, sequence })
     this.#changes++
   }

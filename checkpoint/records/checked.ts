@@ -29,8 +29,10 @@ export const TOO_DEEP = `nested more than ${MAX_DEPTH} levels deep`
  */
 const MAX_REPEATED = 1_000_000
 
-/** The most for a number, and for the head of anything else. Room that is never written costs little. */
-const ITEM_BYTES = 9
+/** The most for a number. A buffer that is too short is copied, and one that is too long makes V8 collect garbage sooner. */
+const NUMBER_BYTES = 9
+/** The usual most for the head of anything else. */
+const HEAD_BYTES = 4
 
 const ARRAY_TYPES: ReadonlySet<unknown> = new Set([
   Uint8Array,
@@ -102,7 +104,7 @@ class Check {
     if (this.#above.includes(value)) this.#refuse('a reference to an object that contains it')
     if (isTooDeep(this.#above.length)) this.#refuse(TOO_DEEP)
     const type = classHere(typeOf(value))
-    this.bytes += ITEM_BYTES
+    this.bytes += HEAD_BYTES
     if (type === Reference) return
     if (ArrayBuffer.isView(value) && ARRAY_TYPES.has(type)) {
       this.bytes += value.byteLength
@@ -126,7 +128,7 @@ class Check {
   }
 
   #leaf(value: unknown): void {
-    this.bytes += typeof value === 'string' ? ITEM_BYTES + value.length : ITEM_BYTES
+    this.bytes += typeof value === 'string' ? HEAD_BYTES + value.length : NUMBER_BYTES
   }
 
   #below(step: string | number, value: unknown): void {

@@ -8,12 +8,10 @@ const LARGE_BYTES = 1024 * 1024
 /** Length of the buffer for all values that are not large. */
 const USUAL_BYTES = 8192
 
-/** Same as `encoder.encode(value)`. `about` is the length of the result, as far as known, and makes room for it. */
-export function encodeWith(encoder: Encoder, value: unknown, about = 0): Buffer {
-  const arena = encoder as unknown as Arena
-  if (about > LARGE_BYTES) arena.useBuffer(Buffer.allocUnsafeSlow(about + USUAL_BYTES))
+/** Same as `encoder.encode(value)`. */
+export function encodeWith(encoder: Encoder, value: unknown): Buffer {
   const bytes = encoder.encode(value)
-  if (bytes.length > LARGE_BYTES) arena.useBuffer(Buffer.allocUnsafeSlow(USUAL_BYTES))
+  if (bytes.length > LARGE_BYTES) (encoder as unknown as Arena).useBuffer(Buffer.allocUnsafeSlow(USUAL_BYTES))
   return bytes
 }
 

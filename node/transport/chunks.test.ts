@@ -1,9 +1,10 @@
 // FrameQueue and ChunkReader together: frames arrive unchanged and in order in each lane, however the bytes are split.
 
+import { randomBytes } from 'node:crypto'
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
 import { ChunkReader, LANES, Lane, writeHeader } from './chunks.ts'
-import { BATCH_BYTES, CHUNK_BYTES } from './limits.ts'
+import { BATCH_BYTES, CHUNK_BYTES, COPIED_BYTES } from './limits.ts'
 import { FrameQueue } from './links/frame-queue.ts'
 
 const drain = (queue: FrameQueue, maxBytes = BATCH_BYTES): Uint8Array[] => {
@@ -34,20 +35,60 @@ describe('chunks', () => {
               list.filter((one) => one.lane === lane).map((one) => [...one.payload])
             expect(of(seen)).toEqual(of(frames))
           }
-          expect([queue.bytes, queue.empty, reader.held]).toEqual([0, true, 0])
+          expect([queue.bytes, reader.held]).toEqual([0, 0])
         },
       ),
     )
+  })
+
+  it('carry frames that are given in pieces, also if others come between two writes', () => {
+    const lengths = [0, 1, COPIED_BYTES, COPIED_BYTES + 1, CHUNK_BYTES, CHUNK_BYTES + 1, 2 * CHUNK_BYTES]
+    const noise = randomBytes(3 * CHUNK_BYTES)
+    const piece = fc
+      .tuple(fc.nat(1000), fc.constantFrom(...lengths))
+      .map(([from, length]) => noise.subarray(from, from + length))
+    const frame = fc.record({
+      lane: fc.constantFrom(Lane.membership, Lane.service),
+      pieces: fc.array(piece, { minLength: 1, maxLength: 3 }),
+    })
+    fc.assert(
+      fc.property(fc.array(frame, { maxLength: 5 }), (frames) => {
+        const queue = new FrameQueue()
+        const left = [...frames]
+        const reader = new ChunkReader((lane, payload) => {
+          const [first] = left.splice(
+            left.findIndex((each) => each.lane === lane),
+            1,
+          )
+          expect(Buffer.concat(first!.pieces).equals(payload)).toBe(true)
+        })
+        for (const { lane, pieces } of frames) {
+          queue.push(lane, ...pieces)
+          reader.push(queue.take(BATCH_BYTES)!)
+        }
+        for (const batch of drain(queue)) reader.push(batch)
+        expect([left.length, queue.bytes]).toEqual([0, 0])
+      }),
+    )
+  })
+
+  it('pass a large payload on without a copy', () => {
+    const queue = new FrameQueue()
+    const payload = new Uint8Array(COPIED_BYTES + 1)
+    queue.push(Lane.service, payload)
+    expect(drain(queue).at(-1)).toBe(payload)
   })
 
   it('let urgent frames overtake a large one, without starving other lanes', () => {
     const queue = new FrameQueue()
     queue.push(Lane.bulk, new Uint8Array(CHUNK_BYTES * 40))
     queue.push(Lane.service, new Uint8Array(CHUNK_BYTES * 40))
-    queue.take(1)
+    for (const _part of ['header', 'payload']) queue.take(1)
     queue.push(Lane.protocol, new Uint8Array(CHUNK_BYTES * 40))
     queue.push(Lane.membership, Uint8Array.of(1))
-    const order = drain(queue, 1).map((batch) => (batch[0] as number) & 0x7f)
+    const order = drain(queue, 1)
+      .filter(({ length }) => length < CHUNK_BYTES)
+      .map((batch) => (batch[0] as number) & 0x7f)
     expect(order.slice(0, 2)).toEqual([Lane.membership, Lane.protocol])
     const firstHalf = order.slice(0, 40)
     for (const lane of [Lane.protocol, Lane.service, Lane.bulk]) expect(firstHalf).toContain(lane)

@@ -7,6 +7,11 @@ export const CHUNK_BYTES = 256 * 1024
  * KiB on.
  */
 export const BATCH_BYTES = 256 * 1024
+/**
+ * Up to this many bytes are copied to save a write. A copy of more costs more than the write, above all in garbage
+ * collections: V8 visits all objects of the process for every 64 MB of new buffers.
+ */
+export const COPIED_BYTES = 64 * 1024
 /** Bytes written in one turn of the event loop, so that other work can run. */
 export const TURN_BYTES = 1024 * 1024
 /**

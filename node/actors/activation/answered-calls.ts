@@ -4,6 +4,7 @@
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { type CallId, CallTable } from '../../../checkpoint/records/call-table.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { kept } from '../../../checkpoint/records/encode-with.ts'
 import type { CallerId } from '../../../mesh/ids.ts'
 import { CallExpiredError } from '../../api/errors.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
@@ -62,8 +63,9 @@ export class AnsweredCalls {
   addUnrecorded({ id, floors }: CallFrame, base: number, answer: Answer): void {
     this.#log.unrecorded ??= new CallTable()
     const { unrecorded } = this.#log
-    const bytes = answer.kind === 'result' ? answer.result.length : 0
-    unrecorded.settle({ ...id, floors, result: encode(answer, bytes) }, base)
+    const own = answer.kind === 'result' ? { ...answer, result: kept(answer.result) } : answer
+    const { caller, n, path } = id
+    unrecorded.settle({ caller, n, path, floors, result: () => encode(own) }, base)
     if (unrecorded.callers < this.#sweepAt) return
     unrecorded.forget(this.#isGone)
     this.#sweepAt = Math.max(MIN_CALLERS_TO_SWEEP, 2 * unrecorded.callers)

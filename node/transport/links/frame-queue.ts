@@ -5,57 +5,71 @@
 // O3 Among the others, the more urgent lane goes first, but a lane that has waited for PATIENCE_CHUNKS gets a turn.
 
 import { HEADER_BYTES, LANES, Lane, writeHeader } from '../chunks.ts'
-import { CHUNK_BYTES, PATIENCE_CHUNKS } from '../limits.ts'
+import { CHUNK_BYTES, COPIED_BYTES, PATIENCE_CHUNKS } from '../limits.ts'
 
-interface Waiting {
-  readonly payload: Uint8Array
-  sent: number
+interface Chunk {
+  readonly lane: Lane
+  readonly bytes: Uint8Array
+  /** Of its frame. */
+  readonly isLast: boolean
 }
 
 export class FrameQueue {
-  readonly #lanes: Waiting[][] = LANES.map(() => [])
+  readonly #lanes: Chunk[][] = LANES.map(() => [])
   readonly #waited: number[] = LANES.map(() => 0)
   #bytes = 0
+  /** A large chunk whose header was the end of the last batch. */
+  #large: Uint8Array | undefined
 
   /** Payload bytes not taken yet. */
   get bytes(): number {
     return this.#bytes
   }
 
-  get empty(): boolean {
-    return this.#lanes.every((lane) => lane.length === 0)
+  /** Adds one frame, which consists of these pieces. They must not change any more. */
+  push(lane: Lane, ...pieces: readonly Uint8Array[]): void {
+    const queue = this.#lanes[lane] as Chunk[]
+    for (let index = 0; index < pieces.length; index++) {
+      let bytes = pieces[index]!
+      this.#bytes += bytes.length
+      for (; bytes.length > CHUNK_BYTES; bytes = bytes.subarray(CHUNK_BYTES))
+        queue.push({ lane, bytes: bytes.subarray(0, CHUNK_BYTES), isLast: false })
+      queue.push({ lane, bytes, isLast: index === pieces.length - 1 })
+    }
   }
 
-  push(lane: Lane, payload: Uint8Array): void {
-    this.#lanes[lane]?.push({ payload, sent: 0 })
-    this.#bytes += payload.length
-  }
-
-  /** The next chunks as one buffer of about `maxBytes`, at least one chunk; undefined when nothing waits. */
+  /** The next bytes to send: about `maxBytes`, but at least one chunk. Undefined when nothing waits. */
   take(maxBytes: number): Uint8Array | undefined {
-    const pieces: { lane: Lane; bytes: Uint8Array; last: boolean }[] = []
+    const large = this.#large
+    if (large === undefined) return this.#batch(maxBytes)
+    this.#large = undefined
+    this.#bytes -= large.length
+    return large
+  }
+
+  #batch(maxBytes: number): Uint8Array | undefined {
+    const chunks: Chunk[] = []
     let size = 0
-    for (let lane = this.#next(); lane !== undefined && size < maxBytes; lane = this.#next()) {
-      const queue = this.#lanes[lane] as Waiting[]
-      const head = queue[0] as Waiting
-      const end = Math.min(head.payload.length, head.sent + CHUNK_BYTES)
-      const bytes = head.payload.length <= CHUNK_BYTES ? head.payload : head.payload.subarray(head.sent, end)
-      const last = end === head.payload.length
-      if (size > 0 && size + HEADER_BYTES + bytes.length > maxBytes) break
-      head.sent = end
-      if (last) queue.shift()
+    while (size < maxBytes && this.#large === undefined) {
+      const lane = this.#next()
+      if (lane === undefined) break
+      const chunk = (this.#lanes[lane] as Chunk[]).shift() as Chunk
       this.#served(lane)
-      this.#bytes -= bytes.length
-      pieces.push({ lane, bytes, last })
-      size += HEADER_BYTES + bytes.length
+      chunks.push(chunk)
+      size += HEADER_BYTES
+      if (chunk.bytes.length > COPIED_BYTES) this.#large = chunk.bytes
+      else size += chunk.bytes.length
     }
     if (size === 0) return undefined
     const batch = Buffer.allocUnsafe(size)
     let at = 0
-    for (const piece of pieces) {
-      writeHeader(batch, at, piece.lane, piece.bytes.length, piece.last)
-      batch.set(piece.bytes, at + HEADER_BYTES)
-      at += HEADER_BYTES + piece.bytes.length
+    for (const { lane, bytes, isLast } of chunks) {
+      writeHeader(batch, at, lane, bytes.length, isLast)
+      at += HEADER_BYTES
+      if (bytes.length > COPIED_BYTES) break
+      batch.set(bytes, at)
+      at += bytes.length
+      this.#bytes -= bytes.length
     }
     return batch
   }
@@ -63,7 +77,7 @@ export class FrameQueue {
   #next(): Lane | undefined {
     let first: Lane | undefined
     for (const lane of LANES) {
-      if ((this.#lanes[lane] as Waiting[]).length === 0) continue
+      if ((this.#lanes[lane] as Chunk[]).length === 0) continue
       first ??= lane
       if (first <= Lane.membership) return first // O2
       if ((this.#waited[lane] ?? 0) >= PATIENCE_CHUNKS) return lane // O3
@@ -73,7 +87,7 @@ export class FrameQueue {
 
   #served(lane: Lane): void {
     for (let other = 0; other < LANES.length; other++) {
-      if (other === lane || (this.#lanes[other] as Waiting[]).length === 0) this.#waited[other] = 0
+      if (other === lane || (this.#lanes[other] as Chunk[]).length === 0) this.#waited[other] = 0
       else this.#waited[other] = (this.#waited[other] ?? 0) + 1
     }
   }

@@ -6,6 +6,8 @@
 // E2 The reader of packets stops when it has read everything. noise's own reader throws a RangeError there, after each
 //    packet.
 // E3 libsodium also computes the shared keys of a handshake. Node spends far longer on parsing the keys than on that.
+// E4 The packets of one write are made in one buffer, and a packet is decrypted in the buffers in which it arrived. noise
+//    would make two more copies of each byte.
 
 import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { type ICryptoInterface, type NoiseComponents, noise } from '@libp2p/noise'
@@ -14,6 +16,17 @@ import sodium from 'sodium-native'
 
 const TAG_BYTES = 16
 const KEY_BYTES = 32
+const LENGTH_BYTES = 2
+const MOST_PACKET_BYTES = 0xffff
+const MOST_TEXT_BYTES = MOST_PACKET_BYTES - TAG_BYTES
+
+/** libp2p's bytes in several parts. */
+type Parts = Exclude<Parameters<MessageStream['send']>[0], Uint8Array>
+
+/** Where the packet belongs that is being encrypted (E4). noise has no parameter for that. */
+let room: Uint8Array | undefined
+/** For a packet that arrived in several parts, while it is decrypted. */
+const joined = Buffer.allocUnsafeSlow(MOST_PACKET_BYTES)
 
 const crypto: ICryptoInterface = {
   ...defaultCrypto,
@@ -26,13 +39,8 @@ const crypto: ICryptoInterface = {
   },
 
   chaCha20Poly1305Encrypt(plaintext, nonce, ad, key) {
-    const sealed = Buffer.allocUnsafe(plaintext.byteLength + TAG_BYTES)
-    const text = sealed.subarray(0, plaintext.byteLength)
-    let at = 0
-    for (const part of plaintext instanceof Uint8Array ? [plaintext] : plaintext) {
-      text.set(part, at)
-      at += part.length
-    }
+    const sealed = room ?? Buffer.allocUnsafe(plaintext.byteLength + TAG_BYTES)
+    const text = copyInto(sealed, plaintext instanceof Uint8Array ? [plaintext] : plaintext)
     sodium.crypto_aead_chacha20poly1305_ietf_encrypt(sealed, text, ad, null, nonce, key)
     return sealed
   },
@@ -52,9 +60,9 @@ export function cheaperNoise(components: NoiseComponents): ConnectionEncrypter {
   const encrypter: ConnectionEncrypter = noise({ crypto })(components)
   const { secureInbound, secureOutbound } = encrypter
   encrypter.secureInbound = async (stream, options) =>
-    withCalmReader(await secureInbound.call(encrypter, stream, options))
+    cheaper(await secureInbound.call(encrypter, stream, options))
   encrypter.secureOutbound = async (stream, options) =>
-    withCalmReader(await secureOutbound.call(encrypter, stream, options))
+    cheaper(await secureOutbound.call(encrypter, stream, options))
   return encrypter
 }
 
@@ -62,19 +70,69 @@ export function cheaperNoise(components: NoiseComponents): ConnectionEncrypter {
  * Internal fields of a connection in noise 17. They are not part of its interface, so their presence is checked.
  * Without them, a packet only costs more.
  */
-interface Reading {
-  readonly decoder?: { lengthDecoder?: (held: Held) => number }
+interface Internals {
+  readonly decoder?: { lengthDecoder?: (held: Parts) => number }
+  readonly handshake?: Ciphers
+  encrypt?: (data: Parts) => Uint8Array
+  decrypt?: (packet: Parts) => Parts
 }
-interface Held {
-  readonly byteLength: number
-  get(index: number): number
+interface Ciphers {
+  encrypt(text: Parts): unknown
+  decrypt(packet: Uint8Array, target: Uint8Array): Uint8Array
 }
 
-function withCalmReader<Secured extends { readonly connection: MessageStream }>(secured: Secured): Secured {
-  const { decoder } = secured.connection as Reading
+function cheaper<Secured extends { readonly connection: MessageStream }>(secured: Secured): Secured {
+  const internals = secured.connection as Internals
+  const { decoder, handshake } = internals
   if (decoder?.lengthDecoder !== undefined) decoder.lengthDecoder = lengthOf
+  if (handshake === undefined) return secured
+  internals.encrypt = (data) => encrypted(handshake, data)
+  internals.decrypt = (packet) => decrypted(handshake, packet)
   return secured
 }
 
+/** The packets for the data, each after its length (E4). */
+function encrypted(ciphers: Ciphers, data: Parts): Uint8Array {
+  const { byteLength } = data
+  const count = Math.ceil(byteLength / MOST_TEXT_BYTES)
+  const packets = Buffer.allocUnsafe(byteLength + count * (LENGTH_BYTES + TAG_BYTES))
+  try {
+    for (let from = 0, at = 0; from < byteLength; from += MOST_TEXT_BYTES) {
+      const text = count === 1 ? data : data.sublist(from, Math.min(from + MOST_TEXT_BYTES, byteLength))
+      const start = packets.writeUInt16BE(text.byteLength + TAG_BYTES, at)
+      at = start + text.byteLength + TAG_BYTES
+      room = packets.subarray(start, at)
+      ciphers.encrypt(text)
+    }
+  } finally {
+    room = undefined
+  }
+  return packets
+}
+
+/** E4 */
+function decrypted(ciphers: Ciphers, packet: Parts): Parts {
+  const parts = [...packet]
+  const whole = parts.length === 1 ? parts[0]! : copyInto(joined, parts)
+  const text = ciphers.decrypt(whole, whole.subarray(0, -TAG_BYTES))
+  let at = 0
+  if (parts.length > 1)
+    for (const part of parts) {
+      part.set(whole.subarray(at, at + part.length))
+      at += part.length
+    }
+  return packet.sublist(0, text.length)
+}
+
+/** Returns the beginning of `target`, as far as the parts fill it. */
+function copyInto(target: Uint8Array, parts: Iterable<Uint8Array>): Uint8Array {
+  let at = 0
+  for (const part of parts) {
+    target.set(part, at)
+    at += part.length
+  }
+  return target.subarray(0, at)
+}
+
 /** Length of the next packet; 0 if it has not arrived. Then fewer than its two bytes are here, and the reader waits. */
-const lengthOf = (held: Held): number => (held.byteLength < 2 ? 0 : (held.get(0) << 8) | held.get(1))
+const lengthOf = (held: Parts): number => (held.byteLength < 2 ? 0 : (held.get(0) << 8) | held.get(1))
