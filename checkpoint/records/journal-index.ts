@@ -1,5 +1,6 @@
 // Finds the blocks of a journal that an actor's state needs. For each actor, incarnation and epoch, these are the
-// blocks since the last complete snapshot. The index reads each block's header once, as far as somebody asks.
+// blocks since the last complete snapshot. Most of a journal is history, so the index begins at its end, and reads
+// back only as far as somebody needs. It reads each block's header once.
 //
 //  R10 A question names the journal's committed length. An answer never contains anything at or beyond it.
 
@@ -14,15 +15,22 @@ export interface ActorLife {
   readonly epoch: number
 }
 
+/** Gets each block that was read back for a state. Returns the copy of it that restores will use. */
+export type KeepBlock = (journal: LogKey, index: number, block: Uint8Array) => Uint8Array
+
 /** Bytes read at a time while scanning, to limit memory. */
 const SCAN_BYTES = 8 * 1024 * 1024
+/** Each step back reads as many blocks as all before it, within these limits. */
+const BACK_LEAST = 16
+const BACK_MOST = 512
 
 interface Chain {
-  /** Blocks since the first part of the last complete snapshot, ascending, without duplicates. */
+  /** Blocks since the first part of the last complete snapshot, as far as they are read; ascending, without duplicates. */
   blocks: number[]
-  /** Blocks of a snapshot whose later parts are not read yet. */
-  open: number[]
-  complete: boolean
+  /** The earliest part that was read of the last complete snapshot; undefined if none was. 0: `blocks` lacks nothing. */
+  firstPart: number | undefined
+  /** A snapshot whose last part is not in the journal, or not yet. */
+  open: { readonly blocks: number[]; firstPart: number } | undefined
 }
 
 /** Stands for all epochs; real ones are at least 0. */
@@ -30,21 +38,41 @@ const EVERY = -1
 
 const lifeKey = (life: ActorLife): string => `${life.epoch} ${life.incarnation} ${life.actor}`
 
+type Header = ReadonlyMap<ActorKey, readonly BlockEntry[]>
+const headers = new WeakMap<Uint8Array, Header>()
+
+/** The records of a block by actor. Decoded once, because many actors of a lost host are restored from the same blocks. */
+export function headerOf(block: Uint8Array): Header {
+  const known = headers.get(block)
+  if (known !== undefined) return known
+  // Map.groupBy would leave room for 16 more in each list.
+  const header = new Map<ActorKey, BlockEntry[]>()
+  for (const entry of readHeader(block))
+    if (header.get(entry.actor)?.push(entry) === undefined) header.set(entry.actor, [entry])
+  headers.set(block, header)
+  return header
+}
+
 export class JournalIndex {
   readonly #journal: LogKey
   readonly #store: LogStore
   readonly #ofEverything: boolean
+  readonly #keep: KeepBlock | undefined
   #chains = new Map<string, Chain>()
-  #scanned = 0
+  /** The blocks from `#from` up to `#to` are read. */
+  #from = 0
+  #to = 0
   /** The last block with an unreadable header, which may have records of any actor. */
   #unreadable: { readonly block: number; readonly error: unknown } | undefined
-  #scanning: Promise<void> = Promise.resolve()
+  /** Questions that have to read take turns. */
+  #reading: Promise<unknown> = Promise.resolve()
 
   /** `ofEverything`: indexes all records, for {@link findAll}; otherwise only those that states need, for {@link find}. */
-  constructor(journal: LogKey, store: LogStore, ofEverything = false) {
+  constructor(journal: LogKey, store: LogStore, ofEverything = false, keep?: KeepBlock) {
     this.#journal = journal
     this.#store = store
     this.#ofEverything = ofEverything
+    this.#keep = keep
   }
 
   /** The blocks with any record of an actor, its own or carried, ascending; undefined like {@link find}. */
@@ -57,48 +85,80 @@ export class JournalIndex {
    * this store does not have `length` blocks, which answers nothing. Throws if the answer may depend on an unreadable
    * block.
    */
-  find(life: ActorLife, length: number): Promise<readonly number[] | undefined> {
-    const answer = this.#scanning.then(async () => {
-      if (!(await this.#scanTo(length))) return undefined
-      const chain = this.#chains.get(lifeKey(life))
-      const { block, error } = this.#unreadable ?? { block: -1 }
-      if (block >= 0 && !(chain?.complete && chain.blocks[0]! > block)) throw error
-      return chain?.complete ? chain.blocks.filter((each) => each < length) : [] // R10
-    })
-    this.#scanning = answer.then(
-      () => {},
-      () => {},
-    )
+  async find(life: ActorLife, length: number): Promise<readonly number[] | undefined> {
+    const key = lifeKey(life)
+    if (this.#knows(key, length)) return this.#answer(key, length)
+    const answer = this.#reading.then(() => this.#readFor(key, length))
+    this.#reading = answer.catch(() => {})
     return answer
   }
 
-  async #scanTo(length: number): Promise<boolean> {
-    if (this.#ofEverything && this.#scanned >= length) return true
+  #knows(key: string, length: number): boolean {
+    if (this.#ofEverything) return this.#to >= length
+    return this.#to === length && (this.#from === 0 || this.#chains.get(key)?.firstPart === 0)
+  }
+
+  #answer(key: string, length: number): readonly number[] {
+    const chain = this.#chains.get(key)
+    const blocks = chain?.firstPart === 0 ? chain.blocks : []
+    const { block, error } = this.#unreadable ?? { block: -1 }
+    if (block >= 0 && block >= (blocks[0] ?? 0)) throw error
+    return blocks.filter((each) => each < length) // R10
+  }
+
+  async #readFor(key: string, length: number): Promise<readonly number[] | undefined> {
+    if (this.#to !== length && (await this.#store.length(this.#journal)) < length) return undefined
     // The index forgets everything before the last snapshot, so after reading further it cannot answer for a shorter journal.
-    if (this.#scanned > length) {
+    if (!this.#ofEverything && (this.#to > length || this.#to === 0)) {
       this.#chains = new Map()
-      this.#scanned = 0
       this.#unreadable = undefined
+      this.#from = length
+      this.#to = length
     }
-    if (this.#scanned === length) return true
-    if ((await this.#store.length(this.#journal)) < length) return false
-    while (this.#scanned < length) {
-      const blocks = await this.#store.read(this.#journal, this.#scanned, length, SCAN_BYTES) // R10
-      if (blocks.length === 0) return false
-      for (const block of blocks) {
-        this.#read(block)
-        this.#scanned++
+    while (!this.#knows(key, length))
+      if (!(await (this.#to < length ? this.#readOn(length) : this.#readBack()))) return undefined
+    return this.#answer(key, length)
+  }
+
+  /** False if the store lacks the blocks. */
+  async #readOn(length: number): Promise<boolean> {
+    const blocks = await this.#store.read(this.#journal, this.#to, length, SCAN_BYTES) // R10
+    for (const block of blocks) {
+      const index = this.#to++
+      try {
+        if (this.#ofEverything) this.#addAll(block, index)
+        else for (const entry of readHeader(block)) addLater(this.#chainOf(entry), entry, index)
+      } catch (error) {
+        this.#unreadable = { block: index, error }
       }
+    }
+    return blocks.length > 0
+  }
+
+  /** False if the store lacks the blocks. */
+  async #readBack(): Promise<boolean> {
+    const step = Math.min(this.#from, BACK_MOST, Math.max(BACK_LEAST, this.#to - this.#from))
+    const from = this.#from - step
+    const read: Header[] = []
+    while (read.length < step) {
+      const blocks = await this.#store.read(this.#journal, from + read.length, this.#from, SCAN_BYTES)
+      if (blocks.length === 0) return false
+      for (const block of blocks) read.push(this.#headerOf(block, from + read.length))
+    }
+    for (const header of read.reverse()) {
+      const index = --this.#from
+      for (const entries of header.values())
+        for (const entry of entries.toReversed()) addEarlier(this.#chainOf(entry), entry, index)
     }
     return true
   }
 
-  #read(block: Uint8Array): void {
+  #headerOf(block: Uint8Array, index: number): Header {
     try {
-      if (this.#ofEverything) this.#addAll(block, this.#scanned)
-      else for (const entry of readHeader(block)) this.#add(entry, this.#scanned)
+      return headerOf(this.#keep?.(this.#journal, index, block) ?? block)
     } catch (error) {
-      this.#unreadable = { block: this.#scanned, error }
+      if (index > (this.#unreadable?.block ?? -1)) this.#unreadable = { block: index, error }
+      return new Map()
     }
   }
 
@@ -106,7 +166,7 @@ export class JournalIndex {
     for (const entry of readEntries(block)) {
       const chain = this.#chainOf({ ...entry, epoch: EVERY })
       push(chain.blocks, index)
-      chain.complete = true
+      chain.firstPart = 0
     }
   }
 
@@ -114,39 +174,50 @@ export class JournalIndex {
     const key = lifeKey(life)
     let chain = this.#chains.get(key)
     if (chain === undefined) {
-      chain = { blocks: [], open: [], complete: false }
+      chain = { blocks: [], firstPart: undefined, open: undefined }
       this.#chains.set(key, chain)
     }
     return chain
   }
+}
 
-  #add(entry: BlockEntry, block: number): void {
-    const chain = this.#chainOf(entry)
-    if (entry.kind === 'delta') {
-      push(chain.blocks, block)
-      return
-    }
-    if (entry.part === 0) chain.open = []
-    push(chain.open, block)
-    if (entry.part < entry.parts - 1) return
-    chain.blocks = chain.open
-    chain.open = []
-    chain.complete = true
-  }
+/** The entry comes after all that were read. */
+function addLater(chain: Chain, { kind, part, parts }: BlockEntry, block: number): void {
+  if (kind === 'delta') return push(chain.blocks, block)
+  if (part === 0 || chain.open === undefined) chain.open = { blocks: [], firstPart: part }
+  push(chain.open.blocks, block)
+  if (part === parts - 1) Object.assign(chain, chain.open, { open: undefined })
+}
+
+/** The entry comes before all that were read. */
+function addEarlier(chain: Chain, { kind, part, parts }: BlockEntry, block: number): void {
+  if (chain.firstPart === 0) return
+  if (kind === 'delta') return unshift(chain.blocks, block)
+  const isOpen = chain.firstPart === undefined && part < parts - 1
+  if (isOpen) chain.open ??= { blocks: [], firstPart: part }
+  const snapshot = isOpen ? chain.open! : chain
+  unshift(snapshot.blocks, block)
+  snapshot.firstPart = part
 }
 
 function push(blocks: number[], block: number): void {
   if (blocks.at(-1) !== block) blocks.push(block)
 }
 
+function unshift(blocks: number[], block: number): void {
+  if (blocks[0] !== block) blocks.unshift(block)
+}
+
 /** The indexes of a store's journals, made on first use and removed with their journal. */
 export class JournalIndexes {
   readonly #store: LogStore
+  readonly #keep: KeepBlock | undefined
   readonly #indexes = new Map<LogKey, JournalIndex>()
   readonly #ofEverything = new Map<LogKey, JournalIndex>()
 
-  constructor(store: LogStore) {
+  constructor(store: LogStore, keep?: KeepBlock) {
     this.#store = store
+    this.#keep = keep
   }
 
   of(journal: LogKey): JournalIndex {
@@ -166,7 +237,7 @@ export class JournalIndexes {
   #in(indexes: Map<LogKey, JournalIndex>, journal: LogKey, ofEverything: boolean): JournalIndex {
     let index = indexes.get(journal)
     if (index === undefined) {
-      index = new JournalIndex(journal, this.#store, ofEverything)
+      index = new JournalIndex(journal, this.#store, ofEverything, this.#keep)
       indexes.set(journal, index)
     }
     return index

@@ -130,14 +130,9 @@ export class Runtime {
     this.#pause = init.pause ?? (() => sleep(clock, 0))
     this.#harness = init.harness
     this.#types = new ActorTypes(init.types, [kvShardOn(clock)], init.harness)
-    this.#indexes = new JournalIndexes(store)
-    this.#reader = new JournalReader({
-      mesh,
-      store,
-      clock,
-      indexes: this.#indexes,
-      cache: new BlockCache(RESTORE_CACHE_BYTES),
-    })
+    const cache = new BlockCache(RESTORE_CACHE_BYTES)
+    this.#indexes = new JournalIndexes(store, (journal, index, block) => cache.set(journal, index, block))
+    this.#reader = new JournalReader({ mesh, store, clock, indexes: this.#indexes, cache })
     this.#refs = new Refs({
       mesh,
       store,
