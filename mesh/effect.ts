@@ -75,7 +75,7 @@ export type Effect =
   /** Find out whether the process of that earlier boot of this peer is gone (`probed` in input.ts). */
   | { readonly type: 'probe'; readonly boot: BootId; readonly addresses: readonly string[] }
   | { readonly type: 'want'; readonly peers: ReadonlyMap<PeerId, readonly string[]> }
-  /** The committed registry has changed. */
+  /** The committed registry has changed in more than its trials. */
   | { readonly type: 'registry' }
   | { readonly type: 'commandDone'; readonly token: number; readonly result: CommandResult }
   | { readonly type: 'rescued'; readonly token: number; readonly result: RescueResult }

@@ -31,10 +31,14 @@ class Deadly extends Ledger {
   }
 }
 
+class Drowsy extends Deadly {
+  static override readonly options = { ...Ledger.options, idleMs: 500 }
+}
+
 /** Restarts every process that ends, like a supervisor. */
-async function supervised(): Promise<{ readonly at: ActorMesh; readonly ended: string[] }> {
+async function supervised(type = Deadly): Promise<{ readonly at: ActorMesh; readonly ended: string[] }> {
   Object.assign(deadly, { is: () => false })
-  const at = await meshOf(5, { types: [Deadly, SyncedLedger] })
+  const at = await meshOf(5, { types: [type, SyncedLedger] })
   const ended: string[] = []
   deadly.end = (peer) => {
     ended.push(peer)
@@ -118,6 +122,8 @@ test('trials B1 B2: an actor that ends its hosts at its start has to wait, until
   const caller = at.head === zero ? zero : at.head
   const home = one === caller ? at.ids[2]! : one
   for (const name of ['a', ...NEIGHBOURS]) await at.place(name, home, `${name}1`)
+  await at.mesh.clock.run(200)
+  await at.call(caller, 'a', 'add', 'a2') // trials B4
   deadly.is = (what, name) => name === 'a' && what === 'onActivate'
   at.mesh.kill(home)
   await until(at, 'it is set aside', () => setAsideOf(at, 'a').length > 0)
@@ -129,7 +135,43 @@ test('trials B1 B2: an actor that ends its hosts at its start has to wait, until
   expect(ended.length).toBe(length)
   deadly.is = () => false
   await at.mesh.await(at.runtimes.get(caller)!.kill('Ledger', 'a', true))
-  expect(await at.mesh.await(waiting)).toMatchObject({ tokens: ['a1'] })
+  expect(await at.mesh.await(waiting)).toMatchObject({ tokens: ['a1', 'a2'] })
+})
+
+test.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12])(
+  'trials B4: a start that ends the host of a passivated actor is set aside after three hosts, after %i calls',
+  async (calls) => {
+    const { at, ended } = await supervised(Drowsy)
+    const caller = at.head
+    await at.place('a', at.others(caller)[0]!, 'a')
+    for (let n = 1; n < calls; n++) await at.call(caller, 'a', 'add', `${n}`.repeat(100))
+    await at.mesh.clock.run(2000)
+    deadly.is = (what) => what === 'onActivate'
+    void code(at.send(caller, 'a', 'size'))
+    await until(at, 'it is set aside', () => setAsideOf(at, 'a').length > 0)
+    expect([ended.length, setAsideOf(at, 'a')]).toEqual([3, ['']])
+  },
+)
+
+test('trials B4: actors that were serving start at their next home without a record, unless that is lost too', async () => {
+  const { at } = await supervised()
+  const [home] = at.others(at.head) as [PeerId]
+  await at.place('a', home, 'a1')
+  await at.mesh.clock.run(200)
+  await at.call(at.head, 'a', 'add', 'a2')
+  const starts = new Set<PeerId>()
+  at.mesh.network.fate = (from, _to, message) => {
+    if (message.kind === 'cmd' && message.issued.command.kind === 'trying') starts.add(from)
+    return 0
+  }
+  for (const recorded of [0, 1]) {
+    const boot = at.boot(at.home('a'))
+    at.mesh.kill(at.home('a'))
+    await at.recovered(boot)
+    await at.mesh.clock.run(200)
+    await at.call(at.head, 'a', 'add', `${recorded}`)
+    expect(starts.size).toBe(recorded)
+  }
 })
 
 test('trials B3: the loss of hosts where an actor waits for its state does not set it aside', async () => {

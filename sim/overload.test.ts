@@ -116,7 +116,7 @@ test('trials B1: a record that was late, but is committed, lets no later work be
   }
   const mesh = { command, registry: { actors: new Map([['T/a', entry]]) } }
   const trials = new Trials({ clock: new PeerClock(time, (run) => run(), 0), boot: 'p/1', mesh } as never)
-  trials.expectStart(entry)
+  trials.expect(entry, () => START)
   await time.run(2000)
   takesMs = 10
   await trials.begin(entry, START)

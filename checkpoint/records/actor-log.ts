@@ -5,7 +5,8 @@
 //  A2 The state in memory equals the result of a replay: patches are applied as decoded from their own bytes.
 //  A3 The first record in a journal is a snapshot of everything.
 //  A4 A log is whole if its newest record is an acknowledged snapshot with everything in it, including the floors of
-//     callers. Then the log can leave memory, and return from this one record.
+//     callers. Then the log can leave memory, and return from this one record. The record of a call never counts as
+//     whole, so that the next home can tell whether the actor had an object.
 //  A5 A change can be put off: it is written with the next one that is not, or when somebody wants it durable. So
 //     nobody waits for a record that is never written.
 //  A6 A snapshot that is made in slices also shows one moment: changes that come meanwhile follow it as deltas.
@@ -381,7 +382,7 @@ export class ActorLog implements RecordSource {
     this.#withUnrecorded = false
     const snapshot: Snapshot = {
       head,
-      calls: this.calls.changes,
+      calls: pending.at(-1)?.change?.call === undefined ? this.calls.changes : -1, // A4
       unrecorded: hasUnrecorded ? (this.unrecorded?.changes ?? 0) : -1,
       // Keepers of encrypted records must not learn which methods were called.
       folded: cipher === undefined ? foldedOf(pending) : [],

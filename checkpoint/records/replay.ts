@@ -2,17 +2,16 @@
 // state after the last of these records, value for value, because a live actor applies its own decoded patches too.
 
 import { apply, type Patches } from 'mutative'
-import type { ActorKey } from '../mesh-types.ts'
 import { Agenda } from './agenda.ts'
 import { CallTable } from './call-table.ts'
 import { isEncryptedPart } from './cipher.ts'
 import { decodeUser } from './codec.ts'
 import { MAX_HOLES } from './exact.ts'
-import type { ActorLife } from './journal-index.ts'
+import { type ActorLife, headerOf } from './journal-index.ts'
 import type { Keys } from './keyring.ts'
 import { decodeLarge, isLarge, type LargeSnapshot } from './large-snapshot.ts'
 import { PIECE_BYTES } from './pieces.ts'
-import { type BlockEntry, decodeDelta, decodeSnapshot, type RecordKind, readHeader } from './records.ts'
+import { type BlockEntry, decodeDelta, decodeSnapshot, type RecordKind } from './records.ts'
 import type { MakeRef } from './reference.ts'
 import { atOnce, type Sliced } from './slices.ts'
 
@@ -27,6 +26,8 @@ export interface Replayed {
   /** Sequence of the last record. */
   readonly sequence: number
   readonly kind: RecordKind
+  /** The last record has the change of a call, as far as it tells. So the actor had an object then (actor-log A4). */
+  readonly endsWithCall: boolean
   /** Approximate size of the encoded state. */
   readonly bytes: number
 }
@@ -122,6 +123,7 @@ export function* replaying(
   const calls = CallTable.from(snapshot.calls)
   const agenda = Agenda.from(snapshot.agenda)
   let last = first.entry
+  let endsWithCall = isWrittenForCall(last)
   for (const record of records.slice(start + 1)) {
     const { entry } = record
     if (entry.sequence !== last.sequence + 1) {
@@ -141,6 +143,7 @@ export function* replaying(
     for (const call of delta.calls) calls.settle(call, entry.sequence)
     for (const change of delta.agenda) agenda.apply(change) // agenda Q1
     last = entry
+    endsWithCall = delta.calls.length > 0
   }
   const unrecorded =
     snapshot.unrecorded === undefined ? {} : { unrecorded: CallTable.from(snapshot.unrecorded) }
@@ -152,8 +155,15 @@ export function* replaying(
     version: snapshot.version,
     sequence: last.sequence,
     kind: last.kind,
+    endsWithCall,
     bytes,
   }
+}
+
+/** The snapshot stands for the delta of a call. */
+function isWrittenForCall({ sequence, note }: BlockEntry): boolean {
+  const change = typeof note === 'string' ? undefined : note?.at(-1)
+  return change?.[0] === sequence && change[2] !== null
 }
 
 /** The decrypted text of a record, which was encrypted as a whole or part by part. */
@@ -176,23 +186,11 @@ function decodeSmall(body: Uint8Array, makeRef: MakeRef | undefined): LargeSnaps
 const joined = (parts: readonly Uint8Array[]): Uint8Array =>
   parts.length === 1 ? parts[0]! : Buffer.concat(parts)
 
-/** Of the blocks in memory. When a host is lost, many actors are restored from the same ones. */
-const headers = new WeakMap<Uint8Array, ReadonlyMap<ActorKey, readonly BlockEntry[]>>()
-
-function entriesOf(actor: ActorKey, block: Uint8Array): readonly BlockEntry[] {
-  let header = headers.get(block)
-  if (header === undefined) {
-    header = Map.groupBy(readHeader(block), (entry) => entry.actor)
-    headers.set(block, header)
-  }
-  return header.get(actor) ?? []
-}
-
 function wholeRecords(life: ActorLife, blocks: readonly Uint8Array[]): readonly Whole[] {
   const whole: Whole[] = []
   let parts: Uint8Array[] = []
   for (const block of blocks) {
-    for (const entry of entriesOf(life.actor, block)) {
+    for (const entry of headerOf(block).get(life.actor) ?? []) {
       const { incarnation, epoch } = entry
       if (incarnation !== life.incarnation || epoch !== life.epoch) continue
       if (entry.part === 0) parts = []

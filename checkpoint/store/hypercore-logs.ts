@@ -31,7 +31,7 @@ import {
 import { SharedRun } from './shared-run.ts'
 
 /** Blocks read at a time: enough to hide the waits for rocksdb's threads. */
-const READ_WINDOW = 64
+const READ_WINDOW = 256
 /** Approximate limit of the memory for one window, estimated from the blocks read so far. */
 const READ_WINDOW_BYTES = 4 * 1024 * 1024
 /** Bytes given to hypercore at a time. It hashes them in one go, which blocks the event loop. */

@@ -1,15 +1,22 @@
-// News about other peers that this one found out and wants everybody to know. In a small mesh it is published at once.
-// In a large one, many peers find out at the same moment. So each waits for a random while, and stays silent if another
-// peer was first. Then a death costs a few messages, not one per peer.
+// News about other peers that this one found out and wants everybody to know. In a small mesh most of it is published
+// at once. In a large one, many peers find out at the same moment. So each waits for a random while, and stays silent
+// if another peer was first. Then a death costs a few messages, not one per peer.
 
 import type { PeerId } from '../ids.ts'
 import type { RandomNumber } from './random.ts'
-import { ANNOUNCE_AT_ONCE, ANNOUNCE_SPREAD_LIMIT_MS, ANNOUNCE_SPREAD_MS } from './settings.ts'
+import {
+  ANNOUNCE_AT_ONCE,
+  ANNOUNCE_END_MS,
+  ANNOUNCE_SPREAD_LIMIT_MS,
+  ANNOUNCE_SPREAD_MS,
+} from './settings.ts'
 import type { Fact } from './types.ts'
 
-/** Milliseconds to wait before publishing an opinion in a mesh of `size` peers. */
-export const announceDelayMs = (size: number, random: RandomNumber): number =>
-  size <= ANNOUNCE_AT_ONCE ? 0 : random() * Math.min(size * ANNOUNCE_SPREAD_MS, ANNOUNCE_SPREAD_LIMIT_MS)
+/** Milliseconds to wait before publishing an opinion in a mesh of `size` peers. `hasEnded`: a process is gone. */
+export function announceDelayMs(size: number, random: RandomNumber, hasEnded = false): number {
+  if (size > ANNOUNCE_AT_ONCE) return random() * Math.min(size * ANNOUNCE_SPREAD_MS, ANNOUNCE_SPREAD_LIMIT_MS)
+  return hasEnded ? ANNOUNCE_END_MS * (1 + random()) : 0
+}
 
 export class Announcements {
   readonly #waiting = new Map<PeerId, { readonly fact: Fact; readonly at: number }>()

@@ -411,11 +411,11 @@ describe('false suspicions', () => {
 })
 
 describe('connections', () => {
-  test('refused: dead and published at once', () => {
+  test('refused: dead at once, and published a moment later', () => {
     const bench = connectedTo('b', 'c')
     const effects = bench.step({ type: 'disconnected', peer: b, boot: bBoot, refused: true })
-    expect(published(effects)).toMatchObject([{ peer: 'b', liveness: 'dead', by: 'a' }])
-    expect(effects).toContainEqual({ type: 'changed', peer: b, before: 'alive', after: 'dead' })
+    expect(effects).toEqual([{ type: 'changed', peer: b, before: 'alive', after: 'dead' }])
+    expect(published(bench.run(450, ['c']))).toMatchObject([{ peer: 'b', liveness: 'dead', by: 'a' }])
   })
 
   test('guarantees R6: refused for a boot that is history changes nothing', () => {

@@ -119,3 +119,8 @@ export const SWEEP_MS = 5000
 export const ANNOUNCE_AT_ONCE = 8
 export const ANNOUNCE_SPREAD_MS = 5
 export const ANNOUNCE_SPREAD_LIMIT_MS = 500
+/**
+ * In a small mesh, each peer sees the end of a process by itself, unless it had no link. So this news waits once to
+ * twice this long. Signing and checking it would take the processors from the recovery.
+ */
+export const ANNOUNCE_END_MS = 200

@@ -248,7 +248,7 @@ export class View {
   #announce(opinion: Fact): void {
     // A slow peer lets others speak first. Its opinion is often wrong, and gossip adds to the load.
     const { health, random, settings } = this.#env
-    const spread = announceDelayMs(this.table.liveCount, random)
+    const spread = announceDelayMs(this.table.liveCount, random, this.hasEnded(opinion.boot))
     const delay = spread && spread + (health.multiplier - 1) * settings.probeTimeoutMs
     if (delay > 0) this.#announcements.add(opinion, this.#env.now + delay)
     else this.#env.emit({ type: 'publish', facts: [opinion] })

@@ -79,8 +79,9 @@ export class Occupancy {
     const group = groupOf(occupant)
     if (group !== undefined) count(this.#groups, group, load)
     count(this.#types, type, room)
-    for (const [name, amount] of Object.entries(placement?.resources ?? {}))
-      count(this.#used, name, room * thousandths(amount))
+    if (placement?.resources !== undefined)
+      for (const [name, amount] of Object.entries(placement.resources))
+        count(this.#used, name, room * thousandths(amount))
     for (const other of placement?.apartFrom ?? []) count(this.#shunned, other, room)
   }
 

@@ -60,7 +60,9 @@ test('after any changes the sums are those of the entries, and of a copy made of
               counted(entries, boot),
             )
           }
+        expect(new Set(table.unusual())).toEqual(new Set(entries.filter(({ home }) => home === null)))
         table.clear()
+        expect(table.unusual()).toEqual([])
         expect(boots.map((boot) => table.at(boot).load)).toEqual([0, 0, 0])
       },
     ),

@@ -1,5 +1,6 @@
 // The registry's actors, and the resources that they use on each boot. The sums are updated with every change, so that
-// a command that gives an actor a home knows what is left there, however large the mesh is.
+// a command that gives an actor a home knows what is left there, however large the mesh is. So is the list of the few
+// actors that regular checks have to look at.
 
 import { type ActorKey, type BootId, typeOfActor } from '../ids.ts'
 import { Occupancy, type Occupant } from '../placement/occupancy.ts'
@@ -10,8 +11,21 @@ export const occupantOf = ({ key, options }: ActorEntry): Occupant => ({
   ...(options.placement ? { placement: options.placement } : {}),
 })
 
+/** See {@link Actors.unusual}. */
+function isUnusual({ status, home, version = 0, unfit, failures, trials }: ActorEntry): boolean {
+  if (status.kind !== 'running') return status.kind === 'moving'
+  return (
+    home === null ||
+    version > 0 ||
+    unfit !== undefined ||
+    !!failures?.cause ||
+    !!trials?.some(({ lost }) => lost > 0)
+  )
+}
+
 export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
   readonly #boots = new Map<BootId, Occupancy>()
+  readonly #unusual = new Map<ActorKey, ActorEntry>()
 
   static of(entries: Iterable<ActorEntry>): ActorTable {
     const table = new ActorTable()
@@ -23,23 +37,31 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
     return this.#boots.get(boot) ?? new Occupancy()
   }
 
+  unusual(): readonly ActorEntry[] {
+    return [...this.#unusual.values()]
+  }
+
   override set(key: ActorKey, entry: ActorEntry): this {
     const before = this.get(key)
     if (!before || before.home !== entry.home || before.options !== entry.options) {
       if (before) this.#count(before, -1)
       this.#count(entry, 1)
     }
+    if (isUnusual(entry)) this.#unusual.set(key, entry)
+    else this.#unusual.delete(key)
     return super.set(key, entry)
   }
 
   override delete(key: ActorKey): boolean {
     const before = this.get(key)
     if (before) this.#count(before, -1)
+    this.#unusual.delete(key)
     return super.delete(key)
   }
 
   override clear(): void {
     this.#boots.clear()
+    this.#unusual.clear()
     super.clear()
   }
 

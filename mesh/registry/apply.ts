@@ -295,7 +295,10 @@ export function neededJournals(table: {
 }): Set<string> {
   const needed = new Set<string>()
   for (const journal of table.journals.values()) if (journal.status.kind === 'open') needed.add(journal.key)
-  for (const actor of table.actors.values()) for (const source of actor.sources) needed.add(source.journal)
+  for (const actor of table.actors.values()) {
+    if (needed.size === table.journals.size) break // usually at once
+    for (const { journal } of actor.sources) if (table.journals.has(journal)) needed.add(journal)
+  }
   return needed
 }
 

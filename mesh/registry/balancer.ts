@@ -50,13 +50,13 @@ export class Balancer {
     if (env.now - Math.max(this.#lookedAt, head.startedAt) < rebalanceEveryMs) return []
     if ([...state.boots.values()].some((boot) => this.#isToRecover(boot.boot, state))) return [] // B4
     this.#lookedAt = env.now
-    const all = [...state.actors.values()]
-    const moving = all.filter(({ status }) => status.kind === 'moving').length
+    const moving = state.actors.unusual().filter(({ status }) => status.kind === 'moving').length
     // Actors that must follow the head do so in any case, one by one.
     const { places } = plan.homes(state)
     const most = Math.max(1, rebalanceMoves) - moving - this.#countSuggested(state, places)
     if (most <= 0) return []
-    const actors = all.flatMap((entry) =>
+    const actors = [...state.actors.values()].flatMap((entry) =>
+      (rebalanceMoves > 0 || hasToFollow(entry.options)) &&
       entry.home !== null &&
       entry.status.kind === 'running' &&
       !isBound(entry) &&

@@ -20,6 +20,7 @@ import type { RegistryMessage } from '../messages.ts'
 import { applyIssued } from './apply.ts'
 import { BlockReader } from './blocks.ts'
 import { decodeRegistry, encodeRegistry, type RegistryTable } from './state.ts'
+import { isAboutTrials } from './trials.ts'
 import type { CommandResult, IssuedCommand, RegistryState } from './types.ts'
 
 export interface Applied {
@@ -165,7 +166,7 @@ export class Follower {
     const table = this.#table
     if (!table) return []
     const applied = read.commands.map((issued) => ({ issued, result: applyIssued(table, issued) }))
-    this.#changed()
+    if (!read.commands.every(({ command }) => isAboutTrials(command))) this.#changed()
     return applied
   }
 

@@ -35,7 +35,7 @@ export class HomePlan {
   get places(): Places {
     if (this.#made) return this.#made
     const places = new Places(this.#candidates())
-    for (const actor of this.#state.actors.values()) {
+    for (const actor of this.#state.actors.unusual()) {
       const to = this.#target(actor)
       if (actor.home !== null && to) places.send(occupantOf(actor), actor.home, to)
     }

@@ -47,7 +47,8 @@ export function movedIn(
   home: BootId | null | undefined,
 ): ActorEntry {
   if (!home || !canMoveIn(state, home, actor)) return actor
-  if (actor.sources.length > 0) return { ...actor, home }
+  // The text in the command is a copy for this actor alone, which would stay in memory.
+  if (actor.sources.length > 0) return { ...actor, home: state.boots.get(home)!.boot }
   // Its first record will have the version of the class there (apply A9).
   const { version: _, ...fresh } = actor
   const version = versionAt(ablePeer(state, home)!, typeOfActor(actor.key))

@@ -232,10 +232,13 @@ export class Plan {
    * applied, so each planned home counts for the next command.
    */
   homes(state: RegistryState): HomePlan {
+    const journals = new Map<BootId, readonly JournalEntry[]>()
+    const journalsAt = (home: BootId): readonly JournalEntry[] =>
+      journals.get(home) ?? journals.set(home, journalsOf(state, home)).get(home)!
     return new HomePlan(
       state,
       () => this.#hostCandidates(state),
-      (actor) => this.#holders(state, actor),
+      (actor) => this.#holders(state, actor, actor.home === null ? [] : journalsAt(actor.home)),
     )
   }
 
@@ -304,11 +307,8 @@ export class Plan {
   }
 
   /** Peers that keep the newest journal with the actor's state, and can load it without a transfer. */
-  #holders(state: RegistryState, actor: ActorEntry): readonly PeerId[] {
-    const own =
-      actor.home === null
-        ? undefined
-        : journalsOf(state, actor.home).findLast(({ class: of }) => sameClass(of, actor.options.class))
+  #holders(state: RegistryState, actor: ActorEntry, ofHome: readonly JournalEntry[]): readonly PeerId[] {
+    const own = ofHome.findLast(({ class: of }) => sameClass(of, actor.options.class))
     const newest = actor.sources[0]
     const journal = own ?? (newest ? state.journals.get(newest.journal) : undefined)
     return journal ? journal.keepers.map(({ peer }) => peer) : []

@@ -127,8 +127,7 @@ function withoutHome(
     table.actors.set(key, counted)
     return counted
   }
-  const waiting: ActorEntry = { ...counted, ...leftBehind(actor, journals), restarts }
-  const next = movedIn(table, waiting, home)
+  const next = movedIn(table, Object.assign(counted, leftBehind(actor, journals)), home)
   table.actors.set(key, next)
   return next
 }

@@ -29,7 +29,7 @@ export interface StewardParts extends Parts {
 /** A registry log is compacted when at least half of it is history. */
 const REGISTRY_GROWTH = 2
 
-/** The least time between two checks, for each 1,000 actors. A check visits all of them, in about a twentieth of that time. */
+/** The least time between two checks, for each 1,000 actors. A check may visit all of them, in about a twentieth of that time. */
 const REST_MS = 10
 
 /** A term stops all commands until its keepers have the snapshot, which takes seconds with a lossy one. */
@@ -334,9 +334,9 @@ export class Steward {
   }
 
   #assignHomeless(state: RegistryState): void {
-    const homeless = [...state.actors.values()].filter(
-      ({ home, status }) => home === null && status.kind === 'running',
-    )
+    const homeless = state.actors
+      .unusual()
+      .filter(({ home, status }) => home === null && status.kind === 'running')
     if (homeless.length === 0) return
     const homes = this.#parts.plan.homes(state).place(homeless)
     const actors = homeless.flatMap(({ key: actor, epoch }) => {
@@ -350,7 +350,8 @@ export class Steward {
   #moveMisplaced(state: RegistryState): void {
     const reach = this.#parts.membership.reach()
     const cutOff = [...state.boots.keys()].filter((boot) => reach.isCutOff(peerOfBoot(boot)))
-    const misplaced = [...state.actors.values()].filter(
+    const areAnyCutOff = cutOff.some((boot) => state.actors.at(boot).load > 0)
+    const misplaced = (areAnyCutOff ? [...state.actors.values()] : state.actors.unusual()).filter(
       (actor) =>
         actor.status.kind === 'running' &&
         actor.home !== null &&

@@ -6,8 +6,10 @@
 //  B2 Work that was blamed before runs alone on its host (node/actors/activation/trials.ts). So if it is blamed again,
 //     it was the cause, or it was chance. Then it is set aside: it is tried once more after a pause, and the pause
 //     grows each time.
-//  B3 The exception to B1: a start is on record while the actor's state is being read, but only if it was never blamed.
-//     So an actor that waits for its state can be blamed once, and is never set aside.
+//  B3 The exception to B1: a call is on record while it waits for its actor to start, but only if it was never blamed.
+//     So a call whose actor waits for its state can be blamed once, and is never set aside.
+//  B4 A start needs no record after a first loss if the actor's last record there was a call: it had started. If it ends
+//     the next host, that is the first loss with it, as for a new call.
 
 import type { RegistryTable } from './state.ts'
 import type { ActorEntry, Command, CommandResult, Trial, Work } from './types.ts'
@@ -24,6 +26,9 @@ const done: CommandResult = { ok: true }
 
 export const isSetAside = ({ lost }: Pick<Trial, 'lost'>): boolean => lost >= MOST_LOST
 export const isSame = (a: Work, b: Work): boolean => a.method === b.method && a.args === b.args
+
+/** Nobody has to react to these commands, which come by the thousand after a loss. */
+export const isAboutTrials = ({ kind }: Command): boolean => kind === 'trying' || kind === 'tried'
 
 const withTrials = (actor: ActorEntry, trials: readonly Trial[]): ActorEntry =>
   trials.length > 0 ? { ...actor, trials } : actor.trials ? { ...actor, trials: undefined } : actor

@@ -182,6 +182,11 @@ export interface Report {
 /** All actors, and the resources that those of one boot use there. */
 export interface Actors extends ReadonlyMap<ActorKey, ActorEntry> {
   at(boot: BootId): Occupancy
+  /**
+   * The actors that are moving, and running ones that may need the head or a person: those without a home, with a
+   * version, with a start that throws, or with work that was blamed. Their order can differ between peers.
+   */
+  unusual(): readonly ActorEntry[]
 }
 
 /** The incarnation and epoch of an actor. */

@@ -102,9 +102,9 @@ const WAITING_LISTED = 3
 function waitingActors(driver: MeshDriver): readonly Trouble[] {
   let waiting = 0
   const listed: string[] = []
-  for (const actor of driver.registry?.actors.values() ?? []) {
+  for (const actor of driver.registry?.actors.unusual() ?? []) {
     if (actor.status.kind !== 'running' || (isHomeless(actor) && isBound(actor))) continue
-    const why = isHomeless(actor) || actor.failures || actor.trials ? whyItWaits(actor, driver) : ''
+    const why = whyItWaits(actor, driver)
     if (why !== '' && ++waiting <= WAITING_LISTED) listed.push(why)
   }
   const more = waiting - WAITING_LISTED

@@ -45,7 +45,7 @@ export interface Saved {
 export class ActivationLog {
   readonly #init: ActivationLogInit
   #restoring: Promise<(Replayed & Partial<RestoredFrom>) | undefined> | undefined
-  #recovered: Pick<RestoredFrom, 'sequence' | 'source'> | undefined
+  #recovered: Pick<RestoredFrom, 'sequence' | 'source' | 'endsWithCall'> | undefined
   #log: ActorLog | undefined
 
   constructor(init: ActivationLogInit) {
@@ -70,6 +70,10 @@ export class ActivationLog {
     const log = this.#log
     return log && { durable: log.durable, unsaved: log.sequence - log.durable }
   }
+  /** It was restored from another home, where its last record was a call. False once it has served here. */
+  get endedWithCall(): boolean {
+    return this.#recovered?.endsWithCall === true
+  }
   get side(): JournalSide {
     return this.#init.services.journals.side(this.#init.entry.options.class)
   }
@@ -82,8 +86,8 @@ export class ActivationLog {
     this.#init.check()
     if (restored === undefined || this.#log !== undefined) return this.#log
     this.#restoring = undefined
-    const { sequence, source } = restored
-    if (source !== undefined) this.#recovered = { sequence, source }
+    const { sequence, source, endsWithCall } = restored
+    if (source !== undefined) this.#recovered = { sequence, source, endsWithCall }
     this.#log = this.#make(restored)
     return this.#log
   }
@@ -114,7 +118,15 @@ export class ActivationLog {
     return recovered
   }
 
-  #make({ state, version, calls, agenda, sequence, unrecorded, bytes }: Omit<Replayed, 'kind'>): ActorLog {
+  #make({
+    state,
+    version,
+    calls,
+    agenda,
+    sequence,
+    unrecorded,
+    bytes,
+  }: Omit<Replayed, 'kind' | 'endsWithCall'>): ActorLog {
     const { entry, passive, services } = this.#init
     const { isGone, makeRef } = services
     calls.forget(isGone)
@@ -140,6 +152,7 @@ export class ActivationLog {
   async #restore(): Promise<(Replayed & Partial<RestoredFrom>) | undefined> {
     const backoff = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
     const { entry, passive, services, waiting, check } = this.#init
+    if (entry.sources.length > 0) services.journals.prepare(entry.options.class)
     let last = ''
     for (;;) {
       check()

@@ -24,6 +24,7 @@ import { Activator, type ActivatorOwner } from './activator.ts'
 import type { Activity, RunDetails } from './activity.ts'
 import type { LiveActor } from './live-actor.ts'
 import type { HomeServices } from './services.ts'
+import { expecting } from './suspects.ts'
 import { WaitingCalls } from './waiting-calls.ts'
 
 export interface ActivationInit {
@@ -128,7 +129,8 @@ export class Activation implements ActivatorOwner {
     if (this.#ended !== undefined || !this.isOpen) return reply(MOVING) // H3
     if (this.#live !== undefined) return this.#live.receive(frame, reply)
     const deadline = this.#init.services.clock.now() + frame.leftMs
-    if (this.#waiting.add({ frame, reply, deadline })) void this.activate()
+    const answer = this.#waiting.size === 0 ? expecting(this.entry, this.#init.services, frame, reply) : reply
+    if (this.#waiting.add({ frame, reply: answer, deadline })) void this.activate()
   }
 
   cancel(frame: CancelFrame): void {

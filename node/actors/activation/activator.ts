@@ -64,7 +64,6 @@ export class Activator {
     const { entry, services, log, owner } = this.#init
     const since = services.clock.now()
     await this.#pauseAfterFailures()
-    services.trials.expectStart(entry)
     await log.load()
     return this.#untilStarted(async (made) => {
       const live = await this.#make()
@@ -185,10 +184,12 @@ export class Activator {
 
   /** Puts the start of an actor that has lost its host on record (trials.ts). If it is set aside, it waits here. */
   async #tryStart(): Promise<EndTrial | undefined> {
-    const { entry, services, waiting, owner } = this.#init
+    const { entry, info, services, log, waiting, owner } = this.#init
     const { trials, clock, warn } = services
+    // A class with its own fields gets a new object after each call that throws, and no record tells of that.
+    const wasServing = log.endedWithCall && info?.ownState === false
     let hasWarned = false
-    while (trials.isRestart(entry)) {
+    while (trials.isSuspectStart(entry, wasServing)) {
       const end = await trials.begin(entry, START)
       if (end !== undefined) return end
       owner.checkStaying()

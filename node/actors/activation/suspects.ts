@@ -1,6 +1,8 @@
 // Calls whose last host was lost while it had them, and which may have caused that. Each is put on record before it
 // begins (trials.ts), so that a call that ends its hosts is set aside.
 
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { CallFrame, Reply } from '../messages/frames.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
@@ -18,6 +20,21 @@ export function isSuspect(actor: Actor, job: Job): boolean {
 
 const isBlamed = ({ entry, services }: Actor, { frame }: Job): boolean =>
   services.trials.lostWith(entry, () => workOf(entry, frame)) > 0
+
+/** Puts a suspect on record while it waits for its actor to start. Returns the function for its answers. */
+export function expecting(
+  entry: ActorEntry,
+  { trials }: Actor['services'],
+  frame: CallFrame,
+  reply: Reply,
+): Reply {
+  const end = (frame.lost ?? 0) > 0 ? trials.expect(entry, () => workOf(entry, frame)) : undefined
+  if (end === undefined) return reply
+  return (answer) => {
+    if (answer.kind !== 'waiting') end()
+    reply(answer)
+  }
+}
 
 /**
  * Resolves when the call is on record, or with the reason why it was set aside. Calls that wait behind it are put on

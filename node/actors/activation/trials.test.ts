@@ -44,7 +44,7 @@ function trialsWith(blamed: readonly string[], lost = 1, lostAgoMs = 0) {
   }
   const onRecord = () =>
     (registry.actors.get(entry.key)!.trials ?? []).filter(({ epoch }) => epoch === 5).map(({ args }) => args)
-  return { clock, on, begin, begun, onRecord }
+  return { clock, on, begin, begun, onRecord, made }
 }
 
 test('trials B2: blamed work takes turns, and nothing else waits for it', async () => {
@@ -111,4 +111,27 @@ test('blamed work that runs for long gives up its turn', async () => {
   void begin('y')
   await clock.run(11_000)
   expect(begun).toEqual(['x', 'y'])
+})
+
+test('trials B1: work that begins again just after its end stays on record until its next end', async () => {
+  const { clock, begin, onRecord } = trialsWith([])
+  const first = await clock.until(begin('same'))
+  first!()
+  await clock.run(50)
+  const second = await clock.until(begin('same'))
+  await clock.run(1000)
+  expect(onRecord()).toEqual(['same'])
+  second!()
+  await clock.run(200)
+  expect(onRecord()).toEqual([])
+})
+
+test('trials B3: a call that waits for its actor is on record until it is answered, unless it was blamed', async () => {
+  const { clock, made, onRecord } = trialsWith(['blamed'])
+  const [answered] = ['new', 'blamed'].map((args) => made.expect(entry, () => work(args)))
+  await clock.run(1000)
+  expect(onRecord()).toEqual(['new'])
+  answered!()
+  await clock.run(200)
+  expect(onRecord()).toEqual([])
 })

@@ -20,12 +20,14 @@ const TRIAL_MS = 10_000
 const PATIENCE_MS = 1000
 /** Short, because calls wait for it. */
 const GATHER_MS = 2
+/** Work that has ended stays on record for up to this long, so that its command does not delay work that still waits. */
+const LINGER_MS = 100
 /** Work that was set aside may be innocent, or repaired by now. So it is tried again after this time… */
 const ASIDE_FIRST_MS = 30_000
 /** …and after twice as long for each further lost host, up to this. */
 const ASIDE_MOST_MS = 24 * 3600_000
 /**
- * Starts that are on record before they begin. If this host is lost, each of them runs alone at its next home, one after
+ * Calls that are on record before their actors have started. If this host is lost, each of them runs alone at its next home, one after
  * the other.
  */
 const MOST_EXPECTED = 100
@@ -82,6 +84,9 @@ export class Trials {
   readonly #open = new Map<string, OpenTrial>()
   /** One timer for all open trials, because thousands begin when a host is lost. */
   readonly #expiry: Debounce
+  /** Open trials whose work has ended. Equal work can use them again meanwhile. */
+  readonly #lingering = new Map<string, OpenTrial>()
+  readonly #linger: Debounce
   /** For each command: resolves with false when it is committed, or with true after {@link PATIENCE_MS}. */
   readonly #patience = new WeakMap<Promise<void>, Promise<boolean>>()
   /** Commands with work that has ended, but is still on record. */
@@ -98,6 +103,7 @@ export class Trials {
     this.#init = init
     this.#batches = new Batches(init.clock, (stage, works) => this.#report(stage, works), GATHER_MS)
     this.#expiry = new Debounce(init.clock, TRIAL_MS, () => this.#expire())
+    this.#linger = new Debounce(init.clock, LINGER_MS, () => this.#endLingering())
   }
 
   /** How many hosts were lost with this work on record; nearly always 0. */
@@ -112,22 +118,27 @@ export class Trials {
     return trials.find((trial) => isSame(trial, wanted)) ?? BLAMELESS
   }
 
-  /** The actor has lost its host, and has not run steadily since. */
-  isRestart(entry: ActorEntry): boolean {
+  /**
+   * The actor has lost its host, and has not run steadily since. `wasServing`: its object had started there, so its start
+   * did not cause that loss (trials B4).
+   */
+  isSuspectStart(entry: ActorEntry, wasServing: boolean): boolean {
     if (isReserved(typeOfActor(entry.key))) return false
-    const now = this.#init.mesh.registry?.actors.get(entry.key)
-    return now?.failures !== undefined || this.lostWith(entry, () => START) > 0
+    const failures = this.#init.mesh.registry?.actors.get(entry.key)?.failures
+    const isCleared = failures === undefined || (wasServing && failures.count === 1)
+    return !isCleared || this.lostWith(entry, () => START) > 0
   }
 
   /**
-   * Puts the start of an actor on record while its state is being read, because each takes a round trip. If the actor does
-   * not start within {@link TRIAL_MS}, this trial ends by itself.
+   * Puts work on record while the state of its actor is being read, because each takes a round trip. The returned
+   * function ends this trial if the work has not begun. So does the end of {@link TRIAL_MS}.
    */
-  expectStart(entry: ActorEntry): void {
-    const isBlamed = this.lostWith(entry, () => START) > 0 // trials B3
-    if (isBlamed || !this.isRestart(entry) || this.#open.size >= MOST_EXPECTED) return
-    const { item, name } = itemOf(entry, START)
-    if (!this.#open.has(name)) this.#start(name, item)
+  expect(entry: ActorEntry, work: () => Work): (() => void) | undefined {
+    if (this.#open.size >= MOST_EXPECTED || isReserved(typeOfActor(entry.key))) return undefined
+    if (this.lostWith(entry, work) > 0) return undefined // trials B3
+    const { item, name } = itemOf(entry, work())
+    const open = this.#open.get(name) ?? this.#start(name, item)
+    return () => this.#endSoon(name, open)
   }
 
   /** Resolves when the work may begin, or with undefined if it is set aside. Rejects if this boot is over. */
@@ -155,7 +166,8 @@ export class Trials {
       if (isOver) return
       isOver = true
       open.users--
-      if (isLost || open.users === 0) this.#end(name, open, isLost)
+      if (isLost || (open.users === 0 && open.over !== undefined)) this.#end(name, open, isLost)
+      else this.#endSoon(name, open)
     }
   }
 
@@ -172,6 +184,7 @@ export class Trials {
     this.#stopped = true
     this.#batches.stop()
     this.#expiry.stop()
+    this.#linger.stop()
   }
 
   #waits(entry: ActorEntry, work: Work, name: string): boolean {
@@ -214,6 +227,17 @@ export class Trials {
       if (open.until > now) return this.#expiry.ask(open.until - now)
       this.#end(name, open, false)
     }
+  }
+
+  #endSoon(name: string, open: OpenTrial): void {
+    if (this.#open.get(name) !== open || this.#stopped) return
+    this.#lingering.set(name, open)
+    this.#linger.ask()
+  }
+
+  #endLingering(): void {
+    for (const [name, open] of this.#lingering) if (open.users === 0) this.#end(name, open, false)
+    this.#lingering.clear()
   }
 
   #end(name: string, open: OpenTrial, isLost: boolean): void {

@@ -161,8 +161,9 @@ export class OutgoingCall implements Waiting, Listener {
 
   /** When the call must be checked if nothing happens before. Infinity if its own loop does that. */
   get dueAt(): number {
-    if (this.#isOver || this.#signal !== undefined || this.#sent === undefined)
-      return Number.POSITIVE_INFINITY
+    if (this.#isOver || this.#signal !== undefined) return Number.POSITIVE_INFINITY
+    if (this.#turn !== undefined) return this.#turn.at
+    if (this.#sent === undefined) return Number.POSITIVE_INFINITY
     return Math.min(this.#deadline, this.#sent.at + this.#resendMs)
   }
 
@@ -277,7 +278,7 @@ export class OutgoingCall implements Waiting, Listener {
     const isNew = sent === undefined || sent.boot !== home || sent.epoch !== entry.epoch
     const due = isNew || now >= sent.at + this.#resendMs
     const turnAt = due ? this.#turnAt(home, !isNew && Number.isFinite(sent.at), now) : now
-    if (turnAt > now) return this.#wait(turnAt - now)
+    if (turnAt > now) return turnAt - now > PAUSE_MOST_MS ? this.#rest() : this.#wait(turnAt - now)
     this.#turn = undefined
     if (isNew && sent?.delivered) {
       if (this.#services.mesh.registry?.boots.get(sent.boot)?.status !== 'live') this.#lost++
@@ -287,6 +288,11 @@ export class OutgoingCall implements Waiting, Listener {
       return this.#unavailable(notConnected(this.#services.mesh, home), PAUSE_MOST_MS)
     if (this.#answer !== undefined) return
     if (!due) return this.#wait(Math.min(this.#deadline, sent.at + this.#resendMs) - now)
+    this.#rest()
+  }
+
+  /** Ends the loop, until something happens or the call is due. */
+  #rest(): void {
     this.#signal = undefined
     this.#watch(this.dueAt)
   }

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { actorKey, bootId, logKey, peerId } from '../../../mesh/ids.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import { VirtualClock } from '../test-support/virtual-clock.ts'
@@ -67,5 +67,25 @@ test('an actor that cannot be copied is retried after a pause, so the event loop
   await clock.run(10_000)
   expect(attempts).toBeGreaterThan(5)
   expect(attempts).toBeLessThan(12)
+  copier.stop()
+})
+
+test.each([
+  ['for a second', 1000, 1500],
+  ['for ever', 60_000, 5000],
+])('T4 a crowd of calls comes first, if it lasts %s', async (_, crowdMs, waitedMs) => {
+  const clock = new VirtualClock()
+  const entry = entryOf('a', 1)
+  const registry = { actors: new Map([[entry.key, entry]]), journals: new Map() } as unknown as RegistryState
+  const copy = vi.fn(() => new Promise(() => {}))
+  const activationOf = () => ({ copy })
+  const copier = new Copier({ mesh: { registry }, clock, boot, activationOf } as unknown as CopierInit)
+  for (let ms = 0; ms <= waitedMs; ms += 100) {
+    if (ms < crowdMs) for (let n = 0; n < 40; n++) copier.giveWay(Promise.resolve())
+    if (ms === 0) copier.consider(entry, undefined, registry)
+    if (ms <= waitedMs - 500) expect(copy).not.toHaveBeenCalled()
+    await clock.run(100)
+  }
+  expect(copy).toHaveBeenCalledOnce()
   copier.stop()
 })

@@ -10,6 +10,7 @@
 //     name could take its place.
 //  T3 A log in memory is copied whether or not it has an object. An object that is about to be made may be waiting for
 //     the copy.
+//  T4 A crowd of calls for such actors comes first, for a few seconds at most. These calls write the states anyway.
 
 import type { Position } from '../../../checkpoint/records/actor-log.ts'
 import type { Feature } from '../../../mesh/features.ts'
@@ -29,6 +30,11 @@ const MAX_COPYING = 8
 /** If an actor cannot be restored within this time, the next one has its turn. The first one continues to try. */
 const PATIENCE_MS = 5000
 const RETRY_MS = 1000
+/** Calls are a crowd while this many of their starts begin or end in each round (T4). */
+const CROWD = 32
+const ROUND_MS = 250
+/** Actors that nobody calls wait meanwhile, with their alarms and sends. */
+const MOST_ROUNDS = 20
 
 interface Copied {
   readonly actor: ActorKey
@@ -61,6 +67,10 @@ export class Copier {
   /** The last report for each actor, so that a trim without effect is not repeated for ever. */
   readonly #reported = new Map<ActorKey, string>()
   readonly #again: Debounce
+  /** Starts for calls that have begun or ended in this round, and the rounds in a row with a crowd. */
+  #called = 0
+  #crowdedRounds = 0
+  readonly #round: Debounce
   #stopped = false
 
   constructor(init: CopierInit) {
@@ -70,6 +80,7 @@ export class Copier {
       this.#later.clear()
       this.#work()
     })
+    this.#round = new Debounce(init.clock, ROUND_MS, () => this.#endRound())
     this.#trims = new Batches(init.clock, (journal, copied) => this.#trim(journal, copied))
     this.#histories = new Batches(init.clock, (journal, histories) => this.#carryAll(journal, histories))
   }
@@ -89,15 +100,36 @@ export class Copier {
     this.#work()
   }
 
+  /** A call loads an actor that has to be copied (T4). */
+  giveWay(start: Promise<unknown>): void {
+    this.#count()
+    start.then(this.#count, this.#count)
+  }
+
+  readonly #count = (): void => {
+    this.#called++
+    if (!this.#stopped) this.#round.ask()
+  }
+
   stop(): void {
     this.#stopped = true
     this.#wanted.clear()
     this.#again.stop()
+    this.#round.stop()
     this.#trims.stop()
     this.#histories.stop()
   }
 
+  #endRound(): void {
+    this.#crowdedRounds = this.#called >= CROWD ? this.#crowdedRounds + 1 : 0
+    this.#called = 0
+    if (this.#crowdedRounds > 0) this.#round.ask()
+    this.#work()
+  }
+
   #work(): void {
+    const isCrowded = this.#called >= CROWD || this.#crowdedRounds > 0
+    if (isCrowded && this.#crowdedRounds < MOST_ROUNDS) return // T4
     for (const key of this.#wanted) {
       if (this.#stopped || this.#restoring >= MAX_COPYING) return
       this.#wanted.delete(key)

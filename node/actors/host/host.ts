@@ -297,7 +297,11 @@ export class Host {
     const info = this.#init.types.find(type)
     if (info !== undefined) {
       const elsewhere = this.#init.elsewhere.moveFor(entry, info, frame.method)
-      return elsewhere === undefined ? this.#activationFor(entry) : { kind: 'retry', why: elsewhere }
+      if (elsewhere !== undefined) return { kind: 'retry', why: elsewhere }
+      const isLoaded = entry.sources.length === 0 || this.#activations.has(entry.key)
+      const activation = this.#activationFor(entry)
+      if (!isLoaded) this.#copier.giveWay(activation.activate())
+      return activation
     }
     const why = `the host of ${frame.actor} does not have the class ${type}. Start it with that class`
     return isSend(frame.id) ? { kind: 'retry', why } : errorAnswer(new UnknownTypeError(why))

@@ -14,6 +14,10 @@ export class BlockCache {
     this.#maxBytes = maxBytes
   }
 
+  has(journal: LogKey, index: number): boolean {
+    return this.#blocks.has(`${index} ${journal}`)
+  }
+
   get(journal: LogKey, index: number): Uint8Array | undefined {
     const key = `${index} ${journal}`
     const block = this.#blocks.get(key)

@@ -29,13 +29,12 @@ import {
 } from '../messages/journal-frames.ts'
 import type { BlockCache } from './block-cache.ts'
 import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
-import { runsOf } from './runs.ts'
+import { MOST_DENSE, MOST_SCATTERED, nextBlocks, runsOf } from './runs.ts'
 
 /** A holder that does not answer within this time is not waited for any more. */
 const ANSWER_TIMEOUT_MS = 3000
 /** After this time without an answer, another holder is asked, too: a link may carry nothing, and not be known for it yet. */
 const SILENT_MS = 1000
-const ASK_BLOCKS = 64
 /** The answer has up to some thousand numbers for each of them. */
 const ASK_ACTORS = 500
 /** Actors that get their blocks in one turn of the event loop. Each then takes some tenths of a millisecond to start. */
@@ -70,6 +69,8 @@ export class JournalReader {
   readonly #fetches: Fetches<number, Uint8Array> = new Map()
   /** Running questions for the places of actors' records, by peer, journal, length and kind. */
   readonly #finds: Fetches<Wanted, Found> = new Map()
+  /** When each holder last answered anything. */
+  readonly #heardAt = new Map<PeerId, number>()
   readonly #moment = (): Promise<void> => sleep(this.#clock, 0)
   readonly #pace: Pace
 
@@ -88,7 +89,8 @@ export class JournalReader {
     const { mesh, clock } = parts
     this.#pace = new Pace(clock, READS_PER_TURN, READS_PAUSE_MS)
     this.#questions = new Questions({ mesh, clock, service: RESTORE_SERVICE, timeoutMs: ANSWER_TIMEOUT_MS })
-    this.#mesh.onService(RESTORED_SERVICE, (_from, _boot, body) => {
+    this.#mesh.onService(RESTORED_SERVICE, (from, _boot, body) => {
+      this.#heardAt.set(from, clock.now())
       const answer = readAnswer(body)
       if (answer !== undefined)
         this.#questions.hear(answer.id, answer.a === 'no' ? new Error(answer.why) : answer)
@@ -111,7 +113,7 @@ export class JournalReader {
    */
   async proofs(journal: LogKey, from: number, to: number): Promise<readonly Uint8Array[]> {
     if ((await this.#store.length(journal)) >= to) return this.#store.prove(journal, from, to, COPY_BYTES)
-    const indexes = Array.from({ length: Math.min(to - from, ASK_BLOCKS) }, (_, n) => from + n)
+    const indexes = Array.from({ length: Math.min(to - from, MOST_SCATTERED) }, (_, n) => from + n)
     return this.fromHolder(journal, async (peer) => {
       const answer = await this.ask(peer, { q: 'blocks', journal, indexes })
       if (answer.a === 'blocks') return answer.proofs
@@ -139,11 +141,17 @@ export class JournalReader {
           return
         }
         asked++
-        timer = this.#clock.setTimer(SILENT_MS, askNext)
+        timer = this.#clock.setTimer(SILENT_MS, () => unlessBusy(peer))
         ask(peer).then(resolve, (error: unknown) => {
           refusals.push(`${knownNames(this.#mesh)(peer)}: ${isError(error) ? error.message : String(error)}`)
           askNext()
         })
+      }
+      // A holder that has just answered others will come to this question. A second one would send the same blocks again.
+      const unlessBusy = (peer: PeerId): void => {
+        const silentMs = this.#clock.now() - (this.#heardAt.get(peer) ?? Number.NEGATIVE_INFINITY)
+        if (silentMs < ANSWER_TIMEOUT_MS) timer = this.#clock.setTimer(SILENT_MS, () => unlessBusy(peer))
+        else askNext()
       }
       askNext()
     }).finally(() => timer.cancel())
@@ -260,7 +268,7 @@ export class JournalReader {
     const isOwn = peer === this.#mesh.self
     const ask = (indexes: readonly number[]): Promise<ReadonlyMap<number, Uint8Array>> =>
       isOwn ? this.#readBlocks(journal, indexes) : this.#askBlocks(peer, journal, indexes)
-    const make = () => new CombinedFetch(ask, ASK_BLOCKS, isOwn ? atOnce : this.#moment)
+    const make = () => new CombinedFetch(ask, MOST_DENSE, isOwn ? atOnce : this.#moment)
     return fetchOf(this.#fetches, `${peer} ${journal}`, make)
   }
 
@@ -279,7 +287,8 @@ export class JournalReader {
     journal: LogKey,
     indexes: readonly number[],
   ): Promise<ReadonlyMap<number, Uint8Array>> {
-    const answer = await this.ask(peer, { q: 'blocks', journal, indexes })
+    const lacks = (index: number): boolean => !this.#cache.has(journal, index)
+    const answer = await this.ask(peer, { q: 'blocks', journal, indexes: nextBlocks(indexes, lacks) })
     const brought = new Map<number, Uint8Array>()
     const proofs = answer.a === 'blocks' ? answer.proofs : []
     for (const { index, block } of await this.#store.verify(journal, proofs))

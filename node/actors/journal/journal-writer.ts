@@ -83,6 +83,13 @@ export class JournalWriter {
     this.#pause.end()
   }
 
+  /** Begins to open the first journal of a class, which takes a round trip, before there is a record for it. */
+  prepare(wanted: JournalClass): void {
+    if (this.#sides.has(classKey(wanted))) return
+    this.side(wanted)
+    this.current(wanted).catch(() => {}) // this boot is over
+  }
+
   side(wanted: JournalClass): JournalSide {
     const key = classKey(wanted)
     let side = this.#sides.get(key)

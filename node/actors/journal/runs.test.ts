@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { runsOf } from './runs.ts'
+import { nextBlocks, runsOf } from './runs.ts'
 
 test.each([
   [[], ''],
@@ -8,4 +8,16 @@ test.each([
   [[7, 5, 7, 5], '5,6 7,8'],
 ])('the blocks %j are read as %j', (indexes, runs) => {
   expect(runsOf(indexes).join(' ')).toBe(runs)
+})
+
+const every = (step: number, count: number): number[] =>
+  Array.from({ length: count }, (_, n) => 10 + n * step)
+
+test.each([
+  ['few', every(2, 3), '10,11 12,13 14,15'],
+  ['many, close together', every(2, 100), '10,21 22,209'],
+  ['more than fit', every(2, 500), '10,21 22,523'],
+  ['many, far apart', every(9, 100), runsOf(every(9, 64)).join(' ')],
+])('of %s wanted blocks, gaps are filled only in a crowd, and not with cached ones', (_, wanted, runs) => {
+  expect(runsOf(nextBlocks(wanted, (index) => index !== 20 && index !== 21)).join(' ')).toBe(runs)
 })

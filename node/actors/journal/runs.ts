@@ -14,3 +14,28 @@ export function runsOf(indexes: readonly number[]): readonly Run[] {
   }
   return runs
 }
+
+/** Blocks in one question, if they may lie anywhere. Each run takes its own trips. */
+export const MOST_SCATTERED = 64
+/** The same if they lie close together. */
+export const MOST_DENSE = 512
+/** Blocks lie close together if the gaps between them make at most this many times as many. */
+const DENSE_SPAN = 8
+
+/**
+ * The blocks to ask for next. If many are wanted and lie close together, the missing ones between them are added. Other
+ * actors will need them, and one long run is much cheaper to prove and to verify than many short ones.
+ */
+export function nextBlocks(
+  wanted: readonly number[],
+  isMissing: (index: number) => boolean,
+): readonly number[] {
+  const from = Math.min(...wanted)
+  const length = Math.max(...wanted) + 1 - from
+  if (wanted.length <= MOST_SCATTERED || length > DENSE_SPAN * wanted.length)
+    return wanted.slice(0, MOST_SCATTERED)
+  const needed = new Set(wanted)
+  return Array.from({ length }, (_, n) => from + n)
+    .filter((index) => needed.has(index) || isMissing(index))
+    .slice(0, MOST_DENSE)
+}
