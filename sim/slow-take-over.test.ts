@@ -139,7 +139,7 @@ test('a host that cannot keep, with a good link to one keeper only, does not wri
   await on.whole()
 })
 
-test.each([2, 3])(
+test.each([3, 4])(
   'candidate C9, seed %d: a lossy peer returns: the term stays, and journals keep their fast keepers',
   async (seed) => {
     const on = await stage(seed, 5)
