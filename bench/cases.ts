@@ -4,6 +4,7 @@
 import { calls } from './cases/calls.ts'
 import { durable } from './cases/durable.ts'
 import { idle, memory } from './cases/idle.ts'
+import { largeCalls } from './cases/large-calls.ts'
 import { reads } from './cases/reads.ts'
 import { recovery, restore } from './cases/recovery.ts'
 import { activation, spawn } from './cases/spawn.ts'
@@ -30,9 +31,7 @@ export const CASES: readonly Case[] = [
   program('large-state', 'a state of 100 MB: event loops, latency and memory in each step of its life', [
     'bench/large-state.ts',
   ]),
-  program('large-calls', 'processor time of a call with 30 MB there and back, all peers in one process', [
-    'bench/large-calls.ts',
-  ]),
+  largeCalls,
   program('packets', 'processor time of one message over a stream, with and without our changes to noise', [
     'bench/packets.ts',
   ]),

@@ -11,7 +11,8 @@
 // --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
 // --beside <checkout>      `start` also measures another checkout, which must be built
 //
-// The tables show the median of the rounds, with their range in brackets. Exits with 1 if a case failed.
+// The tables show the median of the rounds, with their range in brackets. The last one has the project's targets.
+// Exits with 1 if a case failed.
 
 import { cpus, loadavg, release, totalmem } from 'node:os'
 import { resolve } from 'node:path'
@@ -19,6 +20,7 @@ import { parseArgs } from 'node:util'
 import { CASES } from './cases.ts'
 import { type Case, type Row, runCase } from './harness/case.ts'
 import { tables } from './harness/table.ts'
+import { targetsTable } from './targets.ts'
 
 interface Result {
   readonly case: string
@@ -108,7 +110,9 @@ async function main(): Promise<void> {
     results.push(result)
     if (!values.json) process.stdout.write(`\n${printed(result)}\n`)
   }
+  const targets = targetsTable(results)
   if (values.json) process.stdout.write(`${JSON.stringify({ machine, ...options, results }, null, 2)}\n`)
+  else if (targets !== undefined) process.stdout.write(`\n## Targets\n\n${targets}\n`)
   process.exitCode = results.every(({ error }) => error === undefined) ? 0 : 1
 }
 

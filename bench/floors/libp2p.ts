@@ -1,5 +1,5 @@
-// Floor: frames echoed over one libp2p stream (TCP, noise, yamux, as the transport sets them up) between two processes,
-// written once per turn of the event loop.
+// Floor: frames echoed over one libp2p stream between two processes, written once per turn of the event loop. TCP, noise
+// and yamux are as libp2p has them. The transport's changes to them make packets cheaper, so a call can be faster than this.
 
 import type { Stream } from '@libp2p/interface'
 import { noise } from '@libp2p/noise'

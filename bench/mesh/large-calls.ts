@@ -1,14 +1,9 @@
-// Processor time of a call with an argument and a result of 30 MB. All peers, three hosts and a client, are in this
-// process. `npx node bench/large-calls.ts [calls]`
+// The job of a process with a whole mesh in it, three hosts and a client, whose calls have 30 MB.
 
-import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { Actor, createNode, type MeshNode } from '../node/index.ts'
-import { spread } from './harness/statistics.ts'
+import { Actor, createNode, type MeshNode } from '../../node/index.ts'
 
-const CALLS = Number(process.argv[2] ?? 9)
 const BYTES = 30_000_000
 
 class Echo extends Actor {
@@ -49,22 +44,22 @@ async function processorTime(work: () => Promise<unknown>): Promise<number> {
   return (user + system) / 1e6
 }
 
-const dataDir = mkdtempSync(join(tmpdir(), 'large-calls-'))
-const nodes = await start(dataDir)
-try {
+/** For each kind of value, the processor time of each call. */
+export async function measure(plan: {
+  readonly dataDir: string
+  readonly calls: number
+}): Promise<ReadonlyMap<string, readonly number[]>> {
+  const nodes = await start(plan.dataDir)
   const echo = nodes.at(-1)!.actor(Echo, 'echo').with({ timeoutMs: 300_000 })
   await echo.echo('here')
   await sleep(3000) // the peers have met and loaded their modules by then
+  const all = new Map<string, readonly number[]>()
   for (const [what, make] of Object.entries(VALUES)) {
     const value = make()
     await echo.echo(value)
     const times: number[] = []
-    for (let call = 0; call < CALLS; call++) times.push(await processorTime(() => echo.echo(value)))
-    const { median, min, max } = spread(times)
-    const [middle, least, most] = [median, min, max].map((seconds) => seconds.toFixed(2))
-    process.stdout.write(`${what}: ${middle} s (${least}–${most})\n`)
+    for (let call = 0; call < plan.calls; call++) times.push(await processorTime(() => echo.echo(value)))
+    all.set(what, times)
   }
-} finally {
-  await Promise.all(nodes.map((node) => node.close()))
-  rmSync(dataDir, { recursive: true, force: true })
+  return all
 }

@@ -1,0 +1,30 @@
+// Calls with an argument and a result of 30 MB.
+
+import type { Case, FigureRow } from '../harness/case.ts'
+import { spread } from '../harness/statistics.ts'
+import { Worker } from '../harness/worker.ts'
+
+/** Garbage collections fall on some calls, and spare others. */
+const CALLS_PER_ROUND = 3
+
+export const largeCalls: Case = {
+  name: 'large-calls',
+  about: 'processor time of a call with 30 MB there and back, all peers in one process',
+  async run(bench) {
+    const dataDir = bench.directory()
+    const peers = await Worker.start<typeof import('../mesh/large-calls.ts')>(
+      new URL('../mesh/large-calls.ts', import.meta.url),
+    )
+    bench.teardown(() => peers.kill())
+    const times = await peers.run('measure', { dataDir, calls: CALLS_PER_ROUND * bench.rounds })
+    return [...times].map(
+      ([name, seconds]): FigureRow => ({
+        kind: 'figure',
+        group: '30 MB',
+        name,
+        unit: 's',
+        value: spread(seconds),
+      }),
+    )
+  },
+}
