@@ -8,7 +8,9 @@
 // E3 libsodium also computes the shared keys of a handshake. Node spends far longer on parsing the keys than on that.
 // E4 The packets of one write are made in one buffer, and a packet is decrypted in the buffers in which it arrived. noise
 //    would make two more copies of each byte.
+// E5 Node derives the keys of a handshake. noise does that in JavaScript, which is slow until V8 has compiled it.
 
+import { hkdfSync } from 'node:crypto'
 import type { ConnectionEncrypter, MessageStream } from '@libp2p/interface'
 import { type ICryptoInterface, type NoiseComponents, noise } from '@libp2p/noise'
 import { defaultCrypto } from '@libp2p/noise/crypto'
@@ -30,6 +32,12 @@ const joined = Buffer.allocUnsafeSlow(MOST_PACKET_BYTES)
 
 const crypto: ICryptoInterface = {
   ...defaultCrypto,
+
+  getHKDF(chainingKey, material) {
+    const keys = new Uint8Array(hkdfSync('sha256', material, chainingKey, '', 3 * KEY_BYTES))
+    const key = (index: number) => keys.subarray(index * KEY_BYTES, (index + 1) * KEY_BYTES)
+    return [key(0), key(1), key(2)]
+  },
 
   /** Throws for a public key of low order, whose result anybody would know. */
   generateX25519SharedKey(privateKey, publicKey) {
