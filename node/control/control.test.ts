@@ -1,3 +1,4 @@
+import { once } from 'node:events'
 import {
   copyFileSync,
   existsSync,
@@ -8,6 +9,7 @@ import {
   statSync,
   writeFileSync,
 } from 'node:fs'
+import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -45,6 +47,26 @@ test('status, members and invite come through unchanged', async () => {
   expect(await client.members()).toEqual(FAKE_MEMBERS)
   expect(await client.invite()).toEqual({ invite: 'mesh1-fake-invite' })
   expect(await client.reports()).toEqual([])
+})
+
+test.each([
+  ['', 'NO_ANSWER'],
+  ['HTTP/1.1 200 OK\r\nconnection: cl', 'NO_ANSWER'],
+  ['HTTP/1.1 200 OK\r\n\r\n{"peerId":"a', 'NO_ANSWER'],
+  ['HTTP/1.1 400 Bad Request\r\n\r\n', 'INTERNAL'],
+])('an answer that ends after %j is no result', async (sent, expected) => {
+  const dir = dataDir()
+  const server = createServer((socket) => socket.once('data', () => socket.end(sent)))
+  onTestFinished(() => void server.close())
+  await once(server.listen(join(dir, 'control.sock')), 'listening')
+  expect(await code(new ControlClient(dir).status())).toBe(expected)
+})
+
+test('an answer in many pieces keeps its characters', async () => {
+  const { node, client } = await serve()
+  const warnings = ['€ä\n'.repeat(100_000)]
+  vi.spyOn(node, 'status').mockReturnValue({ ...FAKE_STATUS, warnings })
+  expect((await client.status()).warnings).toEqual(warnings)
 })
 
 test('a call passes its arguments and returns a readable result', async () => {

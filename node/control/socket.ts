@@ -1,7 +1,6 @@
 // The client's side of a local socket (serve.ts): one request per connection, and errors as ControlError with the server's code.
 
-import { type ClientRequest, type IncomingMessage, request } from 'node:http'
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { resolve } from 'node:path'
 import { readLocation } from './location.ts'
 import { ControlError, errorFromWire } from './wire.ts'
@@ -12,6 +11,13 @@ export interface SocketOwner {
   readonly what: string
   /** The whole sentence for the case that nobody answers. */
   readonly notRunning: string
+}
+
+interface Listener {
+  /** Gets each line of a good answer, parsed. */
+  heard(value: unknown): void
+  ended(): void
+  fail(error: unknown): void
 }
 
 export class ControlSocket {
@@ -27,27 +33,12 @@ export class ControlSocket {
   /** Resolves with the body of the answer. Rejects with a ControlError: the server's, NOT_RUNNING, NOT_ALLOWED or NO_ANSWER. */
   send(route: string, body: unknown, waitMs: number): Promise<unknown> {
     return new Promise((done, fail) => {
-      const outgoing = this.#request(route, (response) => {
-        const chunks: Buffer[] = []
-        response.on('data', (chunk: Buffer) => chunks.push(chunk))
-        response.on('error', (error) => fail(this.#failure(error)))
-        response.on('end', () => {
-          clearTimeout(deadline)
-          const answer = parse(Buffer.concat(chunks).toString('utf8'))
-          if (response.statusCode === 200) done(answer)
-          else fail(errorFromWire(answer))
-        })
-      })
+      const socket = this.#request(route, body, { heard: done, ended: () => done(undefined), fail })
       const deadline = setTimeout(() => {
         fail(this.#noAnswer(`did not answer within ${waitMs} ms`))
-        outgoing.destroy()
+        socket.destroy()
       }, waitMs)
-      outgoing.on('error', (error) => {
-        clearTimeout(deadline)
-        fail(this.#failure(error))
-      })
-      if (body !== undefined) outgoing.write(JSON.stringify(body))
-      outgoing.end()
+      socket.on('close', () => clearTimeout(deadline))
     })
   }
 
@@ -56,35 +47,63 @@ export class ControlSocket {
    * aborted. Rejects with an error that the callback throws, and like {@link send}, also if the server ends the answer.
    */
   lines(route: string, body: unknown, heard: (line: unknown) => void, signal: AbortSignal): Promise<void> {
-    const { createInterface } = process.getBuiltinModule('node:readline')
     return new Promise((done, fail) => {
-      const outgoing = this.#request(route, (response) => {
-        const lines = createInterface({ input: response })
-        lines.on('line', (line) => {
-          const value = parse(line)
-          try {
-            if (response.statusCode === 200) heard(value)
-            else fail(errorFromWire(value))
-          } catch (error) {
-            fail(error)
-          }
-        })
-        lines.on('error', (error) => fail(this.#failure(error))) // of the response
-        lines.on('close', () => fail(this.#noAnswer('ended its answer')))
-      })
-      outgoing.on('error', (error) => fail(this.#failure(error)))
+      const ended = () => fail(this.#noAnswer('ended its answer'))
+      const socket = this.#request(route, body, { heard, ended, fail })
       signal.addEventListener('abort', () => {
         done()
-        outgoing.destroy()
+        socket.destroy()
       })
-      outgoing.end(JSON.stringify(body))
     })
   }
 
-  #request(route: string, answered: (response: IncomingMessage) => void): ClientRequest {
-    const [method, path] = route.split(' ')
-    // Not `socketPath`: its agent takes a tenth of the processor time of a command.
-    return request({ createConnection: () => connect({ path: this.#path }), method, path }, answered)
+  /**
+   * Asks in HTTP/1.0, so that the body of the answer is plain lines until the connection ends. Loading and running
+   * node:http would take a tenth of the processor time of a command.
+   */
+  #request(route: string, body: unknown, { heard, ended, fail }: Listener): Socket {
+    const sent = JSON.stringify(body) ?? ''
+    const socket = connect({ path: this.#path })
+    socket.write(`${route} HTTP/1.0\r\ncontent-length: ${Buffer.byteLength(sent)}\r\n\r\n${sent}`)
+    let status: string | undefined
+    let isInBody = false
+    let rest = ''
+    const read = (line: string): void => {
+      status ??= line.split(' ')[1]
+      if (!isInBody) isInBody = line === '\r'
+      else if (line !== '' && status === '200') heard(this.#parse(line))
+      else if (status !== '200') throw errorFromWire(line && this.#parse(line))
+    }
+    const guarded = (step: () => void): void => {
+      try {
+        step()
+      } catch (error) {
+        fail(error)
+        socket.destroy()
+      }
+    }
+    socket.setEncoding('utf8').on('data', (text: string) => {
+      const lines = text.split('\n')
+      lines[0] = rest + lines[0]
+      rest = lines.pop()!
+      guarded(() => lines.forEach(read))
+    })
+    socket.on('end', () =>
+      guarded(() => {
+        if (!isInBody) throw this.#noAnswer('broke off before its answer')
+        read(rest)
+        ended()
+      }),
+    )
+    return socket.on('error', (error) => fail(this.#failure(error)))
+  }
+
+  #parse(line: string): unknown {
+    try {
+      return JSON.parse(line)
+    } catch {
+      throw this.#noAnswer('broke off in the middle of its answer')
+    }
   }
 
   #failure(error: NodeJS.ErrnoException): ControlError {
@@ -109,13 +128,5 @@ export class ControlSocket {
       code: 'NO_ANSWER',
       message: `${this.#owner.what} ${what}; the request may have taken effect or not`,
     })
-  }
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return text
   }
 }
