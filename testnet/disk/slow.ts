@@ -8,6 +8,8 @@ let installed: Promise<void> | undefined
 
 /** Applies to syncs from now on; 0 restores the disk's own speed. */
 export async function slowDisk(ms: number): Promise<void> {
+  if (process.versions['pnp'] !== undefined)
+    throw new Error("slowDisk does not work under Yarn's Plug'n'Play, which has file handles of its own")
   installed ??= install()
   await installed
   delayMs = ms
