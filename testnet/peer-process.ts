@@ -7,7 +7,7 @@ import { pino } from 'pino'
 import { importActors } from '../node/actors-module.ts'
 import type { MeshNode, NodeEvents } from '../node/api/node.ts'
 import { errorToWire } from '../node/control/wire.ts'
-import { createNode } from '../node/index.ts'
+import { createNode } from '../node/create-node.ts'
 import { Clients } from './chaos/clients.ts'
 import { surviveFullDisk } from './disk/full.ts'
 import { slowDisk } from './disk/slow.ts'
@@ -77,8 +77,7 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   void node.closed.then(() => {
     if (!asked) setTimeout(() => process.exit(1), EXIT_AFTER_MS)
   })
-  // Node.js does this only when a process ends by itself, and peers are killed.
-  flushCompileCache()
+  flushCompileCache() // again, for the actors
   return snapshot()
 }
 
@@ -160,5 +159,7 @@ process.on('message', (request: PeerRequest) => {
       (error: unknown) => send({ kind: 'failure', id: request.id, error: errorToWire(error) }),
     )
 })
+// Node.js does this only when a process ends by itself. Peers are killed, and the next ones are about to load the same code.
+flushCompileCache()
 surviveFullDisk()
 process.on('disconnect', () => process.exit(0))

@@ -81,8 +81,11 @@ export class Peer {
     return join(this.dir, '..', `peer-${this.index}.log`)
   }
 
-  /** `command` is put before the peer's program, and must exec it. */
-  async start(options: Omit<PeerOptions, 'dataDir'>, command: readonly string[] = []): Promise<PeerSnapshot> {
+  /** The process loads its code while it waits for its options. `command` is put before its program, and must exec it. */
+  async start(
+    getOptions: () => Promise<Omit<PeerOptions, 'dataDir'>>,
+    command: readonly string[] = [],
+  ): Promise<PeerSnapshot> {
     if (this.#state.kind !== 'stopped') throw new Error(`peer ${this.index} is running already`)
     mkdirSync(this.dir, { recursive: true, mode: 0o700 }) // synchronous: nothing may come between the check above and the child
     const log = openSync(this.logFile, 'a')
@@ -102,6 +105,7 @@ export class Peer {
     child.on('exit', (code, signal) => this.#gone(child, signal ?? `exit code ${code}`))
     child.on('error', (error) => this.#gone(child, error.message))
     try {
+      const options = await getOptions()
       const isListeningThere = this.#addresses.length > 0 && options.announce === undefined
       const listen = isListeningThere ? { listen: this.#addresses } : {}
       const snapshot = await this.request('start', { ...listen, ...options, dataDir: this.dir }, START_MS)

@@ -71,6 +71,13 @@ export interface TestnetOptions {
   readonly onLoad?: (index: number, report: LoadReport) => void
 }
 
+interface Start {
+  readonly wipe?: boolean
+  readonly isLowest?: boolean
+  /** The process begins at once, and its node after this. */
+  readonly after?: Promise<unknown> | undefined
+}
+
 /** Resolves when all peers are up, admitted, see each other and agree on a head. */
 export async function createTestnet(size: number, options: TestnetOptions = {}): Promise<Testnet> {
   const net = new Testnet(size, options, await linksFor(size, options))
@@ -131,10 +138,19 @@ export class Testnet {
   /** Starts every stopped peer: the first founds the mesh, the others join it. */
   async startAll(): Promise<void> {
     const stopped = this.peers.filter((peer) => peer.state.kind === 'stopped').map((peer) => peer.index)
-    if (this.#secret === undefined && stopped[0] !== undefined) await this.start(stopped.shift() as number)
+    const founder = this.#secret === undefined ? stopped.shift() : undefined
+    const founded = founder === undefined ? undefined : this.start(founder)
     const starting = stopped.values()
+    // In each lane, one peer starts while the process of the next one loads its code.
     const lane = async (): Promise<void> => {
-      for (const index of starting) await this.start(index)
+      let before = founded
+      for (const index of starting) {
+        const started = this.#start(index, { after: before })
+        started.catch(() => {}) // It is awaited later, unless the one before it fails.
+        await before
+        before = started
+      }
+      await before
     }
     await Promise.all(Array.from({ length: PARALLEL_STARTS }, lane))
   }
@@ -143,7 +159,11 @@ export class Testnet {
    * Starts a stopped peer with its disk and port. `wipe`: as a new peer with an empty disk. `isLowest`: also with an ID
    * below all others.
    */
-  async start(index: number, { wipe = false, isLowest = false } = {}): Promise<PeerSnapshot> {
+  start(index: number, { wipe = false, isLowest = false } = {}): Promise<PeerSnapshot> {
+    return this.#start(index, { wipe, isLowest })
+  }
+
+  async #start(index: number, { wipe, isLowest, after }: Start): Promise<PeerSnapshot> {
     // Starts run in parallel. If one fails, the testnet ends, and the others must not add peers to it afterwards.
     if (this.#ended) throw new Error('this testnet has ended')
     const peer = this.peer(index)
@@ -151,15 +171,18 @@ export class Testnet {
     this.#readSecret()
     if (wipe) peer.wipe()
     if (isLowest) await this.#giveLowestId(peer)
-    const options = {
-      actors: this.#options.actors ?? DEMO_ACTORS,
-      name: `peer-${index}`,
-      ...this.#options.peer?.(index),
-      ...this.#links?.options(index),
-      // A peer with a disk needs neither, because it knows its mesh.
-      ...(fresh && this.#secret && { secret: this.#secret.text, join: this.#otherAddresses(index) }),
+    const getOptions = async () => {
+      await after
+      return {
+        actors: this.#options.actors ?? DEMO_ACTORS,
+        name: `peer-${index}`,
+        ...this.#options.peer?.(index),
+        ...this.#links?.options(index),
+        // A peer with a disk needs neither, because it knows its mesh.
+        ...(fresh && this.#secret && { secret: this.#secret.text, join: this.#otherAddresses(index) }),
+      }
     }
-    const snapshot = await peer.start(options, this.#links?.command(index))
+    const snapshot = await peer.start(getOptions, this.#links?.command(index))
     this.#readSecret()
     return snapshot
   }
