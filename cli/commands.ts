@@ -1,13 +1,15 @@
-// The table of commands, in the order that `mesh help` lists them. A command is loaded only when it is needed.
+// The table of commands, in the order that `mesh help` lists them. A command is loaded only when it is needed,
+// except the small `status`, which health checks run all day.
 
 import type { CommandSpec } from './helpers/command.ts'
+import { statusCommand } from './status.ts'
 
 const COMMANDS: Readonly<Record<string, () => Promise<CommandSpec>>> = {
   node: async () => (await import('./node.ts')).nodeCommand,
   init: async () => (await import('./init.ts')).initCommand,
   invite: async () => (await import('./invite.ts')).inviteCommand,
   invites: async () => (await import('./invites.ts')).invitesCommand,
-  status: async () => (await import('./status.ts')).statusCommand,
+  status: async () => statusCommand,
   top: async () => (await import('./top.ts')).topCommand,
   dash: async () => (await import('./dash.ts')).dashCommand,
   members: async () => (await import('./members.ts')).membersCommand,

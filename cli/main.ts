@@ -1,16 +1,14 @@
-// The entry point of the command line. It builds the commands from their table, runs one, and turns an error into a
+// The entry point of the command line. It runs one command of the table, and turns an error into a
 // line and an exit code.
 
-import { readFileSync } from 'node:fs'
-import { Command, CommanderError } from 'commander'
+import { parseArgs } from 'node:util'
 import { shortId, withNames } from '../mesh/peer-names.ts'
 import { ControlClient } from '../node/control/client.ts'
-import { PACKAGE_ROOT } from '../node/entries.ts'
 import { printable } from '../node/printable.ts'
 import { loadCommands } from './commands.ts'
-import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
+import type { CommandSpec, CommonOptions, Perform, Run } from './helpers/command.ts'
 import { viewError } from './helpers/errors.ts'
-import { EXIT, EXIT_CODE_TABLE, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
+import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import { guarded, type Io, processIo, type Services } from './helpers/io.ts'
 import { wrap } from './helpers/output.ts'
 import { collectStartGarbage } from './helpers/start-garbage.ts'
@@ -55,78 +53,42 @@ export async function main(argv: readonly string[]): Promise<void> {
 export async function run(argv: readonly string[], terminal: Io, services: Services): Promise<ExitCode> {
   const io = guarded(terminal)
   const flags = { verbose: argv.includes('--verbose'), json: argv.includes('--json') }
-  let exitCode: ExitCode = EXIT.ok
-  const program = newProgram(io)
-  for (const spec of await loadCommands(argv[0])) {
-    addCommand(program, spec, io, services, async (spec, run) => {
-      exitCode = (await spec.run(run)) ?? EXIT.ok
-    })
+  const dataDir = io.env['MESH_DATA_DIR'] || DEFAULT_DATA_DIR
+  const perform: Perform = async (spec, args, options) => {
+    const print: Run['print'] = (value, text) =>
+      io.out(options.json ? `${JSON.stringify(value, null, 2)}\n` : text())
+    return (
+      (await spec.run({ args, options: <Options>() => options as Options, io, services, print })) ?? EXIT.ok
+    )
   }
   try {
-    await program.parseAsync([...argv], { from: 'user' })
-    return exitCode
+    const specs = await loadCommands(argv[0])
+    // commander would take a sixth of the processor time of such a command.
+    const options = commonOptions(specs[0]!, argv, dataDir)
+    if (options !== undefined) return await perform(specs[0]!, [], options)
+    const { parseAndRun } = await import('./helpers/program.ts')
+    return await parseAndRun(argv, specs, { io, dataDir, perform })
   } catch (error) {
-    if (error instanceof CommanderError) return afterCommander(error)
     return report(error, io, flags)
   }
 }
 
-function newProgram(io: Io): Command {
-  return new Command('mesh')
-    .description('Actors that outlive the machine they run on: an embedded peer-to-peer mesh.')
-    .version(version(), '--version')
-    .enablePositionalOptions()
-    .exitOverride()
-    .configureOutput({
-      writeOut: (text) => io.out(text),
-      writeErr: (text) => io.err(text),
-      outputError: (text, write) =>
-        write(
-          `mesh: ${text
-            .replace(/^error: /, '')
-            .trim()
-            .replace(/\s*\n\s*/g, ' ')}\n`,
-        ),
-    })
-    .addHelpText(
-      'after',
-      `\nExit codes:\n${EXIT_CODE_TABLE.map(([code, text]) => `  ${String(code).padStart(3)}  ${text}\n`).join('')}`,
-    )
-}
-
-function addCommand(
-  parent: Command,
+/** Undefined unless the command line has only a command without arguments or options of its own, and the common options. */
+function commonOptions(
   spec: CommandSpec,
-  io: Io,
-  services: Services,
-  action: (spec: CommandSpec, run: Run) => Promise<void>,
-): void {
-  const dataDir = io.env['MESH_DATA_DIR'] || DEFAULT_DATA_DIR
-  const command = parent
-    .command(spec.usage)
-    .summary(spec.summary)
-    .description(spec.details === undefined ? spec.summary : `${spec.summary}\n\n${spec.details}`)
-    .option('--data-dir <dir>', "the peer's data directory; also MESH_DATA_DIR", dataDir)
-    .option('--json', 'print JSON for programs', false)
-    .option('--verbose', 'say more, with stack traces of errors', false)
-  spec.options?.(command)
-  // Options after the name of a subcommand belong to the subcommand.
-  if (spec.subcommands !== undefined) command.enablePositionalOptions()
-  for (const each of spec.subcommands ?? []) addCommand(command, each, io, services, action)
-  command.action(async () => {
-    const options = command.opts<CommonOptions>()
-    await action(spec, {
-      args: command.processedArgs,
-      options: <Options extends CommonOptions>() => command.opts<Options>(),
-      io,
-      services,
-      print: (value, text) => io.out(options.json ? `${JSON.stringify(value, null, 2)}\n` : text()),
-    })
-  })
+  argv: readonly string[],
+  dataDir: string,
+): CommonOptions | undefined {
+  if (spec.usage !== argv[0] || spec.options !== undefined) return undefined
+  const flag = { type: 'boolean', default: false } as const
+  const options = { 'data-dir': { type: 'string', default: dataDir }, json: flag, verbose: flag } as const
+  try {
+    const { json, verbose, 'data-dir': given } = parseArgs({ args: argv.slice(1), options }).values
+    return { dataDir: given, json, verbose }
+  } catch {
+    return undefined // commander says what is wrong, or prints the help.
+  }
 }
-
-/** Commander has already printed the error. A request for help or the version is no error. */
-const afterCommander = (error: CommanderError): ExitCode => (error.exitCode === 0 ? EXIT.ok : EXIT.usage)
 
 function report(
   error: unknown,
@@ -142,5 +104,3 @@ function report(
   if (flags.verbose && view.stack !== undefined) io.err(`${view.stack}\n`)
   return exitCodeOf(view.code, view.thrown)
 }
-
-const version = (): string => JSON.parse(readFileSync(new URL('package.json', PACKAGE_ROOT), 'utf8')).version

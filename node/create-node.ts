@@ -10,8 +10,6 @@ import { fileOf } from './actors/type/modules.ts'
 import { checkLabels, checkResources } from './actors/type/placement.ts'
 import type { MeshNode, NodeOptions } from './api/node.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
-import { startControlServer } from './control/server.ts'
-import { serveDash } from './dash/serve-dash.ts'
 import { openDataDirectory } from './data-directory.ts'
 import { defaultLog } from './default-log.ts'
 import { MeshDriver } from './driver/driver.ts'
@@ -229,11 +227,13 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     started = true
     for (const [code, text] of early) logger.warn({ code }, text)
     if (options.control === true || options.dashboard === true) {
+      const { startControlServer } = await import('./control/server.ts')
       const control = await startControlServer(node, fileOf(options.actors ?? {}))
       undo.push(() => control.close())
       node.controlledBy(control)
     }
     if (options.dashboard === true) {
+      const { serveDash } = await import('./dash/serve-dash.ts')
       const page = await serveDash({ dataDir: node.dataDir, changed: (text) => logger.warn(text) })
       undo.push(() => page.close())
       node.shownOn(page)

@@ -99,7 +99,7 @@ test('all entries share their classes, and a node finds its web page', async () 
 
 test.each([
   ['a module of actors', ['actors.js'], 0, 40],
-  ['mesh status', ['node_modules/actor-mesh/bin/mesh.mjs', 'status'], 3, 200],
+  ['mesh status', ['node_modules/actor-mesh/bin/mesh.mjs', 'status'], 3, 70],
 ])('%s loads little code, and no addon', async (_what, args, exitCode, mostKiB) => {
   const spy = `import { registerHooks } from 'node:module'
     registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) })`
@@ -112,15 +112,32 @@ test.each([
   expect(kiB, files.join('\n')).toBeLessThan(mostKiB)
 })
 
-test('a node loads no part of the command line', () => {
-  const files = new Set(
-    readdirSync(join(installed, 'dist')).filter((name) => name.startsWith('create-node-')),
-  )
-  const textOf = (file: string): string => readFileSync(join(installed, 'dist', file), 'utf8')
-  for (const file of files)
-    for (const [, next] of textOf(file).matchAll(/^import .*"\.\/(.+)";$/gm)) files.add(next!)
-  expect(files.size).toBeGreaterThan(5)
-  expect([...files].filter((file) => /^\/\/ (cli|testnet)\//m.test(textOf(file)))).toEqual([])
+const textOf = (file: string): string => readFileSync(join(installed, 'dist', file), 'utf8')
+const builtFiles = (): readonly string[] =>
+  readdirSync(join(installed, 'dist')).filter((name) => name.endsWith('.js'))
+
+/** A file of dist/ and its static imports. */
+function loadedWith(file: string): readonly string[] {
+  const files = new Set([file])
+  for (const each of files)
+    for (const [, next] of textOf(each).matchAll(/^(?:im|ex)port .*"\.\/(.+)";$/gm)) files.add(next!)
+  return [...files]
+}
+
+test('a node loads few files, and no part of the command line', () => {
+  const files = loadedWith(builtFiles().find((name) => name.startsWith('create-node-'))!)
+  expect(files.length).toBeGreaterThan(5)
+  expect(files.length).toBeLessThan(12)
+  expect(files.filter((file) => /^\/\/ (cli|testnet)\//m.test(textOf(file)))).toEqual([])
+})
+
+test('of all entries and commands, only the process of a testnet peer loads libp2p before it needs it', () => {
+  const isCommand = (file: string): boolean => /^\/\/ cli\//m.test(textOf(file))
+  const programs = [...Object.keys(ENTRIES).map((name) => `${name}.js`), ...builtFiles().filter(isCommand)]
+  const heavy = builtFiles().filter((file) => textOf(file).includes('\n// node_modules/libp2p/'))
+  expect(programs.filter((program) => loadedWith(program).some((file) => heavy.includes(file)))).toEqual([
+    'peer-process.js',
+  ])
 })
 
 test('the types of all exports are complete', async () => {

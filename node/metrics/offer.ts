@@ -3,7 +3,6 @@
 
 import type { Logger } from '../api/logger.ts'
 import type { MeasuredNode } from './peer-state.ts'
-import { serveMetrics } from './server.ts'
 
 const nodes = new Set<MeasuredNode>()
 
@@ -15,7 +14,8 @@ export async function offerMetrics(
   listen: string | undefined,
   logger: Logger,
 ): Promise<() => void> {
-  const server = listen === undefined ? undefined : await serveMetrics(listen, node)
+  const server =
+    listen === undefined ? undefined : await (await import('./server.ts')).serveMetrics(listen, node)
   if (server !== undefined) logger.info({ url: server.url }, 'serves metrics')
   nodes.add(node)
   return () => {

@@ -1,0 +1,76 @@
+// Reads a command line with commander, which also prints the help and says what is wrong.
+
+import { readFileSync } from 'node:fs'
+import { Command, CommanderError } from 'commander'
+import { PACKAGE_ROOT } from '../../node/entries.ts'
+import type { CommandSpec, CommonOptions, Perform } from './command.ts'
+import { EXIT, EXIT_CODE_TABLE, type ExitCode } from './exit-codes.ts'
+import type { Io } from './io.ts'
+
+/** `dataDir` is the default of --data-dir. Rejects with what the command throws. */
+export async function parseAndRun(
+  argv: readonly string[],
+  specs: readonly CommandSpec[],
+  { io, dataDir, perform }: { readonly io: Io; readonly dataDir: string; readonly perform: Perform },
+): Promise<ExitCode> {
+  let exitCode: ExitCode = EXIT.ok
+  const program = newProgram(io)
+  for (const spec of specs) {
+    addCommand(program, spec, dataDir, async (spec, command) => {
+      exitCode = await perform(spec, command.processedArgs, command.opts<CommonOptions>())
+    })
+  }
+  try {
+    await program.parseAsync([...argv], { from: 'user' })
+    return exitCode
+  } catch (error) {
+    if (!(error instanceof CommanderError)) throw error
+    // commander has already printed it. A request for help or the version is no error.
+    return error.exitCode === 0 ? EXIT.ok : EXIT.usage
+  }
+}
+
+function newProgram(io: Io): Command {
+  return new Command('mesh')
+    .description('Actors that outlive the machine they run on: an embedded peer-to-peer mesh.')
+    .version(version(), '--version')
+    .enablePositionalOptions()
+    .exitOverride()
+    .configureOutput({
+      writeOut: (text) => io.out(text),
+      writeErr: (text) => io.err(text),
+      outputError: (text, write) =>
+        write(
+          `mesh: ${text
+            .replace(/^error: /, '')
+            .trim()
+            .replace(/\s*\n\s*/g, ' ')}\n`,
+        ),
+    })
+    .addHelpText(
+      'after',
+      `\nExit codes:\n${EXIT_CODE_TABLE.map(([code, text]) => `  ${String(code).padStart(3)}  ${text}\n`).join('')}`,
+    )
+}
+
+function addCommand(
+  parent: Command,
+  spec: CommandSpec,
+  dataDir: string,
+  action: (spec: CommandSpec, command: Command) => Promise<void>,
+): void {
+  const command = parent
+    .command(spec.usage)
+    .summary(spec.summary)
+    .description(spec.details === undefined ? spec.summary : `${spec.summary}\n\n${spec.details}`)
+    .option('--data-dir <dir>', "the peer's data directory; also MESH_DATA_DIR", dataDir)
+    .option('--json', 'print JSON for programs', false)
+    .option('--verbose', 'say more, with stack traces of errors', false)
+  spec.options?.(command)
+  // Options after the name of a subcommand belong to the subcommand.
+  if (spec.subcommands !== undefined) command.enablePositionalOptions()
+  for (const each of spec.subcommands ?? []) addCommand(command, each, dataDir, action)
+  command.action(() => action(spec, command))
+}
+
+const version = (): string => JSON.parse(readFileSync(new URL('package.json', PACKAGE_ROOT), 'utf8')).version
