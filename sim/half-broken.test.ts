@@ -368,20 +368,19 @@ describe('the head', () => {
   })
 
   test('that took over does not return the registry at once to the one that had lost it', async () => {
-    const at = await meshOf(7)
+    const at = await meshOf(5)
     const { head } = at
-    // The next candidate has a link to it, and it reaches most of the mesh, but only two of the five keepers.
-    const keepers = at.mesh.peers.get(head)!.driver.pointer!.keepers.map(({ peer }) => peer)
-    const spares = at.others(...keepers)
-    const next = at.others(head)[0]!
-    const linked = spares.includes(next) ? at.others(head, ...spares)[0]! : next
-    const before = termOf(at)
-    cutPairs(at.mesh.network, between([head], at.others(head, ...spares, linked)))
-    await at.mesh.until('another term begins', () => termOf(at) > before)
+    const isHead = (id: PeerId): boolean => at.mesh.peers.get(id)!.driver.isHead
+    await at.mesh.clock.run(ANSWERED_MS)
     const offers: PeerId[] = []
     at.mesh.network.trace = (from, _to, { kind }) => void (kind === 'offer' && offers.push(from))
+    // It answers pings, so it stays alive in everybody's view, but its keepers hear nothing from it.
+    at.mesh.network.fate = (from, _to, message) => (from === head && 'log' in message ? 'lost' : 0)
+    await at.mesh.until('another peer is the head', () => at.others(head).some(isHead))
+    at.mesh.network.fate = undefined
     await at.mesh.clock.run(2000)
     expect(offers).toEqual([])
+    await at.mesh.until('it is the head again', () => isHead(head))
   })
 
   test('was about to leave when the power failed: it is head again, and hands nothing over', async () => {

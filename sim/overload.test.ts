@@ -210,15 +210,29 @@ describe('large-messages L1: a large message without an answer is repeated only 
     expect(lost.copies).toBeLessThanOrEqual(FEW)
   })
 
-  test('a command about many actors, which is committed in the end', async () => {
+  async function commandBehind() {
     const at = await meshOf(3)
     const { driver } = at.mesh.peers.get(at.others(at.head)[0]!)!
     const actors = Array.from({ length: 500 }, (_, n) => ({ actor: at.key(`${n}`), epoch: 1 }))
     const lost = losing(at, ({ kind }) => kind === 'cmd')
     const done = driver.command({ kind: 'started', boot: driver.boot, steady: true, actors })
     await at.mesh.clock.run(BEHIND_MS)
+    return { at, driver, lost, done }
+  }
+
+  test('a command about many actors, which is committed in the end', async () => {
+    const { at, lost, done } = await commandBehind()
     expect(lost.copies).toBeLessThanOrEqual(FEW)
     at.mesh.network.fate = undefined
     expect(await at.mesh.await(done, 5000)).toEqual({ ok: true })
+  })
+
+  test('large-messages L2: a new link ends the pause of a command', async () => {
+    const { at, driver, lost, done } = await commandBehind()
+    const copies = lost.copies
+    await at.mesh.until('a long pause begins', () => lost.copies > copies)
+    at.mesh.network.fate = undefined
+    at.mesh.network.reset(driver.self, at.head)
+    expect(await at.mesh.await(done, 1500)).toEqual({ ok: true })
   })
 })
