@@ -89,3 +89,21 @@ test.each([
   expect(copy).toHaveBeenCalledOnce()
   copier.stop()
 })
+
+test('T4 a copy that ends during a crowd of calls is reported after it', async () => {
+  const clock = new VirtualClock()
+  const entry = entryOf('a', 1)
+  const registry = { actors: new Map([[entry.key, entry]]), journals: new Map() } as unknown as RegistryState
+  const command = vi.fn()
+  const activationOf = () => ({ copy: async () => ({ journal: logKey('new'), index: 0 }) })
+  const journals = { side: () => ({ sync: async () => true }) }
+  const init = { mesh: { registry, command }, clock, boot, activationOf, journals }
+  const copier = new Copier(init as unknown as CopierInit)
+  copier.consider(entry, undefined, registry)
+  for (let n = 0; n < 40; n++) copier.giveWay(Promise.resolve())
+  await clock.run(400)
+  expect(command).not.toHaveBeenCalled()
+  await clock.run(400)
+  expect(command).toHaveBeenCalledOnce()
+  copier.stop()
+})

@@ -31,8 +31,10 @@ const MAX_COPYING = 8
 const PATIENCE_MS = 5000
 const RETRY_MS = 1000
 /** Calls are a crowd while this many of their starts begin or end in each round (T4). */
-const CROWD = 32
+const CROWD = 16
 const ROUND_MS = 250
+/** Calls that have waited for a recovery arrive within this time after it. */
+const ARRIVAL_MS = 30
 /** Actors that nobody calls wait meanwhile, with their alarms and sends. */
 const MOST_ROUNDS = 20
 
@@ -70,6 +72,8 @@ export class Copier {
   /** Starts for calls that have begun or ended in this round, and the rounds in a row with a crowd. */
   #called = 0
   #crowdedRounds = 0
+  /** Actors of this boot at the last change of the registry. */
+  #load = 0
   readonly #round: Debounce
   #stopped = false
 
@@ -100,6 +104,16 @@ export class Copier {
     this.#work()
   }
 
+  /** If many actors have come at once, their calls may be on the way (T4). */
+  registryChanged(): void {
+    const load = this.#init.mesh.registry?.actors.at(this.#init.boot).load ?? 0
+    if (load - this.#load >= MAX_COPYING && !this.#stopped) {
+      this.#crowdedRounds ||= 1
+      this.#round.ask(ARRIVAL_MS)
+    }
+    this.#load = load
+  }
+
   /** A call loads an actor that has to be copied (T4). */
   giveWay(start: Promise<unknown>): void {
     this.#count()
@@ -127,9 +141,13 @@ export class Copier {
     this.#work()
   }
 
+  /** T4 */
+  get #givesWay(): boolean {
+    return (this.#called >= CROWD || this.#crowdedRounds > 0) && this.#crowdedRounds < MOST_ROUNDS
+  }
+
   #work(): void {
-    const isCrowded = this.#called >= CROWD || this.#crowdedRounds > 0
-    if (isCrowded && this.#crowdedRounds < MOST_ROUNDS) return // T4
+    if (this.#givesWay) return
     for (const key of this.#wanted) {
       if (this.#stopped || this.#restoring >= MAX_COPYING) return
       this.#wanted.delete(key)
@@ -151,6 +169,7 @@ export class Copier {
       this.#restoring++
       const position = await within(clock, copied, PATIENCE_MS, undefined).finally(() => this.#copied())
       if (this.#stopped) return
+      if (this.#givesWay) return void this.#wanted.add(entry.key)
       if (position !== undefined) {
         const { key, epoch, options } = entry
         const kept = actor.info?.history

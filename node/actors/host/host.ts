@@ -214,6 +214,7 @@ export class Host {
   }
 
   registryChanged(): void {
+    this.#copier.registryChanged()
     this.#early.release((frame, reply) => this.receive(frame, reply))
     this.#scan.ask()
   }
