@@ -27,8 +27,8 @@ const ASIDE_FIRST_MS = 30_000
 /** …and after twice as long for each further lost host, up to this. */
 const ASIDE_MOST_MS = 24 * 3600_000
 /**
- * Calls that are on record before their actors have started. If this host is lost, each of them runs alone at its next home, one after
- * the other.
+ * Calls that are on record before their actors have started. If this host is lost, each of them runs alone at its next
+ * home, one after the other.
  */
 const MOST_EXPECTED = 100
 const AGAIN_FIRST_MS = 50
