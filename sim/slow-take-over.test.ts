@@ -139,6 +139,7 @@ test('a host that cannot keep, with a good link to one keeper only, does not wri
   await on.whole()
 })
 
+// Loss is random. In about a quarter of all seeds, the lossy peer still causes one or two terms.
 test.each([3, 4])(
   'candidate C9, seed %d: a lossy peer returns: the term stays, and journals keep their fast keepers',
   async (seed) => {
