@@ -124,8 +124,10 @@ function loadedWith(file: string): readonly string[] {
   return [...files]
 }
 
+const filesOfNode = () => loadedWith(builtFiles().find((name) => name.startsWith('create-node-'))!)
+
 test('a node loads few files, and no part of the command line', () => {
-  const files = loadedWith(builtFiles().find((name) => name.startsWith('create-node-'))!)
+  const files = filesOfNode()
   expect(files.length).toBeGreaterThan(5)
   expect(files.length).toBeLessThan(12)
   expect(files.filter((file) => /^\/\/ (cli|testnet)\//m.test(textOf(file)))).toEqual([])
@@ -138,6 +140,11 @@ test('of all entries and commands, only the process of a testnet peer loads libp
   expect(programs.filter((program) => loadedWith(program).some((file) => heavy.includes(file)))).toEqual([
     'peer-process.js',
   ])
+})
+
+test('a node does not keep its own `connect` of node:net, which would get around the cut links of a testnet', () => {
+  const keeps = /^const \{.*\b(connect|createConnection)\b.*getBuiltinModule\("(node:)?net"\)/m
+  expect(filesOfNode().filter((file) => keeps.test(textOf(file)))).toEqual([])
 })
 
 test('the types of all exports are complete', async () => {

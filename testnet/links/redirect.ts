@@ -1,5 +1,5 @@
 // Inside a peer's process: sends its connections to other peers through their proxies. libp2p and the probe of a lost
-// peer connect through Node's own `net`, so this replaces `net.connect` before either is loaded.
+// peer look up `net.connect` of Node.js for each connection, so this replaces it.
 
 import { syncBuiltinESMExports } from 'node:module'
 import net, { type NetConnectOpts, type Socket } from 'node:net'

@@ -1,14 +1,15 @@
 // The fast path of failure detection: a plain connection to the port on which a peer listened. If the machine is up and
 // nobody listens there, it refuses at once, which proves that the process is gone. Silence proves nothing.
 
-import { connect } from 'node:net'
+// Not `{ connect }`: the bundle would keep the function that a testnet replaces later (testnet/links/redirect.ts).
+import net from 'node:net'
 import type { ProbeResult } from '../../../mesh/input.ts'
 import type { TcpTarget } from '../addresses.ts'
 import { PROBE_TIMEOUT_MS } from '../limits.ts'
 
 const probeOne = (target: TcpTarget, timeoutMs: number): Promise<ProbeResult> =>
   new Promise((resolve) => {
-    const socket = connect({ host: target.host, port: target.port })
+    const socket = net.connect({ host: target.host, port: target.port })
     const finish = (result: ProbeResult): void => {
       clearTimeout(timer)
       socket.destroy()
