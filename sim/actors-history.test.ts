@@ -2,6 +2,8 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { START } from '../node/actors/activation/trials.ts'
+import { BECOME } from '../node/actors/type/reserved.ts'
 import type { ActorHistory } from '../node/api/history.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
@@ -108,6 +110,31 @@ test('fork-state N2: a copy without its creator is abandoned at its home, and ke
   expect(at.entry('copy')!.sources).toEqual([])
   await at.mesh.await(ref(at, zero, 'a').fork('copy'))
   expect(await at.tokens(zero, 'copy')).toEqual(['a1'])
+})
+
+test('trials B1: a copy that waits for its state is not blamed for the loss of its hosts', async () => {
+  const at = await meshOf(7)
+  const [zero] = at.ids as [PeerId]
+  await at.place('a', zero, 'a1')
+  let isHeld = true
+  at.onFrame = ({ frame }) => !(isHeld && 'method' in frame && frame.method === BECOME)
+  const forking = ref(at, zero, 'a').with({ timeoutMs: 90_000 }).fork('copy')
+  forking.catch(() => {})
+  await at.mesh.until('the copy is in the registry', () => at.entry('copy') !== undefined)
+  const reading = at.send(zero, 'copy', 'all')
+  for (let losses = 0; losses < 4; losses++) {
+    if (at.home('copy') === zero) await at.move('copy', at.others(zero)[0]!)
+    const { home } = at.entry('copy')!
+    const peer = at.home('copy')
+    at.mesh.kill(peer)
+    await at.recovered(home!)
+    await at.mesh.start(peer)
+    await at.mesh.clock.run(3000)
+    expect(at.entry('copy')!.trials ?? []).not.toContainEqual(expect.objectContaining(START))
+  }
+  isHeld = false
+  await at.mesh.await(forking, 90_000)
+  expect(await at.mesh.await(reading)).toMatchObject({ tokens: ['a1'] })
 })
 
 /** Checks that each addition has a record whose state can be read. */

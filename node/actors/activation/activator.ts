@@ -9,6 +9,7 @@ import { besideCalls } from '../call/scope.ts'
 import { type Executor, ExecutorLost, versionOf } from '../execute/executor.ts'
 import { migrateState, UnfitState } from '../execute/migration.ts'
 import { initOf } from '../messages/encryption.ts'
+import type { CallFrame } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -18,7 +19,7 @@ import { LiveActor } from './live-actor.ts'
 import { actorHere } from './measured.ts'
 import { type FailedStart, START_MOST_MS, STEADY_MS } from './restarts.ts'
 import type { HomeServices } from './services.ts'
-import { decodeInit, UnreadableArguments } from './system-calls.ts'
+import { decodeInit, stateIn, UnreadableArguments } from './system-calls.ts'
 import { type EndTrial, START, setAside } from './trials.ts'
 import type { WaitingCalls } from './waiting-calls.ts'
 
@@ -47,6 +48,14 @@ export interface ActivatorInit {
   readonly owner: ActivatorOwner
 }
 
+/** What an object is made from, apart from its log. */
+interface Origin {
+  readonly info: TypeInfo
+  readonly init: Uint8Array
+  /** The call with the first state of a copy. */
+  readonly brought?: CallFrame
+}
+
 export class Activator {
   readonly #init: ActivatorInit
   /** Pauses before the next object, after one was lost. */
@@ -61,30 +70,18 @@ export class Activator {
 
   /** Resolves when the object serves. Rejects if the actor ends here first. */
   async start(): Promise<LiveActor> {
-    const { entry, services, log, owner } = this.#init
+    const { services, log } = this.#init
     const since = services.clock.now()
     await this.#pauseAfterFailures()
     await log.load()
     return this.#untilStarted(async (made) => {
-      const live = await this.#make()
-      made()
-      try {
-        await this.#activate(live)
-        live.executor.check() // the owner only learns of a loss after this
-        if (live.log !== log.now) log.begin(live.log) // activation H2: every base is at or after it
-        live.begin()
-        this.#servedAt = services.clock.now()
-        this.#succeeded()
-        if (actorActivated.hasSubscribers) {
-          const { restored } = live
-          actorActivated.publish({ ...actorHere(entry), restored, durationMs: this.#servedAt - since })
-        }
-        owner.serve(live)
+      const origin = await this.#origin() // before the trial: waiting ends no host (trials B1)
+      return this.#onTrial(async () => {
+        const live = await this.#make(origin)
+        made()
+        await this.#serve(live, since)
         return live
-      } catch (error) {
-        live.executor.end()
-        throw error
-      }
+      })
     })
   }
 
@@ -104,15 +101,36 @@ export class Activator {
     this.#closeExecutor?.abort()
   }
 
+  async #serve(live: LiveActor, since: number): Promise<void> {
+    const { entry, services, log, owner } = this.#init
+    try {
+      await this.#activate(live)
+      live.executor.check() // the owner only learns of a loss after this
+      if (live.log !== log.now) log.begin(live.log) // activation H2: every base is at or after it
+      live.begin()
+      this.#servedAt = services.clock.now()
+      this.#succeeded()
+      if (actorActivated.hasSubscribers) {
+        const { restored } = live
+        actorActivated.publish({ ...actorHere(entry), restored, durationMs: this.#servedAt - since })
+      }
+      owner.serve(live)
+    } catch (error) {
+      live.executor.end()
+      throw error
+    }
+  }
+
   /** Gives a live actor a new object if the fields of its own one differ from the log (own-state O2). */
   #renew(live: LiveActor): Promise<void> {
     return this.#untilStarted(
-      async (made) => {
-        await live.executor.renew(versionOf(live.log))
-        made()
-        await this.#activate(live)
-        this.#succeeded()
-      },
+      (made) =>
+        this.#onTrial(async () => {
+          await live.executor.renew(versionOf(live.log))
+          made()
+          await this.#activate(live)
+          this.#succeeded()
+        }),
       () => live.executor.check(),
     )
   }
@@ -132,12 +150,7 @@ export class Activator {
         isMade = true
       }
       try {
-        const endTrial = await this.#tryStart()
-        try {
-          return await start(made)
-        } finally {
-          endTrial?.()
-        }
+        return await start(made)
       } catch (error) {
         owner.checkStaying()
         check()
@@ -182,6 +195,15 @@ export class Activator {
     await sleep(services.clock, delayMs)
   }
 
+  async #onTrial<Started>(start: () => Promise<Started>): Promise<Started> {
+    const endTrial = await this.#tryStart()
+    try {
+      return await start()
+    } finally {
+      endTrial?.()
+    }
+  }
+
   /** Puts the start of an actor that has lost its host on record (trials.ts). If it is set aside, it waits here. */
   async #tryStart(): Promise<EndTrial | undefined> {
     const { entry, info, services, log, waiting, owner } = this.#init
@@ -203,16 +225,22 @@ export class Activator {
     return undefined
   }
 
-  /** Makes an object from the restored state, or from what its constructor sets. It does not serve yet. */
-  async #make(): Promise<LiveActor> {
-    const { entry, info, services, log: stored, waiting, owner } = this.#init
+  /** A copy begins with a state that its creator brings, and waits for it here (fork-state N1). */
+  async #origin(): Promise<Origin> {
+    const { entry, info, services, log, waiting, owner } = this.#init
     if (info === undefined) throw new Error(`this peer does not have the class of ${entry.key}`)
     const { init, copyOf } = decodeInit(initOf(entry, services.cipher), services.makeRef)
+    if (copyOf === undefined || log.now !== undefined) return { info, init }
+    const check = (): void => owner.checkStaying()
+    return { info, init, brought: await firstStateOf(entry, { copyOf, services, waiting, check }) }
+  }
+
+  /** Makes an object from the restored state, or from what its constructor sets. It does not serve yet. */
+  async #make({ info, init, brought }: Origin): Promise<LiveActor> {
+    const { entry, services, log: stored, owner } = this.#init
     const restored = stored.now !== undefined
     const check = (): void => owner.checkStaying()
-    // A copy begins with a state that its creator brings (fork-state N1).
-    const isCopy = copyOf !== undefined && !restored
-    const first = isCopy ? await firstStateOf(entry, { copyOf, services, waiting, check }) : undefined
+    const first = brought && stateIn(brought, services.makeRef)
     const isFresh = !restored && first === undefined
     if (info.isolation !== undefined) this.#closeExecutor = new AbortController()
     const strayed = (error: unknown): void =>

@@ -6,10 +6,9 @@
 
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { sleep, within } from '../../timing.ts'
+import type { CallFrame } from '../messages/frames.ts'
 import { BECOME } from '../type/reserved.ts'
 import type { HomeServices } from './services.ts'
-import type { FirstState } from './system-calls.ts'
-import { stateIn } from './system-calls.ts'
 import type { WaitingCalls } from './waiting-calls.ts'
 
 /** Twice the default time-out of the call that brings the state. */
@@ -18,22 +17,23 @@ const AGAIN_MS = 5000
 
 export interface FirstStateParts {
   readonly copyOf: string
-  readonly services: Pick<HomeServices, 'mesh' | 'clock' | 'makeRef'>
+  readonly services: Pick<HomeServices, 'mesh' | 'clock'>
   /** The call with the state arrives here. */
   readonly waiting: WaitingCalls
   /** Throws if the actor has ended here. */
   readonly check: () => void
 }
 
+/** Resolves with the call that brings the state. */
 export async function firstStateOf(
   { key: actor, incarnation, epoch }: ActorEntry,
   { copyOf, services, waiting, check }: FirstStateParts,
-): Promise<FirstState> {
+): Promise<CallFrame> {
   const until = services.clock.now() + PATIENCE_MS
   for (;;) {
     check()
     const frame = waiting.find(BECOME)
-    if (frame !== undefined) return stateIn(frame, services.makeRef)
+    if (frame !== undefined) return frame
     const leftMs = until - services.clock.now()
     if (leftMs <= 0) break
     waiting.report(`it is a copy of ${copyOf}, and its state has not arrived yet`) // N1
