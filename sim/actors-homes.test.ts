@@ -1,10 +1,11 @@
 // Directed scenarios of a change of home: what the old home may still do, and what the new one has to wait for.
 
-import { expect, test } from 'vitest'
-import type { PeerId } from '../mesh/ids.ts'
-import type { ActorMesh, SentFrame } from './actor-mesh.ts'
+import { describe, expect, test } from 'vitest'
+import type { LogKey, PeerId } from '../mesh/ids.ts'
+import { nameOf } from '../testnet/in-process/mesh.ts'
+import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
-import type { Seen } from './ledger.ts'
+import { Ledger, type Seen, SyncedLedger } from './ledger.ts'
 
 /** Asks the head for a move, and waits only for its commit. */
 async function beginMove(at: ActorMesh, name: string, to: PeerId): Promise<void> {
@@ -249,4 +250,91 @@ test('outgoing-call C6 sleepThroughTheNews: a call that waits goes to the new ho
   const knownAt = at.mesh.clock.now
   expect(await at.mesh.await(call)).toMatchObject({ size: 2 })
   expect(sentAt - knownAt).toBeLessThan(10)
+})
+
+test('copier T3: an actor whose start fails keeps no journal of its lost host', async () => {
+  let fails = false
+  class Failing extends Ledger {
+    static readonly actorName = 'Ledger'
+    protected override onActivate(): void {
+      if (fails) throw new Error('its database is down')
+    }
+  }
+  const at = await meshOf(5, { types: [Failing, SyncedLedger] })
+  const [, one] = at.ids as [PeerId, PeerId]
+  await at.place('a', one, 'a1')
+  const lost = at.boot(one)
+  fails = true
+  at.mesh.kill(one)
+  await at.recovered(lost)
+  await at.mesh.until('it is copied', () => at.entry('a')!.sources.length === 0, 10_000)
+  expect(at.entry('a')!.status.kind).toBe('running')
+})
+
+/** Drops all messages about the logs that `isSilent` names. The links stay good, so nobody knows why. */
+function silenceLogs(at: ActorMesh, isSilent: (log: LogKey) => boolean): void {
+  at.mesh.network.fate = (from, to, message) =>
+    from !== to && message.kind === 'app' && isSilent(message.log) ? 'lost' : 0
+}
+
+/** Rolls the present journal of the actor's host, as the head would. */
+async function roll(at: ActorMesh, name: string): Promise<void> {
+  const present = (): LogKey => at.journals(name).at(-1)!.key
+  const journal = present()
+  const head = at.mesh.peers.get(at.head)!.driver
+  at.mesh.peers.get(at.home(name))!.driver.message(head.self, head.boot, { kind: 'roll', journal })
+  await at.mesh.until('it is rolled', () => present() !== journal)
+}
+
+describe('actor-log A9: a record lies in a journal that no keeper answers, and that journal is rolled', () => {
+  /** A few round trips. The old journal is closed only after 2 s. */
+  const AT_ONCE_MS = 200
+
+  async function withSilentJournal(options?: ActorMeshOptions) {
+    const at = await meshOf(5, options)
+    const [zero, one] = at.ids as [PeerId, PeerId]
+    await at.place('a', one, 'a1')
+    const { key } = at.journals('a').at(-1)!
+    silenceLogs(at, (log) => log === key)
+    return { at, zero, one }
+  }
+
+  async function expectAfterRoll(at: ActorMesh, isDone: () => boolean): Promise<void> {
+    await at.mesh.clock.run(AT_ONCE_MS)
+    expect(isDone()).toBe(false)
+    await roll(at, 'a')
+    await at.mesh.until('it is done', isDone, AT_ONCE_MS)
+  }
+
+  test('a call is answered at once, and survives its host', async () => {
+    const { at, zero, one } = await withSilentJournal()
+    const seen = watch(at.send(zero, 'a', 'add', ['a2']))
+    await expectAfterRoll(at, () => seen.settled)
+    at.mesh.network.fate = undefined
+    at.mesh.kill(one)
+    expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
+  })
+
+  test('a new actor gets its first record at once', async () => {
+    const { at, zero } = await withSilentJournal({ describe: (id) => ({ canHost: id === nameOf(1) }) })
+    const seen = watch(at.send(zero, 'new', 'all'))
+    await expectAfterRoll(at, () => seen.settled)
+  })
+
+  test('a move ends at once', async () => {
+    const { at, zero } = await withSilentJournal()
+    await beginMove(at, 'a', zero)
+    await expectAfterRoll(at, () => at.home('a') === zero)
+    expect(await at.tokens(zero, 'a')).toEqual(['a1'])
+  })
+
+  test('a read does not wait for the copy that an earlier roll has begun', async () => {
+    const { at, zero, one } = await withSilentJournal()
+    const { order } = at.journals('a').at(-1)!
+    silenceLogs(at, (log) => at.registry().journals.get(log)?.order === order + 1)
+    await roll(at, 'a')
+    await at.mesh.until('it is being copied', () => at.runtimes.get(one)!.savedOf(at.key('a'))!.unsaved > 0)
+    const seen = watch(at.send(zero, 'a', 'all'))
+    await expectAfterRoll(at, () => seen.settled)
+  })
 })

@@ -104,7 +104,7 @@ test('outbox S3: a new object starts only when the answered calls of the former 
   expect(await at.tokens(one, 'a')).toEqual(['first', 'p'])
 })
 
-test('copier T3 copyAfterTheObject: a thread is lost, and a journal closes without its last record', async () => {
+test('actor-log A9: a thread is lost, and a journal closes without its last record', async () => {
   const at = await meshOf(7, { types: [IsolatedLedger, Other] })
   const [, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')

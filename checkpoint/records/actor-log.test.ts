@@ -269,12 +269,33 @@ describe('actor log', () => {
     const log = makeLog(initial())
     const released = log.release()
     const [first] = log.take(J)
-    log.rewrite()
+    log.rolled(J)
     const [again] = log.take(J)
+    expect(again!.head.kind).toBe('release')
     log.acknowledged(first!.head.sequence, J, 0)
     await new Promise(setImmediate)
     log.acknowledged(again!.head.sequence, J, 1)
     expect(await released).toEqual({ journal: J, index: 1 })
+  })
+
+  test('A9 a roll asks for one snapshot, and only if records of that journal are not acknowledged', () => {
+    let marks = 0
+    const options = { life, state: initial(), calls: new CallTable(), sequence: 0, isGone: () => false }
+    const log = new ActorLog({ ...options, mark: () => void marks++ })
+    const next = logKey('next')
+    const marksOf = (journal: typeof J): number => {
+      marks = 0
+      log.rolled(journal)
+      return marks
+    }
+    log.commit(undefined, undefined)
+    log.take(J)
+    log.commit(undefined, undefined, [], true)
+    expect([marksOf(next), marksOf(J)]).toEqual([0, 1])
+    expect(log.take(next).map(({ head }) => [head.sequence, head.kind])).toEqual([[2, 'snapshot']])
+    log.acknowledged(2, next, 0)
+    log.commit(undefined, undefined, [], true)
+    expect(marksOf(next)).toBe(0)
   })
 
   test('the first state has its own record, even if calls came before it was written', () => {

@@ -15,6 +15,8 @@
 //     A release that is written again ends only with its last copy, for the same reason.
 //  A8 A record has the key that is in use when it goes into a journal. A snapshot that was begun in slices under another
 //     key is made again.
+//  A9 Nobody waits for a rolled journal, whose keepers may be gone. If records there are not acknowledged yet, everything
+//     is written into the next one at once. The first acknowledgement counts.
 
 import type { Patches } from 'mutative'
 import type { CallerId, LogKey } from '../mesh-types.ts'
@@ -223,11 +225,6 @@ export class ActorLog implements RecordSource {
     return this.#position
   }
 
-  /** The journal with the newest records, acknowledged or not. */
-  get writtenTo(): LogKey | undefined {
-    return this.#journal
-  }
-
   /** The one record from which this log can be restored (A4); undefined if there is none. */
   get whole(): WrittenSnapshot | undefined {
     const isWritten = this.#durable === this.#sequence && this.#position?.journal === this.#journal
@@ -288,10 +285,12 @@ export class ActorLog implements RecordSource {
     return this.writeSnapshot()
   }
 
-  /** The last records will never be acknowledged in their journal, so everything goes into the present one. */
-  rewrite(): void {
-    if (this.#failure === undefined)
-      this.#push({ sequence: this.#sequence + 1, kind: this.#released ? 'release' : 'snapshot' })
+  /** A9. Pending changes and an unfinished snapshot do that anyway, because they go into the next journal (A3). */
+  rolled(journal: LogKey): void {
+    if (this.#journal !== journal || this.#unacknowledged.length === 0) return
+    if (this.#failure !== undefined || this.#making !== undefined) return
+    if (this.#pending.length > 0) this.#ask()
+    else this.#push({ sequence: this.#sequence + 1, kind: this.#released ? 'release' : 'snapshot' })
   }
 
   /** Resolves when all records up to `sequence` are acknowledged, or replaced by an acknowledged snapshot (A5). */

@@ -451,7 +451,7 @@ export class Runtime {
     this.#mesh.onWay((peer, way) => this.#client.wayChanged(peer, way))
     this.#mesh.onRolled((from) => {
       this.#home.journals.rolled(from)
-      this.#home.host.rolled()
+      this.#home.host.rolled(from)
     })
     this.#mesh.onFenced((old) => {
       if (this.#closed) return

@@ -212,21 +212,9 @@ export class Activation implements ActivatorOwner {
     const own = this.#init.passive === undefined ? this.log.now : await this.log.load() // copier T3
     const log = own ?? (await this.activate()).log
     if (this.#releasing) throw new MeshUnavailableError(`${this.entry.key} is moving`) // H3
-    // Records that came too late for a closed journal will never be acknowledged there.
-    if (log.writtenTo !== undefined && isOld({ journal: log.writtenTo })) await log.writeSnapshot()
     await log.whenDurable(log.sequence)
     if (log.position === undefined || isOld(log.position)) await log.writeSnapshot()
     return log.position!
-  }
-
-  /**
-   * Writes the state again if its last records came too late for a closed journal. A running actor is copied for that.
-   * For one that is about to leave, neither its last calls nor its release would ever be acknowledged.
-   */
-  writeAgain(isOld: IsOld): void {
-    const log = this.log.now
-    if (log?.writtenTo === undefined || log.durable === log.sequence) return
-    if (isOld({ journal: log.writtenTo })) log.rewrite()
   }
 
   /**

@@ -8,8 +8,7 @@
 //     without the copy.
 //  T2 An actor that has waited for its turn is copied as the registry has it by then. Otherwise an earlier life of the
 //     name could take its place.
-//  T3 A log in memory is copied whether or not it has an object. An object that is about to be made may be waiting for
-//     the copy.
+//  T3 A log in memory is copied whether or not it has an object, because its start may fail for a long time.
 //  T4 A crowd of calls for such actors comes first, for a few seconds at most. These calls write the states anyway.
 
 import type { Position } from '../../../checkpoint/records/actor-log.ts'

@@ -3,7 +3,7 @@
 // takes away. When the boot is over, a new host replaces this one, and nothing of the old boot can reach it (guarantees
 // R6).
 
-import { type ActorKey, type BootId, typeOfActor } from '../../../mesh/ids.ts'
+import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError, UnknownTypeError } from '../../api/errors.ts'
@@ -219,7 +219,8 @@ export class Host {
     this.#scan.ask()
   }
 
-  rolled(): void {
+  rolled(journal: LogKey): void {
+    for (const { log } of this.#activations.values()) log.now?.rolled(journal)
     this.#scan.ask()
   }
 
@@ -383,9 +384,6 @@ export class Host {
     if (entry.status.kind === 'moving' || entry.status.kind === 'stopping') {
       if (entry.status.killed) this.#activationFor(entry).abandon()
       this.#releaser.add(entry)
-      this.#activations
-        .get(entry.key)
-        ?.writeAgain(({ journal }) => registry.journals.get(journal)?.status.kind !== 'open')
       return
     }
     const info = this.#init.types.find(typeOfActor(entry.key))
