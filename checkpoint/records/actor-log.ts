@@ -213,6 +213,10 @@ export class ActorLog implements RecordSource {
   get sequence(): number {
     return this.#sequence
   }
+  /** About the size of the encoded state. */
+  get bytes(): number {
+    return this.#stateBytes
+  }
   /** The last acknowledged sequence, and the state after it. */
   get durable(): number {
     return this.#durable

@@ -29,7 +29,7 @@ test('T2 an actor that waits for its turn is copied in its life at that time', a
   const activationOf = (entry: ActorEntry) => {
     begun.push(entry)
     const copied = new Promise((_resolve, reject) => done.push(() => reject(new Error('it ended'))))
-    return { copy: () => copied }
+    return { log: {}, copy: () => copied }
   }
   const copier = new Copier({ mesh: { registry }, clock, boot, activationOf } as unknown as CopierInit)
   const first = Array.from({ length: 12 }, (_, index) => entryOf(`${index}`, 1))
@@ -50,12 +50,30 @@ test('T2 an actor that waits for its turn is copied in its life at that time', a
   copier.stop()
 })
 
+test.each([
+  [100, 234],
+  [10_000, 24],
+  [10_000_000, 8],
+])('states of %d bytes that are in memory are copied %d at a time', (bytes, atATime) => {
+  const entries = Array.from({ length: 300 }, (_, index) => entryOf(`${index}`, 1))
+  const actors = new Map(entries.map((entry) => [entry.key, entry]))
+  const registry = { actors, journals: new Map() } as unknown as RegistryState
+  const copy = vi.fn(() => new Promise(() => {}))
+  const activationOf = () => ({ log: { now: { bytes } }, copy })
+  const init = { mesh: { registry }, clock: new VirtualClock(), boot, activationOf }
+  const copier = new Copier(init as unknown as CopierInit)
+  for (const entry of entries) copier.consider(entry, undefined, registry)
+  expect(copy).toHaveBeenCalledTimes(atATime)
+  copier.stop()
+})
+
 test('an actor that cannot be copied is retried after a pause, so the event loop continues', async () => {
   const clock = new VirtualClock()
   const entry = entryOf('a', 1)
   const registry = { actors: new Map([[entry.key, entry]]), journals: new Map() } as unknown as RegistryState
   let attempts = 0
   const activationOf = () => ({
+    log: {},
     copy: () => {
       // Without a pause, no other work would ever run.
       if (++attempts > 1000) copier.stop()
@@ -78,7 +96,7 @@ test.each([
   const entry = entryOf('a', 1)
   const registry = { actors: new Map([[entry.key, entry]]), journals: new Map() } as unknown as RegistryState
   const copy = vi.fn(() => new Promise(() => {}))
-  const activationOf = () => ({ copy })
+  const activationOf = () => ({ log: {}, copy })
   const copier = new Copier({ mesh: { registry }, clock, boot, activationOf } as unknown as CopierInit)
   for (let ms = 0; ms <= waitedMs; ms += 100) {
     if (ms < crowdMs) for (let n = 0; n < 40; n++) copier.giveWay(Promise.resolve())
@@ -95,7 +113,7 @@ test('T4 a copy that ends during a crowd of calls is reported after it', async (
   const entry = entryOf('a', 1)
   const registry = { actors: new Map([[entry.key, entry]]), journals: new Map() } as unknown as RegistryState
   const command = vi.fn()
-  const activationOf = () => ({ copy: async () => ({ journal: logKey('new'), index: 0 }) })
+  const activationOf = () => ({ log: {}, copy: async () => ({ journal: logKey('new'), index: 0 }) })
   const journals = { side: () => ({ sync: async () => true }) }
   const init = { mesh: { registry, command }, clock, boot, activationOf, journals }
   const copier = new Copier(init as unknown as CopierInit)

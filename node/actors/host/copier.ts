@@ -26,6 +26,12 @@ import { carryHistories, newKeyFor, olderAreClosed, type Promised } from './hist
 
 /** Actors that are loaded at a time: enough to overlap their round trips, few enough to leave room for calls. */
 const MAX_COPYING = 8
+/**
+ * A state that is in memory counts by its size, and at most as much as one that has to be loaded. So many small ones fill
+ * a block together.
+ */
+const LOADING_BYTES = 32 * 1024
+const LEAST_BYTES = 1024
 /** If an actor cannot be restored within this time, the next one has its turn. The first one continues to try. */
 const PATIENCE_MS = 5000
 const RETRY_MS = 1000
@@ -62,7 +68,8 @@ export class Copier {
   readonly #later = new Set<ActorKey>()
   /** Actors that are being copied, from the first step to the report. */
   readonly #copying = new Set<ActorKey>()
-  #restoring = 0
+  /** What is being loaded or written; see {@link LOADING_BYTES}. */
+  #busyBytes = 0
   readonly #trims: Batches<LogKey, Copied>
   readonly #histories: Batches<LogKey, CarriedHistory>
   /** The last report for each actor, so that a trim without effect is not repeated for ever. */
@@ -148,7 +155,7 @@ export class Copier {
   #work(): void {
     if (this.#givesWay) return
     for (const key of this.#wanted) {
-      if (this.#stopped || this.#restoring >= MAX_COPYING) return
+      if (this.#stopped || this.#busyBytes >= MAX_COPYING * LOADING_BYTES) return
       this.#wanted.delete(key)
       const entry = this.#init.mesh.registry?.actors.get(key)
       if (entry?.home !== this.#init.boot || entry.status.kind !== 'running') continue // T2
@@ -163,10 +170,11 @@ export class Copier {
   async #copy(entry: ActorEntry): Promise<void> {
     const { activationOf, mesh, clock } = this.#init
     const actor = activationOf(entry)
+    const bytes = Math.min(LOADING_BYTES, LEAST_BYTES + (actor.log.now?.bytes ?? LOADING_BYTES))
     const copied = actor.copy(({ journal }) => mesh.registry?.journals.get(journal)?.status.kind !== 'open')
     try {
-      this.#restoring++
-      const position = await within(clock, copied, PATIENCE_MS, undefined).finally(() => this.#copied())
+      this.#busyBytes += bytes
+      const position = await within(clock, copied, PATIENCE_MS, undefined).finally(() => this.#copied(bytes))
       if (this.#stopped) return
       if (this.#givesWay) return void this.#wanted.add(entry.key)
       if (position !== undefined) {
@@ -214,8 +222,8 @@ export class Copier {
     for (const history of histories) history.last = last
   }
 
-  #copied(): void {
-    this.#restoring--
+  #copied(bytes: number): void {
+    this.#busyBytes -= bytes
     this.#work()
   }
 
