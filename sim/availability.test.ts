@@ -88,3 +88,19 @@ test('V5 one change of the network causes only a few terms', async () => {
   head(8)
   expect(rules()).toEqual(['V5'])
 })
+
+test.each([
+  ['grey', 6],
+  ['ended', 3],
+])('V5 two peers that were %s and return together may cause %d terms', async (cause, most) => {
+  const { at, availability, rules, run } = await judged()
+  const head = (term: number) => availability.happened(at.head, { kind: 'head', peer: at.head, term })
+  const { contact } = at.mesh.network
+  for (const id of at.ids.slice(1, 3)) contact.stops(id, cause)
+  await run(6000)
+  for (const id of at.ids.slice(1, 3)) contact.runs(id, cause)
+  head(1 + most)
+  expect(rules()).toEqual([])
+  head(2 + most)
+  expect(rules()).toEqual(['V5'])
+})

@@ -22,7 +22,8 @@
 //     the peer runs again and everybody reaches it: its actors move first, and only the head can decide that.
 //  V5 After a change of the network, the registry begins at most TERMS_PER_CHANGE terms, and then one in TERM_EVERY_MS.
 //     Changes less than SETTLED_MS earlier may still cause theirs. A term that compacts a full log does not count: some
-//     seeds fill their short logs once a second.
+//     seeds fill their short logs once a second. Lossy peers that recover at the same moment are one change each: the
+//     links of each count as good at another time, when enough pings have made up for the late ones.
 
 import type { MeshEvent } from '../mesh/effect.ts'
 import { type ActorKey, type BootId, type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'

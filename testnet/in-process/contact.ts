@@ -22,7 +22,7 @@ export class Contact {
   /** When the process of each peer last ended. */
   readonly #endedAt = new Map<PeerId, number>()
   readonly #everything: Condition = { causes: new Set(), since: 0 }
-  /** Times at which a condition began or ended. */
+  /** Times at which conditions began or ended: once for all of them, and once for each lossy peer that recovered. */
   readonly #changes: number[] = [0]
 
   constructor(now: () => number) {
@@ -34,7 +34,7 @@ export class Contact {
     return this.#changes.at(-1)!
   }
 
-  /** Number of times at which a condition began or ended, in the `ms` before the last change and including it. */
+  /** Number of changes in the `ms` before the last one, and including it. */
   changesWithin(ms: number): number {
     return this.#changes.filter((at) => at > this.changedAt - ms).length
   }
@@ -112,12 +112,12 @@ export class Contact {
   }
 
   #end(condition: Condition, cause: string): void {
-    if (condition.causes.delete(cause)) condition.since = this.#changed()
+    if (condition.causes.delete(cause)) condition.since = this.#changed(cause === 'grey')
   }
 
-  #changed(): number {
+  #changed(isSeparate = false): number {
     const now = this.#now()
-    if (now !== this.changedAt) this.#changes.push(now)
+    if (isSeparate || now !== this.changedAt) this.#changes.push(now)
     return now
   }
 }
