@@ -1,7 +1,7 @@
 // Directed scenarios of a change of home: what the old home may still do, and what the new one has to wait for.
 
 import { describe, expect, test } from 'vitest'
-import type { BootId, LogKey, PeerId } from '../mesh/ids.ts'
+import type { LogKey, PeerId } from '../mesh/ids.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
@@ -271,29 +271,31 @@ test('copier T3: an actor whose start fails keeps no journal of its lost host', 
   expect(at.entry('a')!.status.kind).toBe('running')
 })
 
-test('keepers of a host with many actors have their own journals ready, unless they cannot host', async () => {
-  const at = await meshOf(3, {
-    settings: { rebalanceMoves: 0 },
-    describe: (id) => ({ canHost: id !== nameOf(2), labels: { seat: id } }),
-    types: [
-      class extends Ledger {
-        static readonly actorName = 'Ledger'
-        static override readonly options = { ...Ledger.options, preferLabels: { seat: nameOf(0) } }
-      },
-      SyncedLedger,
-    ],
-  })
-  const [zero, one] = at.ids as [PeerId, PeerId]
-  const writers = async (actors: number): Promise<BootId[]> => {
-    for (let n = 0; n < actors; n++) await at.call(zero, `no ${n}`, 'all')
-    await at.mesh.clock.run(500)
-    expect(at.registry().actors.at(at.boot(zero)).load).toBe(actors)
-    return [...at.registry().journals.values()].map(({ boot }) => boot)
-  }
-  expect(await writers(31)).toEqual([at.boot(zero)])
-  expect(await writers(32)).toEqual([at.boot(zero), at.boot(one)])
-  expect(await at.mesh.await(at.mesh.peers.get(one)!.driver.leave())).toBe(true)
-})
+test.each([1, 2, 3])(
+  'seed %d: a new home that had no actors writes to live keepers only, so its loss is survived at once',
+  async (seed) => {
+    const busy = nameOf(4)
+    class Near extends Ledger {
+      static readonly actorName = 'Ledger'
+      static override readonly options = { ...Ledger.options, preferLabels: { seat: busy } }
+    }
+    const at = await meshOf(7, {
+      seed,
+      settings: { rebalanceMoves: 0 },
+      describe: (id) => ({ labels: { seat: id } }),
+      types: [Near, SyncedLedger],
+    })
+    const names = Array.from({ length: 40 }, (_, n) => `no ${n}`)
+    for (const name of names) await at.call(busy, name, 'add', 'first')
+    await at.mesh.clock.run(1000)
+    const lost = at.boot(busy)
+    at.mesh.kill(busy)
+    await at.recovered(lost)
+    await at.mesh.clock.run(2000)
+    at.mesh.kill(at.home(names[0]!))
+    for (const name of names) expect(await at.tokens(at.others()[0]!, name)).toEqual(['first'])
+  },
+)
 
 /** Drops all messages about the logs that `isSilent` names. The links stay good, so nobody knows why. */
 function silenceLogs(at: ActorMesh, isSilent: (log: LogKey) => boolean): void {

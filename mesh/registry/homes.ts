@@ -12,7 +12,7 @@ import type { ActorEntry, PeerEntry, RegistryState } from './types.ts'
 const NO_ARGUMENTS = new Uint8Array()
 
 /** The peer of that boot, if it is admitted, neither recovered nor replaced nor leaving, and runs actors. */
-export function ablePeer(state: RegistryState, boot: BootId): PeerEntry | undefined {
+function ablePeer(state: RegistryState, boot: BootId): PeerEntry | undefined {
   if (state.boots.get(boot)?.status !== 'live') return undefined
   for (const peer of state.peers.values())
     if (peer.boot === boot) return !peer.leaving && peer.canHost ? peer : undefined

@@ -4,7 +4,6 @@
 // R6).
 
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
-import { ablePeer } from '../../../mesh/registry/homes.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError, UnknownTypeError } from '../../api/errors.ts'
@@ -50,9 +49,6 @@ const QUIET_LOOK_MS = 5
 
 /** A check of 10,000 actors takes a millisecond, which does not matter at this interval. */
 const IDLE_LOOK_MOST_MS = 30_000
-
-/** For fewer actors, an empty journal is not worth its files, and its seal if this peer is lost. */
-const STAND_BY_ACTORS = 32
 
 export interface HostInit extends HomeServices {
   readonly boot: BootId
@@ -378,20 +374,6 @@ export class Host {
     }
     for (const entry of registry.actors.values()) if (this.#isHere(entry)) this.#serve(entry, registry)
     this.#rekeyer.look()
-    this.#standBy(registry)
-  }
-
-  /**
-   * Keepers get most actors of a lost host. Those of a host with many open their own journal in advance, which would
-   * take a quarter of the recovery.
-   */
-  #standBy(registry: RegistryState): void {
-    const { mesh, boot, journals } = this.#init
-    if (ablePeer(registry, boot) === undefined) return
-    for (const journal of registry.journals.values()) {
-      const hasMany = journal.boot !== boot && registry.actors.at(journal.boot).load >= STAND_BY_ACTORS
-      if (hasMany && journal.keepers.some(({ peer }) => peer === mesh.self)) journals.prepare(journal.class)
-    }
   }
 
   #isHere(entry: ActorEntry): boolean {
