@@ -90,7 +90,7 @@ test('V5 one change of the network causes only a few terms', async () => {
 })
 
 test.each([
-  ['grey', 6],
+  ['grey', 4],
   ['ended', 3],
 ])('V5 two peers that were %s and return together may cause %d terms', async (cause, most) => {
   const { at, availability, rules, run } = await judged()

@@ -22,8 +22,8 @@
 //     the peer runs again and everybody reaches it: its actors move first, and only the head can decide that.
 //  V5 After a change of the network, the registry begins at most TERMS_PER_CHANGE terms, and then one in TERM_EVERY_MS.
 //     Changes less than SETTLED_MS earlier may still cause theirs. A term that compacts a full log does not count: some
-//     seeds fill their short logs once a second. Lossy peers that recover at the same moment are one change each: the
-//     links of each count as good at another time, when enough pings have made up for the late ones.
+//     seeds fill their short logs once a second. If several lossy peers recover at the same moment, each further one
+//     may cause a term: its links count as good at another time, when enough pings have made up for the late ones.
 
 import type { MeshEvent } from '../mesh/effect.ts'
 import { type ActorKey, type BootId, type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
@@ -96,7 +96,8 @@ export class Availability {
     const compacts = (peers.get(id)?.driver.pointer?.parent?.length ?? 0) > settings.registryMaxBlocks
     if (compacts) this.#terms.before++
     const changes = network.contact.changesWithin(SETTLED_MS)
-    const most = changes * TERMS_PER_CHANGE + Math.floor((clock.now - changedAt) / TERM_EVERY_MS)
+    const lossy = Math.max(0, network.contact.lossyRecovered - 1)
+    const most = changes * TERMS_PER_CHANGE + lossy + Math.floor((clock.now - changedAt) / TERM_EVERY_MS)
     if (term - this.#terms.before > most)
       this.#fail(`V5 term ${term}, and term ${this.#terms.before} when the network last changed`)
   }

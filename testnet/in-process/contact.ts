@@ -22,8 +22,10 @@ export class Contact {
   /** When the process of each peer last ended. */
   readonly #endedAt = new Map<PeerId, number>()
   readonly #everything: Condition = { causes: new Set(), since: 0 }
-  /** Times at which conditions began or ended: once for all of them, and once for each lossy peer that recovered. */
+  /** Times at which a condition began or ended. */
   readonly #changes: number[] = [0]
+  /** The last time at which lossy peers recovered, and how many did. */
+  #recovered = { at: 0, peers: 0 }
 
   constructor(now: () => number) {
     this.#now = now
@@ -34,9 +36,14 @@ export class Contact {
     return this.#changes.at(-1)!
   }
 
-  /** Number of changes in the `ms` before the last one, and including it. */
+  /** Number of times at which a condition began or ended, in the `ms` before the last change and including it. */
   changesWithin(ms: number): number {
     return this.#changes.filter((at) => at > this.changedAt - ms).length
+  }
+
+  /** Number of lossy peers that recovered with the last change. */
+  get lossyRecovered(): number {
+    return this.#recovered.at === this.changedAt ? this.#recovered.peers : 0
   }
 
   /** The process runs, with processor time and a working disk. */
@@ -112,12 +119,14 @@ export class Contact {
   }
 
   #end(condition: Condition, cause: string): void {
-    if (condition.causes.delete(cause)) condition.since = this.#changed(cause === 'grey')
+    if (!condition.causes.delete(cause)) return
+    condition.since = this.#changed()
+    if (cause === 'grey') this.#recovered = { at: this.changedAt, peers: this.lossyRecovered + 1 }
   }
 
-  #changed(isSeparate = false): number {
+  #changed(): number {
     const now = this.#now()
-    if (isSeparate || now !== this.changedAt) this.#changes.push(now)
+    if (now !== this.changedAt) this.#changes.push(now)
     return now
   }
 }
