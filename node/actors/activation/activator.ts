@@ -292,7 +292,7 @@ export class Activator {
         goesOn: () => owner.isStaying,
         leaves: () => {
           owner.checkStaying()
-          if (live.log.sequence === 0) log.begin(live.log)
+          if (live.log !== log.now) log.begin(live.log)
         },
       },
     )
