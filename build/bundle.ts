@@ -6,6 +6,7 @@ import { isAbsolute, join } from 'node:path'
 import { build, type Plugin } from 'rolldown'
 import { ENTRIES } from '../node/entries.ts'
 import { addonsTo } from './addons.ts'
+import { cachedCode } from './cached-code.ts'
 import { groups } from './groups.ts'
 import { patches } from './patches.ts'
 import { INSTALLED, ROOT } from './project.ts'
@@ -22,6 +23,7 @@ export async function bundle(dir: string, note: (file: string) => void): Promise
     transform: { define: { 'process.env.NODE_ENV': '"development"' } },
     preserveEntrySignatures: 'strict',
     plugins: [
+      cachedCode(['execution', 'protocol', 'peer']),
       addonsTo(join(dir, 'prebuilds')),
       patches(),
       cheapBuiltins,
@@ -32,6 +34,7 @@ export async function bundle(dir: string, note: (file: string) => void): Promise
     onLog: (level, log, handle) => handle(level === 'warn' ? 'error' : level, log),
     output: {
       dir,
+      assetFileNames: '[name]-[hash].js',
       codeSplitting: { groups: groups() },
       // V8 keeps the text of a module, with two bytes for each character if a single one needs them.
       charset: 'ascii',

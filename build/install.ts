@@ -9,8 +9,8 @@ import { PLATFORM } from '../node/platform/system.ts'
 import { manifestOf, ROOT } from './project.ts'
 
 const run = promisify(execFile)
-/** A test of the documents makes and removes folders in dist/ meanwhile. */
-const isBuilt = (path: string): boolean => !basename(path).startsWith('snippets-')
+/** Peers and a test of the documents make and remove files in dist/ meanwhile. */
+const isBuilt = (path: string): boolean => !/^(compiled$|snippets-)/.test(basename(path))
 
 /**
  * Packs a checkout, and unpacks it into the node_modules of `app`. Beside it are links to its dependencies and to `more`,

@@ -27,6 +27,7 @@ import { countHeadChanges, peerState } from './metrics/peer-state.ts'
 import { Node } from './node.ts'
 import { NodeEventSource } from './node-events.ts'
 import { actorStatusOf, peerRef } from './node-status.ts'
+import { saveCompiledCode } from './platform/code-cache.ts'
 import { realClock, realPause, realRandom } from './real-world.ts'
 import { loadIdentity, peerIdOf, startNetwork } from './transport/index.ts'
 import { meshErrorOf } from './transport-errors.ts'
@@ -239,6 +240,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       node.shownOn(page)
     }
     if (fatal) throw fatal // The caller could not listen for it yet.
+    saveCompiledCode()
     return node
   } catch (error) {
     for (const step of undo.reverse()) await Promise.resolve(step()).catch(() => {})

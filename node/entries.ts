@@ -1,7 +1,7 @@
 // Where the package finds its own files. The build puts all code into a few files directly in dist/ (build/bundle.ts), so
 // no other module can tell anything from its own location.
 
-/** The modules that are loaded by name: by an app, or as the program of a process or a thread. */
+/** The modules that are loaded by name: by an app, by the build's own code, or as the program of a process or a thread. */
 export const ENTRIES = {
   index: 'node/index.ts',
   otel: 'node/otel/index.ts',
@@ -10,6 +10,7 @@ export const ENTRIES = {
   cli: 'cli/main.ts',
   worker: 'node/actors/worker/main.ts',
   'index-in-worker': 'node/actors/worker/entry.ts',
+  'code-cache': 'node/platform/code-cache.ts',
   'peer-process': 'testnet/peer-process.ts',
   supervisor: 'testnet/background/supervisor.ts',
   'demo-actors': 'testnet/demo/actors.ts',

@@ -116,11 +116,12 @@ const textOf = (file: string): string => readFileSync(join(installed, 'dist', fi
 const builtFiles = (): readonly string[] =>
   readdirSync(join(installed, 'dist')).filter((name) => name.endsWith('.js'))
 
-/** A file of dist/ and its static imports. */
+/** A file of dist/, with its static imports and the scripts that they evaluate. */
 function loadedWith(file: string): readonly string[] {
   const files = new Set([file])
   for (const each of files)
-    for (const [, next] of textOf(each).matchAll(/^(?:im|ex)port .*"\.\/(.+)";$/gm)) files.add(next!)
+    for (const [, next] of textOf(each).matchAll(/(?:^(?:im|ex)port .*|evaluate\$\(new URL\()"\.\/(.+?)"/gm))
+      files.add(next!)
   return [...files]
 }
 
@@ -129,7 +130,7 @@ const filesOfNode = () => loadedWith(builtFiles().find((name) => name.startsWith
 test('a node loads few files, and no part of the command line', () => {
   const files = filesOfNode()
   expect(files.length).toBeGreaterThan(5)
-  expect(files.length).toBeLessThan(12)
+  expect(files.length).toBeLessThan(16)
   expect(files.filter((file) => /^\/\/ (cli|testnet)\//m.test(textOf(file)))).toEqual([])
 })
 
@@ -145,6 +146,40 @@ test('of all entries and commands, only the process of a testnet peer loads libp
 test('a node does not keep its own `connect` of node:net, which would get around the cut links of a testnet', () => {
   const keeps = /^const \{.*\b(connect|createConnection)\b.*getBuiltinModule\("(node:)?net"\)/m
   expect(filesOfNode().filter((file) => keeps.test(textOf(file)))).toEqual([])
+})
+
+test('a start uses the compiled code of an earlier one, unless that is damaged or of another source', async () => {
+  const copy = join(app, 'node_modules/cached-copy')
+  const compiled = join(copy, 'dist/compiled')
+  cpSync(installed, copy, { recursive: true, filter: (path) => basename(path) !== 'compiled' })
+  const start = () =>
+    printedBy(`import { createNode } from 'cached-copy'
+      const node = await createNode({ dataDir: 'cached' })
+      console.log(JSON.stringify(await createNode({ dataDir: 'cached' }).catch(({ message }) => message)))
+      await node.close()`)
+  const saved = () => readdirSync(compiled).map((name) => statSync(join(compiled, name)).ino)
+  /** How many files of the cache a start writes again. */
+  const replacedByStart = async (): Promise<number> => {
+    const before = saved()
+    await start()
+    return saved().filter((file, n) => file !== before[n]).length
+  }
+  const message = (await start()) as string
+  expect(saved()).toHaveLength(3)
+  expect(await replacedByStart()).toBe(0)
+
+  const file = join(compiled, readdirSync(compiled)[0]!)
+  writeFileSync(file, readFileSync(file).fill(7, 50_000, 60_000))
+  expect(await replacedByStart()).toBe(1)
+
+  expect(message).toContain('in use')
+  for (const name of builtFiles().filter((each) => each.includes('-script-')))
+    writeFileSync(join(copy, 'dist', name), textOf(name).replaceAll(' in use', ' IN USE'))
+  expect(await start()).toContain('IN USE')
+
+  rmSync(compiled, { recursive: true })
+  writeFileSync(compiled, 'nothing can be written here')
+  await start()
 })
 
 test('the types of all exports are complete', async () => {

@@ -3,7 +3,7 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { readFileSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -17,6 +17,9 @@ import { spread } from '../harness/statistics.ts'
 const LEAST_MS = 1000
 /** By then, V8 has made its young generation small again. */
 const REST_MS = 15_000
+
+/** By then, peers have saved their compiled code. */
+const SAVED_MS = 3000
 
 const ACTORS = `import { Actor } from 'actor-mesh'
 export class Counter extends Actor {
@@ -32,7 +35,8 @@ console.log('is up')
 if (invite === undefined) process.exit()`
 const MESH = 'node_modules/actor-mesh/bin/mesh.mjs'
 
-type Cache = 'cold' | 'warm'
+/** Whether earlier starts have left their compiled code. */
+type Cache = 'first' | 'later'
 type Measured = { readonly value: number; readonly floor?: number }
 type Note = (name: string, unit: string, measured: Measured) => void
 
@@ -67,16 +71,22 @@ class Subject {
   readonly checkout: string
   readonly #bench: Bench
   readonly #app: string
+  readonly #temporary: string
+  /** The folders with compiled code of the package and of the checkout, each with a copy as earlier starts left it. */
+  readonly #compiled: ReadonlyMap<string, string>
 
   static async install(bench: Bench, checkout: string): Promise<Subject> {
     const subject = new Subject(bench, checkout)
     await install(subject.#app, checkout)
     writeFileSync(join(subject.#app, 'actors.mjs'), ACTORS)
     writeFileSync(join(subject.#app, 'app.mjs'), APP)
-    // These fill the compile cache.
-    await subject.#start(['app.mjs', bench.directory()], 'warm').ended
-    await subject.#start([MESH, 'status'], 'warm').ended
-    for (const mesh of subject.#demos.values()) await subject.#demo(mesh, 'warm')
+    // These fill the caches of compiled code.
+    for (const folder of subject.#compiled.keys()) rmSync(folder, { recursive: true, force: true })
+    await subject.#start(['app.mjs', bench.directory()], 'later').ended
+    await subject.#start([MESH, 'status'], 'later').ended
+    for (const mesh of subject.#demos.values()) await subject.#demo(mesh, 'later', SAVED_MS)
+    for (const [folder, copy] of subject.#compiled)
+      if (existsSync(folder)) cpSync(folder, copy, { recursive: true })
     return subject
   }
 
@@ -84,6 +94,9 @@ class Subject {
     this.checkout = checkout
     this.#bench = bench
     this.#app = bench.directory()
+    this.#temporary = bench.directory()
+    const roots = [join(this.#app, 'node_modules/actor-mesh'), checkout]
+    this.#compiled = new Map(roots.map((root) => [join(root, 'dist/compiled'), bench.directory()]))
   }
 
   get #demos(): ReadonlyMap<string, string> {
@@ -96,20 +109,20 @@ class Subject {
   async measure(note: Note): Promise<void> {
     const dataDir = this.#bench.directory()
     const meshNode = (directory: string) => [MESH, 'node', '--data-dir', directory, '--actors', 'actors.mjs']
-    const founder = this.#start(meshNode(dataDir), 'warm')
+    const founder = this.#start(meshNode(dataDir), 'later')
     await founder.says('is up')
-    const invited = await this.#start([MESH, 'invite', '--uses', '2', '--data-dir', dataDir], 'warm').says(
+    const invited = await this.#start([MESH, 'invite', '--uses', '2', '--data-dir', dataDir], 'later').says(
       'MESH_INVITE=',
     )
     const invite = /MESH_INVITE=(\S+)/.exec(invited)![1]
     const joiners = new Map([
-      ['mesh node, cold', this.#start(meshNode(this.#bench.directory()), 'cold', invite)],
-      ['an app, cold', this.#start(['app.mjs', this.#bench.directory()], 'cold', invite)],
+      ['mesh node, first', this.#start(meshNode(this.#bench.directory()), 'first', invite)],
+      ['an app, first', this.#start(['app.mjs', this.#bench.directory()], 'first', invite)],
     ])
     await Promise.all([...joiners.values()].map((peer) => peer.says('is up')))
-    const peers = new Map([['mesh node, warm, the founder', founder], ...joiners])
+    const peers = new Map([['mesh node, later, the founder', founder], ...joiners])
     const rested = sleep(REST_MS)
-    for (const cache of ['cold', 'warm'] as const) {
+    for (const cache of ['first', 'later'] as const) {
       const timed = async (name: string, args: () => readonly string[]) =>
         note(`${name}, ${cache}`, 'ms', await this.#processorMs(args, cache))
       await timed('import { Actor }', () => ['actors.mjs'])
@@ -120,7 +133,7 @@ class Subject {
       const kiB = /VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'latin1'))![1]
       note(`a peer of three at rest: ${name}`, 'MiB', { value: Number(kiB) / 1024 })
     }
-    for (const cache of ['cold', 'warm'] as const)
+    for (const cache of ['first', 'later'] as const)
       note(
         `mesh status, ${cache}`,
         'ms',
@@ -131,7 +144,7 @@ class Subject {
       await ended
     }
     for (const [where, mesh] of this.#demos)
-      for (const cache of ['cold', 'warm'] as const)
+      for (const cache of ['first', 'later'] as const)
         note(
           `wall time until the demo's peers are up, ${where}, ${cache}`,
           's',
@@ -149,28 +162,30 @@ class Subject {
     }
     let [ms, floorMs, runs] = [0, 0, 0]
     for (; ms < LEAST_MS; runs += 1) {
-      floorMs += await run(['-e', '0'], 'cold')
+      floorMs += await run(['-e', '0'], 'first')
       ms += await run(args(), cache)
     }
     return { value: ms / runs, floor: floorMs / runs }
   }
 
-  async #demo(mesh: string, cache: Cache): Promise<Measured> {
-    const since = performance.now()
+  async #demo(mesh: string, cache: Cache, forMs = 0): Promise<Measured> {
     const demo = this.#start([mesh, 'testnet'], cache)
+    const since = performance.now()
     await demo.says('creating 50 actors')
     const seconds = (performance.now() - since) / 1000
+    await sleep(forMs)
     demo.child.kill('SIGINT')
     await demo.ended
     return { value: seconds }
   }
 
-  /** Node.js has no compile cache unless a program asks for it, as `mesh` does. `cold` is then its very first start. */
+  /** The compile cache of Node.js, which `mesh` switches on, is in the temporary directory. */
   #start(args: readonly string[], cache: Cache, invite?: string) {
-    const env =
-      cache === 'warm'
-        ? { NODE_COMPILE_CACHE: join(this.#app, 'cache') }
-        : { NODE_COMPILE_CACHE: undefined, TMPDIR: this.#bench.directory() }
+    for (const [folder, copy] of this.#compiled)
+      if (cache === 'first') rmSync(folder, { recursive: true, force: true })
+      else cpSync(copy, folder, { recursive: true })
+    const TMPDIR = cache === 'first' ? this.#bench.directory() : this.#temporary
+    const env = { NODE_COMPILE_CACHE: undefined, TMPDIR }
     const child = spawn(process.execPath, args, {
       cwd: this.#app,
       env: { ...process.env, ...env, MESH_INVITE: invite },
