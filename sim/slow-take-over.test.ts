@@ -139,35 +139,45 @@ test('a host that cannot keep, with a good link to one keeper only, does not wri
   await on.whole()
 })
 
-// Loss is random. In about a quarter of all seeds, the lossy peer still causes one or two terms.
-test.each([3, 4])(
-  'candidate C9, seed %d: a lossy peer returns: the term stays, and journals keep their fast keepers',
-  async (seed) => {
-    const on = await stage(seed, 5)
-    const { mesh, head: lossy } = on
-    await replaceHead(on)
-    await mesh.clock.run(4000)
-    spread(on, 'xaabb', 150)
-    await mesh.clock.run(8000)
-    const { head } = on
-    const { term } = on.driver(head).pointer!
-    mesh.network.grey.set(lossy, 0.2)
-    on.start(lossy).catch(() => {}) // it may never be admitted
-    let writes = 0
-    on.oracle.onAcknowledged = ({ id }) => {
-      if (id === head) writes++
-    }
-    await mesh.clock.run(30_000)
-    expect(on.driver(head).pointer!.term).toBe(term)
-    // About 1,150 with a keeper nearby, and under 100 if every write waits for a distant one.
-    expect(writes).toBeGreaterThan(1000)
+/** Two pairs of peers are far apart, and a fifth returns with a fifth of its packets lost. Counts for 30 s. */
+async function lossyPeerReturns(seed: number): Promise<{ terms: number; writes: number }> {
+  const on = await stage(seed, 5)
+  const { mesh, head: lossy } = on
+  await replaceHead(on)
+  await mesh.clock.run(4000)
+  spread(on, 'xaabb', 150)
+  await mesh.clock.run(8000)
+  const { head } = on
+  const { term } = on.driver(head).pointer!
+  mesh.network.grey.set(lossy, 0.2)
+  on.start(lossy).catch(() => {}) // it may never be admitted
+  let writes = 0
+  on.oracle.onAcknowledged = ({ id }) => {
+    if (id === head) writes++
+  }
+  await mesh.clock.run(30_000)
+  const counted = { terms: on.driver(head).pointer!.term - term, writes }
 
-    mesh.network.grey.clear()
-    mesh.network.chaos = undefined
-    await mesh.until('five keepers again', () => on.driver(head).pointer!.keepers.length === 5)
-    on.sound()
-  },
-)
+  mesh.network.grey.clear()
+  mesh.network.chaos = undefined
+  await mesh.until('five keepers again', () => on.driver(head).pointer!.keepers.length === 5)
+  on.sound()
+  return counted
+}
+
+test('candidate C9: a lossy peer returns: terms are rare, and journals keep their fast keepers', async () => {
+  const seeds = 12
+  let allTerms = 0
+  for (let seed = 1; seed <= seeds; seed++) {
+    const { terms, writes } = await lossyPeerReturns(seed)
+    expect(terms, `seed ${seed}`).toBeLessThanOrEqual(3) // availability V5
+    // About 1,150 with a keeper nearby, and under 100 if every write waits for a distant one.
+    expect(writes, `seed ${seed}`).toBeGreaterThan(1000)
+    allTerms += terms
+  }
+  // Loss is random: about one seed in four has a term or two. Without any part of the rule, the mean is above two.
+  expect(allTerms / seeds).toBeLessThanOrEqual(1)
+})
 
 test('round trips of 1.4 s need longer time-outs', async () => {
   // As in docs/embedding.md.
