@@ -6,6 +6,8 @@
 //    since are reported beside it, once they are on disk. So the last remaining copy can speak for all of them.
 // K11 if a peer considers a writer dead or late without a proof, keepers that the writer still answers refuse the seal.
 //     It is not enough that they hear the writer, because a peer that hears nobody can still send.
+// K12 a seal does not name a journal's class. So the keeper records an unknown journal only if it seals it at once, and
+//     never acknowledges blocks under a class that it has guessed.
 // K9 (guarantees R3, R7) a keeper does not vote on a log that it may have forgotten, together with an acceptance. It
 //    has facts about a registry log before the log's term is chosen (candidate C3), so it never votes on an unknown
 //    one.
@@ -47,23 +49,25 @@ export class Promises {
       return env.send(from, { kind: 'unknown', log: message.log, store: message.store })
     const pointer = this.#pointers.current
     const logClass = message.registry ? 'registry' : 'replicated'
-    if (message.registry && !this.#logs.get(message.log)) return this.#refuse(from, message, message.order)
+    const known = this.#logs.get(message.log)
+    if (message.registry && !known) return this.#refuse(from, message, message.order)
     if (this.#logs.isForgotten(message.log, logClass, message.order, pointer))
       return env.send(from, { kind: 'unknown', log: message.log, store: message.store })
-    const log = this.#logs.open(message.log, logClass, message.order)
     if (
+      known &&
       message.registry &&
       pointer &&
       pointer.key !== message.log &&
-      (this.#isBefore(message.log, log, pointer.term) || this.#logs.isOutdated(log, pointer))
+      (this.#isBefore(message.log, known, pointer.term) || this.#logs.isOutdated(known, pointer))
     )
       return env.send(from, { kind: 'pointer', pointer })
-    if (log.facts.retired === true)
+    if (known?.facts.retired === true)
       return env.send(from, { kind: 'unknown', log: message.log, store: message.store })
     // K11. A journal may be silent for a long time, but the registry's writer sends something all the time.
-    const heardRecently = !message.registry || env.now - log.heardAt < env.settings.stickinessMs
-    if (message.force === 'none' && !log.sealing && heardRecently && this.#owner.reachesWriter(message.log))
+    const isSilent = known && message.registry && env.now - known.heardAt >= env.settings.stickinessMs
+    if (message.force === 'none' && !known?.sealing && !isSilent && this.#owner.reachesWriter(message.log))
       return env.send(from, { kind: 'busy', log: message.log, store: env.store, ballot: message.ballot })
+    const log = this.#logs.open(message.log, logClass, message.order) // K12
     const promised = log.facts.promised
     if (message.registry && promised && compareBallots(message.ballot, promised) < 0)
       return this.#nack(from, message, promised)
