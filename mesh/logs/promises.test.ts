@@ -99,6 +99,22 @@ class Process {
     this.bench.settle()
     return [during, this.bench.sent.map(({ message }) => message.kind)]
   }
+  /** A seal without a proof, and then a block, of a `synced` journal that this keeper has not heard of. */
+  sealBeforeFirstBlock() {
+    const about = { log: logKey('journal'), store: store('c'), order: 1 }
+    const block = { class: 'synced', from: 0, proofs: [new Uint8Array(1)], length: 1, commit: 0 } as const
+    this.#keeper.admitted()
+    this.#keeper.handle(peer('a'), {
+      kind: 'seal',
+      ...about,
+      ballot: ballot(1),
+      registry: false,
+      force: 'none',
+    })
+    const toSeal = this.#answer()
+    this.#keeper.handle(peer('b'), { kind: 'app', ...about, ...block })
+    return [toSeal, this.#answer()]
+  }
   #answer() {
     this.bench.settle()
     return this.bench.sent.splice(0)[0]?.message
@@ -126,6 +142,19 @@ describe('guarantees R3: a promise binds', () => {
     expect(keeper.seal(ballot(1, 'a'))).toMatchObject({ kind: 'sealed' })
     expect(keeper.accept(ballot(1, 'b'), 'x')).toMatchObject({ kind: 'nack' })
   })
+})
+
+test('K12 a synced journal is synced, even if a refused seal was the first message about it', () => {
+  const keeper = new Process()
+  expect(keeper.sealBeforeFirstBlock()).toMatchObject([
+    { kind: 'busy' },
+    { kind: 'ack', length: 1, synced: 1 },
+  ])
+  expect(keeper.bench.facts.get(logKey('journal'))).toMatchObject({ class: 'synced' })
+
+  const sealing = new Process()
+  sealing.reachesWriter = false
+  expect(sealing.sealBeforeFirstBlock()).toMatchObject([{ kind: 'sealed', length: 0 }, { kind: 'logSealed' }])
 })
 
 test('K11 a seal without a proof is refused while the writer answers, and given when it does not', () => {
