@@ -1,5 +1,5 @@
 // What a start costs with the package as users get it: from its tarball. `--beside <checkout>` measures another built
-// checkout in turn with this one.
+// checkout in turn with this one. So the programs here use only what the release 0.1.0 has, too.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -28,8 +28,8 @@ export class Counter extends Actor {
 }`
 const APP = `import { createNode } from 'actor-mesh'
 import { Counter } from './actors.mjs'
-const invite = process.env.MESH_INVITE
-const node = await createNode({ dataDir: process.argv[2], actors: { Counter }, invite })
+const [dataDir, invite] = process.argv.slice(2)
+const node = await createNode({ dataDir, actors: [Counter], invite })
 await node.actor(Counter, 'a').increment()
 console.log('is up')
 if (invite === undefined) process.exit()`
@@ -111,13 +111,18 @@ class Subject {
     const meshNode = (directory: string) => [MESH, 'node', '--data-dir', directory, '--actors', 'actors.mjs']
     const founder = this.#start(meshNode(dataDir), 'later')
     await founder.says('is up')
-    const invited = await this.#start([MESH, 'invite', '--uses', '2', '--data-dir', dataDir], 'later').says(
-      'MESH_INVITE=',
-    )
-    const invite = /MESH_INVITE=(\S+)/.exec(invited)![1]
+    const invite = async (): Promise<string> => {
+      const line = await this.#start([MESH, 'invite', '--json', '--data-dir', dataDir], 'later').says(
+        '"invite"',
+      )
+      return /"invite": ?"(.+?)"/.exec(line)![1]!
+    }
     const joiners = new Map([
-      ['mesh node, first', this.#start(meshNode(this.#bench.directory()), 'first', invite)],
-      ['an app, first', this.#start(['app.mjs', this.#bench.directory()], 'first', invite)],
+      [
+        'mesh node, first',
+        this.#start([...meshNode(this.#bench.directory()), '--invite', await invite()], 'first'),
+      ],
+      ['an app, first', this.#start(['app.mjs', this.#bench.directory(), await invite()], 'first')],
     ])
     await Promise.all([...joiners.values()].map((peer) => peer.says('is up')))
     const peers = new Map([['mesh node, later, the founder', founder], ...joiners])
@@ -180,15 +185,14 @@ class Subject {
   }
 
   /** The compile cache of Node.js, which `mesh` switches on, is in the temporary directory. */
-  #start(args: readonly string[], cache: Cache, invite?: string) {
+  #start(args: readonly string[], cache: Cache) {
     for (const [folder, copy] of this.#compiled)
       if (cache === 'first') rmSync(folder, { recursive: true, force: true })
       else cpSync(copy, folder, { recursive: true })
     const TMPDIR = cache === 'first' ? this.#bench.directory() : this.#temporary
-    const env = { NODE_COMPILE_CACHE: undefined, TMPDIR }
     const child = spawn(process.execPath, args, {
       cwd: this.#app,
-      env: { ...process.env, ...env, MESH_INVITE: invite },
+      env: { ...process.env, NODE_COMPILE_CACHE: undefined, TMPDIR },
       stdio: ['ignore', 'pipe', 'ignore'],
     })
     this.#bench.teardown(() => child.kill('SIGKILL'))
