@@ -6,6 +6,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends binutils busybo
 WORKDIR /app
 COPY package.json package-lock.json actor-mesh-*.tgz ./
 RUN npm ci --omit=dev && node_modules/.bin/mesh slim
+# A first start saves the package's compiled code. Containers cannot do that, and would compile it at every start.
+RUN node_modules/.bin/mesh init --data-dir /tmp/first-start
 
 # The image gets Node, the libraries that it and the addons load, and BusyBox for "sh", "cat" and "kubectl cp".
 WORKDIR /image
