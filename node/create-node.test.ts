@@ -16,6 +16,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Logger, pino } from 'pino'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
+import { JournalReader } from './actors/journal/journal-reader.ts'
 import type { MeshNode, NodeOptions } from './api/node.ts'
 import { Actor, type CreateOptions, createNode, MeshError } from './index.ts'
 import { decodeInvite } from './transport/index.ts'
@@ -202,6 +203,22 @@ function listening(): { readonly logger: Logger; readonly told: string[] } {
   const told: string[] = []
   return { logger: pino({ level: 'warn' }, { write: (line) => void told.push(JSON.parse(line).msg) }), told }
 }
+
+test('a peer that ends while it reads an actor back does not warn of its closed store', async () => {
+  const first = await start()
+  await first.actor(Counter, 'a').increment()
+  await first.close()
+  const blocks = Promise.withResolvers<never>()
+  const read = vi.spyOn(JournalReader.prototype, 'read').mockReturnValue(blocks.promise)
+  onTestFinished(() => read.mockRestore())
+  const { logger, told } = listening()
+  const again = await start({ dataDir: first.dataDir, logger })
+  await vi.waitFor(() => expect(read).toHaveBeenCalled(), 20_000)
+  await again.close()
+  blocks.reject(new Error('The store is closed'))
+  await new Promise(setImmediate)
+  expect(told).toEqual([])
+})
 
 test('nobody to join at that address: JOIN_FAILED, and no mesh is founded instead', async () => {
   const dataDir = tempDir()

@@ -164,8 +164,10 @@ export class ActivationLog {
         const problem = isError(error) ? error.message : String(error)
         waiting.report(problem) // H1
         // Logged even if nobody waits: an absent peer can return, but an unreadable record does not repair itself.
-        if (!(error instanceof SourceUnreachable) && problem !== last)
+        if (!(error instanceof SourceUnreachable) && problem !== last) {
+          check() // A peer that ends closes its store, which is no reason for a warning.
           services.warn(entry, 'reading back an actor failed; it waits', error)
+        }
         last = problem
       }
       await sleep(services.clock, backoff.next())
