@@ -2,6 +2,7 @@
 
 import { execFile } from 'node:child_process'
 import {
+  chownSync,
   cpSync,
   existsSync,
   mkdtempSync,
@@ -11,6 +12,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -157,7 +159,7 @@ test('a start uses the compiled code of an earlier one, unless that is damaged o
       const node = await createNode({ dataDir: 'cached' })
       console.log(JSON.stringify(await createNode({ dataDir: 'cached' }).catch(({ message }) => message)))
       await node.close()`)
-  const saved = () => readdirSync(compiled).map((name) => statSync(join(compiled, name)).ino)
+  const saved = () => readdirSync(compiled).map((name) => statSync(join(compiled, name)).mtimeMs)
   /** How many files of the cache a start writes again. */
   const replacedByStart = async (): Promise<number> => {
     const before = saved()
@@ -172,12 +174,25 @@ test('a start uses the compiled code of an earlier one, unless that is damaged o
   writeFileSync(file, readFileSync(file).fill(7, 50_000, 60_000))
   expect(await replacedByStart()).toBe(1)
 
+  const other = join(copy, 'other')
+  writeFileSync(other, 'stays')
+  rmSync(file)
+  symlinkSync(other, file)
+  expect(await replacedByStart()).toBe(1)
+  expect(readFileSync(other, 'utf8')).toBe('stays')
+
   expect(message).toContain('in use')
   for (const name of builtFiles().filter((each) => each.includes('-script-')))
     writeFileSync(join(copy, 'dist', name), textOf(name).replaceAll(' in use', ' IN USE'))
   expect(await start()).toContain('IN USE')
 
   rmSync(compiled, { recursive: true })
+  if (process.geteuid?.() === 0) {
+    chownSync(join(copy, 'dist'), 1000, 1000)
+    await start()
+    expect(existsSync(compiled), 'files that the owner of the package could not remove').toBe(false)
+    chownSync(join(copy, 'dist'), 0, 0)
+  }
   writeFileSync(compiled, 'nothing can be written here')
   await start()
 })

@@ -4,7 +4,16 @@
 //
 // It lies beside the code, so whoever can change it could change the code, too. Any failure only makes a start slower.
 
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  accessSync,
+  constants,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
 import { basename, dirname, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { runInThisContext, Script } from 'node:vm'
@@ -64,16 +73,20 @@ function read(path: string, checksum: number): Buffer | undefined {
   }
 }
 
+/** Others may find half a file, which fails its checksum. */
 function save({ script, path, checksum }: Compiled): void {
-  const draft = `${path}.${process.pid}`
+  const folder = dirname(path)
   try {
-    if (!existsSync(dirname(path))) mkdirSync(dirname(path))
-    writeFileSync(draft, '') // fails in a read-only package, before the work
+    // The owner could not remove the files of another user, so one start as root would break `npm ci`.
+    const owner = statSync(dirname(folder)).uid
+    if (owner !== (process.geteuid?.() ?? owner)) return
+    mkdirSync(folder, { recursive: true })
+    accessSync(folder, constants.W_OK) // fails in a read-only package, before the work
     const bytes = Buffer.concat([Buffer.alloc(CHECKSUM_BYTES), script.createCachedData()])
     bytes.writeUInt32BE(crc32(bytes.subarray(CHECKSUM_BYTES), checksum))
-    writeFileSync(draft, bytes)
-    renameSync(draft, path)
+    rmSync(path, { force: true }) // It may be a link.
+    writeFileSync(path, bytes, { flag: 'wx' })
   } catch {
-    if (existsSync(draft)) rmSync(draft, { force: true })
+    // The next start compiles the source again.
   }
 }
