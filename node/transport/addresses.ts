@@ -160,3 +160,6 @@ export const probeTargets = (addresses: readonly string[], linkHost: string | un
   }
   return [...targets.values()]
 }
+
+/** A server for IPv6 sees IPv4 addresses in this form. */
+export const unmapped = (host: string): string => host.replace(/^::ffff:(?=\d+\.)/, '')

@@ -23,6 +23,7 @@ import { NEGOTIATION_TIMEOUT_MS } from './limits.ts'
 import type { Dial } from './links/dialling.ts'
 import { inOnePiece } from './links/fewer-writes.ts'
 import type { Gate } from './links/gate.ts'
+import { noteLocalAddress } from './links/local-addresses.ts'
 import { calmYamux } from './links/muxer.ts'
 import { cheaperNoise } from './links/noise.ts'
 import { distrust } from './links/strangers.ts'
@@ -113,8 +114,10 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
 /** Unlike libp2p's connection gater, this also sees dials of addresses without a peer ID. */
 const distrusting = (upgrader: Upgrader): Upgrader =>
   Object.assign(Object.create(upgrader), {
-    upgradeInbound: (connection, options) => upgrader.upgradeInbound(distrust(connection), options),
-    upgradeOutbound: (connection, options) => upgrader.upgradeOutbound(distrust(connection), options),
+    upgradeInbound: (connection, options) =>
+      upgrader.upgradeInbound(distrust(noteLocalAddress(connection)), options),
+    upgradeOutbound: (connection, options) =>
+      upgrader.upgradeOutbound(distrust(noteLocalAddress(connection)), options),
   } satisfies Partial<Upgrader>)
 
 /** Puts the limits for strangers between TCP and libp2p. The server of a listener is not part of its interface. */

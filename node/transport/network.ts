@@ -45,6 +45,7 @@ import type { StreamEnd } from './links/framed-stream.ts'
 import { Gate } from './links/gate.ts'
 import type { Link } from './links/link.ts'
 import { LinkTable } from './links/link-table.ts'
+import { LocalAddresses } from './links/local-addresses.ts'
 import { Losses } from './links/losses.ts'
 import { type Attempt, Meeting } from './links/meeting.ts'
 import { probe } from './links/probe.ts'
@@ -112,6 +113,7 @@ export class LibP2pNetwork implements Network {
   readonly #meeting: Meeting
   readonly #warnings: WarningThrottle
   readonly #discovery: Discovery
+  readonly #localAddresses = new LocalAddresses()
   #seeds: Seeds | undefined
   /** The addresses that peers have announced. Kept for peers that are linked or wanted. */
   readonly #introduced = new Map<PeerId, readonly string[]>()
@@ -459,7 +461,11 @@ export class LibP2pNetwork implements Network {
     const now = performance.now()
     const stalledMs = now - this.#lastTick - TICK_MS
     this.#lastTick = now
-    for (const link of this.#links.all()) link.tick(now, stalledMs)
+    const hasLostAddress = this.#localAddresses.look()
+    for (const link of this.#links.all())
+      if (hasLostAddress(link.connection))
+        link.close({ kind: 'local', detail: 'this machine has lost its address' })
+      else link.tick(now, stalledMs)
     this.#gossip.tick()
     this.#discovery.tick(now)
   }

@@ -65,11 +65,11 @@ const SAYS: Readonly<Record<keyof Availability, (value: number) => string>> = {
   servedAgainMs: (ms) => `an actor did not answer who had a network again for ${seconds(ms)}`,
 }
 
-const boundsOf = ({ peers, links }: FaultRecord): Partial<Availability> => ({
+const boundsOf = ({ kind, peers, links }: FaultRecord): Partial<Availability> => ({
   falseLosses: 0,
   ...(peers.length === 0 && { othersMs: ANSWERED_MS }),
   ...(peers.length === 1 && { othersMs: UNTOUCHED_MS, hitMs: ANSWERED_MS }), // A2
-  ...(links.length > 0 && { servedAgainMs: SERVED_AGAIN_MS }),
+  ...((links.length > 0 || kind === 'isolate-host') && { servedAgainMs: SERVED_AGAIN_MS }),
 })
 
 export interface JudgedFault extends Availability {

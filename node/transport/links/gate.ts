@@ -10,6 +10,7 @@
 // T5 A socket that has not proven the secret after STRANGER_MS is closed, whatever it does.
 
 import type { Server, Socket } from 'node:net'
+import { unmapped } from '../addresses.ts'
 import {
   ADDRESS_BUDGET,
   ALL_STRANGERS_BUDGET,
@@ -80,9 +81,6 @@ interface Visitor {
 }
 
 const hasGreeted = ({ greeting }: Visitor): boolean => greeting.length > 0
-
-/** A server for IPv6 sees IPv4 addresses in this form. */
-const unmapped = (host: string): string => host.replace(/^::ffff:(?=\d+\.)/, '')
 
 export class Gate {
   readonly #init: GateInit

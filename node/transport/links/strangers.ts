@@ -12,7 +12,7 @@ import { PACKET_COST, STRANGER_BYTES, STRANGER_TURN_BYTES } from '../limits.ts'
 const SLICE_BYTES = STRANGER_TURN_BYTES / 4
 
 /** A connection of libp2p's TCP transport. These members are not part of its interface. */
-interface TcpConnection extends MultiaddrConnection {
+export interface TcpConnection extends MultiaddrConnection {
   readonly socket: Socket
   onData(data: Uint8Array): void
 }
