@@ -185,24 +185,27 @@ test('items, large results, creations and backups also work through other peers'
 })
 
 test('relays L4: a detour ends once the link works, however many calls are on their way', async () => {
-  const at = await meshOf(12)
-  const { host, caller } = await placed(at)
-  const { network, clock } = at.mesh
-  const relayedAt: number[] = []
-  network.traceService = (_from, _to, frame) => void (frame.to !== undefined && relayedAt.push(clock.now))
-  // The call is lost, so its second copy also goes through another peer.
-  network.chaos = (_from, _to, what) => (what === 'frame' ? { lost: true } : undefined)
-  const late = at.send(caller, 'a', 'size')
-  await clock.run(2500)
-  network.chaos = (_from, _to, what) => (what === 'frame' ? { heldMs: 10 } : undefined)
-  for (let client = 0; client < 20; client++) {
-    calls(at, [caller], ['a'])
-    await clock.run(5)
+  // In a single run, the link's regular ping can come in time by chance.
+  for (const seed of [12, 13, 14, 15]) {
+    const at = await meshOf(seed)
+    const { host, caller } = await placed(at)
+    const { network, clock } = at.mesh
+    const relayedAt: number[] = []
+    network.traceService = (_from, _to, frame) => void (frame.to !== undefined && relayedAt.push(clock.now))
+    // The call is lost, so its second copy also goes through another peer.
+    network.chaos = (_from, _to, what) => (what === 'frame' ? { lost: true } : undefined)
+    const late = at.send(caller, 'a', 'size')
+    await clock.run(2500)
+    network.chaos = (_from, _to, what) => (what === 'frame' ? { heldMs: 10 } : undefined)
+    for (let client = 0; client < 20; client++) {
+      calls(at, [caller], ['a'])
+      await clock.run(5)
+    }
+    await at.mesh.await(late)
+    await clock.run(2000)
+    expect(at.home('a')).toBe(host)
+    expect(relayedAt.at(-1)! - relayedAt[0]!, `seed ${seed}`).toBeLessThan(200)
   }
-  await at.mesh.await(late)
-  await clock.run(2000)
-  expect(at.home('a')).toBe(host)
-  expect(relayedAt.at(-1)! - relayedAt[0]!).toBeLessThan(200)
 })
 
 test('a lost call is repeated after three seconds, whatever wakes it meanwhile', async () => {
