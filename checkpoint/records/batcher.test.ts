@@ -57,6 +57,24 @@ class Source implements RecordSource {
   }
 }
 
+class FakeClock {
+  readonly timers = new Set<{ readonly at: number; readonly callback: () => void }>()
+  #now = 0
+  now = (): number => this.#now
+  wall = (): number => 0
+  setTimer(delayMs: number, callback: () => void): { cancel(): void } {
+    const timer = { at: this.#now + delayMs, callback }
+    this.timers.add(timer)
+    return { cancel: () => this.timers.delete(timer) }
+  }
+  async pass(ms: number): Promise<void> {
+    await settle()
+    this.#now += ms
+    for (const timer of this.timers) if (timer.at <= this.#now && this.timers.delete(timer)) timer.callback()
+    await settle()
+  }
+}
+
 const settle = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 const names = (block: Uint8Array): string[] =>
   readHeader(block).map(
@@ -64,11 +82,67 @@ const names = (block: Uint8Array): string[] =>
   )
 
 describe('batcher', () => {
-  const make = (journals: FakeJournal[], failed: unknown[] = []) =>
+  const make = (journals: FakeJournal[], failed: unknown[] = [], clock = new FakeClock()) =>
     new Batcher({
       journal: async () => journals.at(-1)!,
       failed: (cause) => failed.push(cause),
+      clock,
     })
+
+  /** A block with that many changes was acknowledged after `tripMs`, and one more change has waited for it. */
+  async function afterBlock(changes: number, tripMs: number, bytes = 10) {
+    const [journal, clock] = [new FakeJournal('J'), new FakeClock()]
+    const batcher = make([journal], [], clock)
+    const change = (count: number): void => {
+      for (let n = 0; n < count; n++) batcher.mark(new Source(`s${n}`).add(bytes))
+    }
+    change(changes)
+    await clock.pass(tripMs)
+    change(1)
+    journal.acknowledge()
+    await settle()
+    return { batcher, clock, change, sizes: () => journal.blocks.map((block) => names(block).length) }
+  }
+
+  test('B4: after a crowded block, the next one waits until most of its callers are back', async () => {
+    const { clock, change, sizes } = await afterBlock(20, 4)
+    change(14)
+    await clock.pass(1)
+    expect(sizes()).toEqual([20])
+    change(1)
+    await settle()
+    expect(sizes()).toEqual([20, 16])
+    expect(clock.timers.size).toBe(0)
+  })
+
+  test.each([
+    { tripMs: 4, delayMs: 4 },
+    { tripMs: 500, delayMs: 10 },
+  ])(
+    'B4: after a trip of $tripMs ms, callers that stay away cost $delayMs ms',
+    async ({ tripMs, delayMs }) => {
+      const { clock, sizes } = await afterBlock(20, tripMs)
+      await clock.pass(delayMs - 1)
+      expect(sizes()).toEqual([20])
+      await clock.pass(1)
+      expect(sizes()).toEqual([20, 1])
+    },
+  )
+
+  test.each([
+    { what: 'few changes', changes: 7, tripMs: 4, bytes: 10 },
+    { what: 'a trip that is shorter than any timer', changes: 20, tripMs: 0.5, bytes: 10 },
+    { what: 'many bytes', changes: 20, tripMs: 4, bytes: 10_000 },
+  ])('B4: nothing waits after a block with $what', async ({ changes, tripMs, bytes }) => {
+    const { sizes } = await afterBlock(changes, tripMs, bytes)
+    expect(sizes()).toEqual([changes, 1])
+  })
+
+  test('B4: a batcher that has stopped leaves no timer', async () => {
+    const { batcher, clock } = await afterBlock(20, 4)
+    batcher.stop()
+    expect(clock.timers.size).toBe(0)
+  })
 
   test('while a block is in flight the next one fills, with many actors', async () => {
     const journal = new FakeJournal('J')

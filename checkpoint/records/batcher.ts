@@ -8,6 +8,8 @@
 //     each other.
 //  B3 After a failed append nothing more is written: nobody knows what became of the blocks on their way, and later
 //     records depend on them.
+//  B4 After a crowded block, the next one waits a moment for the callers that were just answered. Otherwise callers
+//     would split into two groups that take turns, with twice as many blocks.
 
 import type { LogKey } from '../mesh-types.ts'
 import { cut, type EncodedRecord, encodeBlock, PART_BYTES, type RecordPart } from './records.ts'
@@ -36,12 +38,22 @@ export interface BatcherOptions {
   readonly failed: (cause: unknown) => void
   /** A block is closed beyond this size, which limits what a restore of one small actor has to fetch. */
   readonly blockBytes?: number
-  /** Wall-clock milliseconds, for histories. Default: 0, which means that the time is unknown. */
-  readonly wall?: () => number
+  readonly clock: {
+    now(): number
+    /** For histories. */
+    wall(): number
+    setTimer(delayMs: number, callback: () => void): { cancel(): void }
+  }
 }
 
 /** Blocks on their way at a time, if they are full anyway: two hide the trip. */
 const MOST_FULL_BLOCKS = 2
+/** A block with this many changes is crowded (B4). */
+const CROWD = 8
+/** The next block waits until this share of them has come again… */
+const AWAITED_SHARE = 0.75
+/** …for as long as the crowded block took, up to this time. */
+const MOST_DELAY_MS = 10
 
 interface Flushed {
   readonly source: RecordSource
@@ -66,9 +78,13 @@ export class Batcher {
   #forming = false
   #dead = false
   #backlog = 0
+  /** Changes since the last block was formed. */
+  #changes = 0
+  /** The next block waits until there are that many (B4). */
+  #delay: { readonly changes: number; readonly timer: { cancel(): void } } | undefined
 
   constructor(options: BatcherOptions) {
-    this.#options = { blockBytes: 256 * 1024, wall: () => 0, ...options }
+    this.#options = { blockBytes: 256 * 1024, ...options }
   }
 
   /** Bytes that are not acknowledged yet, for back-pressure. */
@@ -76,10 +92,11 @@ export class Batcher {
     return this.#backlog
   }
 
-  /** The source has something to write. Further calls have no effect until it is taken. */
+  /** The source has another change to write. */
   mark(source: RecordSource): void {
     if (this.#dead) return
     this.#dirty.add(source)
+    if (++this.#changes === this.#delay?.changes) this.#endDelay()
     this.#schedule()
   }
 
@@ -92,15 +109,31 @@ export class Batcher {
     this.#dead = true
     this.#dirty.clear()
     this.#rest = []
+    this.#endDelay()
   }
 
   #schedule(): void {
     const most = this.#rest.length > 0 ? MOST_FULL_BLOCKS : 1
     const full = this.#inFlight >= most && this.#current?.rolled !== true
-    if (this.#forming || this.#dead || full) return
+    if (this.#forming || this.#dead || full || this.#delay !== undefined) return
     if (this.#dirty.size === 0 && this.#rest.length === 0) return
     this.#forming = true
     void this.#form()
+  }
+
+  /** B4. A timer cannot wait for less than a millisecond. */
+  #awaitCallers(answered: number, tripMs: number): void {
+    if (answered < CROWD || tripMs < 1 || this.#delay !== undefined) return
+    const timer = this.#options.clock.setTimer(Math.min(tripMs, MOST_DELAY_MS), () => {
+      this.#endDelay()
+      this.#schedule()
+    })
+    this.#delay = { changes: this.#changes + Math.ceil(answered * AWAITED_SHARE), timer }
+  }
+
+  #endDelay(): void {
+    this.#delay?.timer.cancel()
+    this.#delay = undefined
   }
 
   async #form(): Promise<void> {
@@ -134,6 +167,9 @@ export class Batcher {
   }
 
   #send(journal: BlockLog): void {
+    const { clock, blockBytes } = this.#options
+    const changes = this.#changes
+    this.#changes = 0
     const pieces = this.#gather(journal)
     if (pieces.length === 0) return
     if (this.#current !== journal) {
@@ -146,8 +182,9 @@ export class Batcher {
     this.#backlog += bytes
     const block = encodeBlock(
       pieces.map((piece) => piece.part),
-      Math.round(this.#options.wall()),
+      Math.round(clock.wall()),
     )
+    const since = clock.now()
     journal.append(block).then(
       (index) => {
         if (this.#current === journal) {
@@ -155,6 +192,8 @@ export class Batcher {
           this.#backlog -= bytes
         }
         if (this.#dead) return
+        // A large block costs little more than its bytes.
+        if (bytes < blockBytes / 2) this.#awaitCallers(changes, clock.now() - since)
         for (const { done } of pieces) done?.source.acknowledged(done.sequence, journal.key, index)
         this.#schedule()
       },

@@ -97,7 +97,7 @@ export class JournalWriter {
       const batcher = new Batcher({
         journal: async () => this.#writtenOf(await this.current(wanted)),
         failed: this.#init.failed,
-        wall: () => this.#init.clock.wall(),
+        clock: this.#init.clock,
       })
       this.#batchers.push(batcher)
       side = {
