@@ -32,6 +32,8 @@ import { SharedRun } from './shared-run.ts'
 
 /** Blocks read at a time: enough to hide the waits for rocksdb's threads. */
 const READ_WINDOW = 256
+/** Before any block was read, only the mean size of the log's blocks is known. */
+const FIRST_WINDOW = 32
 /** Approximate limit of the memory for one window, estimated from the blocks read so far. */
 const READ_WINDOW_BYTES = 4 * 1024 * 1024
 /** Bytes given to hypercore at a time. It hashes them in one go, which blocks the event loop. */
@@ -305,7 +307,7 @@ export class OpenLog {
   }
 
   async *#stored(from: number, to: number): AsyncGenerator<[number, Buffer]> {
-    let window = 1
+    let window = windowFor(this.byteLength / Math.max(1, this.length), FIRST_WINDOW)
     for (let start = from; start < to; ) {
       const end = Math.min(to, start + window)
       const reader = this.core.core.state.storage.read()
@@ -317,18 +319,14 @@ export class OpenLog {
         bytes += stored.byteLength
         yield [start + i, stored]
       }
-      window = Math.max(
-        1,
-        Math.min(
-          READ_WINDOW,
-          Math.floor((READ_WINDOW_BYTES * (end - start)) / Math.max(1, bytes)),
-          4 * window,
-        ),
-      )
+      window = windowFor(bytes / (end - start), Math.min(READ_WINDOW, 4 * window))
       start = end
     }
   }
 }
+
+const windowFor = (blockBytes: number, most: number): number =>
+  Math.max(1, Math.min(most, Math.floor(READ_WINDOW_BYTES / Math.max(1, blockBytes))))
 
 /**
  * Saves two trips to the disk per append. hypercore would read the bitfield page of an appended block, which is known

@@ -418,6 +418,19 @@ describe('hypercore store: syncing', () => {
     await Promise.all([after.close(), store.close()])
   })
 
+  it('syncs by itself when half a megabyte has come, so that a seal need not wait for more', async () => {
+    const directory = await temporaryDirectory()
+    const walDisk = new WatchedDisk()
+    const store = await open(directory, { walDisk })
+    const log = await store.createLog()
+    const synced = new Promise<number>((resolve) => {
+      walDisk.onSynced = (_path, size) => resolve(size)
+    })
+    for (let i = 0; i < 12; i += 1) await store.append(log, randomBytes(50_000))
+    expect(await synced).toBeGreaterThan(512 * 1024)
+    await store.close()
+  })
+
   it('syncs the blocks before the facts that count them (S2)', async () => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()

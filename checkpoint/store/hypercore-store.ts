@@ -166,7 +166,7 @@ class HypercoreStore implements LogStore {
       if (!open?.writable) throw new NotWritableError(log) // S4
       while (this.#ahead.isFull) await this.#syncing.request()
       const proof = open.append(block)
-      await this.#ahead.write(log, open, [proof])
+      await this.#write(log, open, [proof])
       return { length: open.length, proof }
     })
   }
@@ -183,7 +183,7 @@ class HypercoreStore implements LogStore {
       const open = found ?? (await this.#adopt(log, run))
       while (this.#ahead.isFull) await this.#syncing.request()
       open.ingest(run)
-      await this.#ahead.write(
+      await this.#write(
         log,
         open,
         proofs.filter((_, i) => decoded[i]!.index >= held),
@@ -281,6 +281,11 @@ class HypercoreStore implements LogStore {
     await this.#journal.close()
     await this.#logs.close()
     if (!this.#failure) await writePlace(this.#directory, this.#journal.table.storeId, true)
+  }
+
+  #write(log: LogKey, open: OpenLog, proofs: readonly Uint8Array[]): Promise<void> {
+    if (this.#ahead.isSyncDue) this.#syncing.request().catch(() => {}) // the next operation reports it (S3)
+    return this.#ahead.write(log, open, proofs)
   }
 
   async #persistPending(): Promise<void> {

@@ -19,6 +19,8 @@ const MAX_AHEAD_BYTES = 16 * 1024 * 1024
  * for hypercore, and would fill the file.
  */
 const LARGE_BYTES = 128 * 1024
+/** A seal or a command of the registry waits for all unsynced bytes. These take about 2 ms. */
+const MOST_UNSYNCED_BYTES = 512 * 1024
 /** Blocks that arrive within this time go into hypercore together. A longer time saves little more. */
 const SETTLE_AFTER_MS = 100
 
@@ -60,6 +62,11 @@ export class WriteAhead {
   /** True if nothing may be written before a sync. Callers check it in the turn in which they write. */
   get isFull(): boolean {
     return this.#isPrepared || this.#file.size >= this.#maxBytes
+  }
+
+  /** True if a sync should begin, although nobody waits for one. */
+  get isSyncDue(): boolean {
+    return this.#file.unsyncedBytes >= MOST_UNSYNCED_BYTES
   }
 
   /** Resolves when the blocks that the log has just taken may be acknowledged (write-ahead-file A1). */
