@@ -73,9 +73,7 @@ export function hasRoom(
 /** Number of preferred labels that the peer does not have. */
 export function unmet({ placement }: Occupant, { labels }: HostCandidate): number {
   const { preferLabels = {}, spread } = placement ?? {}
-  const missed = Object.entries(preferLabels).filter(
-    (label) => !hasLabels(labels, Object.fromEntries([label])),
-  )
+  const missed = Object.keys(preferLabels).filter((label) => labels[label] !== preferLabels[label])
   // A peer without the label belongs to none of the values over which the actors are spread.
   const isNowhere = spread !== undefined && spread !== 'peer' && !Object.hasOwn(labels, spread)
   return missed.length + Number(isNowhere)

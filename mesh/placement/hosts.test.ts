@@ -56,14 +56,14 @@ test('labels: all of them, with their values', () => {
   expect(choose([host('a')], [], actor('x', { labels: { constructor: 'yes' } }))).toBeUndefined()
 })
 
-test('a holder of the journal wins until it is half as busy again as the mean and a few more', () => {
+test('a holder of the journal wins until it is twice as busy as the mean and a few more', () => {
   const mesh = (busy: number) => [
     host('a', { actors: busy }),
     host('b', { actors: 10 }),
     host('c', { actors: 10 }),
   ]
-  expect(choose(mesh(20), ['a'])).toBe('a') // mean 13.3: up to 24
-  expect(choose(mesh(60), ['a'])).not.toBe('a') // mean 26.7: up to 44
+  expect(choose(mesh(50), ['a'])).toBe('a') // mean 23.3: up to 50
+  expect(choose(mesh(60), ['a'])).not.toBe('a') // mean 26.7: up to 57
   expect(choose(mesh(20), ['a', 'b'])).toBe('b')
   expect(choose(mesh(20), ['gone'])).not.toBe('a')
 })
@@ -102,7 +102,7 @@ test('any batch with holders: the busiest stays within the holders’ margin', (
         )
         const mean = after.reduce((sum, n) => sum + n, 0) / after.length
         candidates.forEach((c, i) => {
-          expect(after[i]).toBeLessThanOrEqual(Math.max(c.occupancy.load, 1.5 * mean + 5))
+          expect(after[i]).toBeLessThanOrEqual(Math.max(c.occupancy.load, 2 * mean + 5))
         })
       },
     ),

@@ -13,12 +13,16 @@ import { rendezvousScore } from './hash.ts'
 import type { Occupancy, Occupant } from './occupancy.ts'
 
 /**
- * A peer with the actor's journal starts it without a transfer, and a peer with the oldest class starts it without a
- * migration. So these may be busier than the mean, by this factor and a few more actors, so that the rule also works in
- * a nearly empty mesh.
+ * A peer with the oldest class starts an actor without a migration. So it may be busier than the mean, by this factor and
+ * a few more actors, so that the rule also works in a nearly empty mesh.
  */
-const HOLDER_FACTOR = 1.5
-const HOLDER_EXTRA = 4
+const OLDEST_FACTOR = 1.5
+/**
+ * The same for a peer with the actor's journal. Callers wait for such actors, and they wait much longer where the journal
+ * has to be fetched first. The balancer evens the load out afterwards.
+ */
+const HOLDER_FACTOR = 2
+const EXTRA_ACTORS = 4
 
 /** A candidate, and its actors after all planned moves. */
 export interface Place {
@@ -35,24 +39,16 @@ function smallest<Item>(items: readonly Item[], measure: (item: Item) => number)
 
 /** The least busy place; rendezvous hashing decides among equals, so that equal peers share the actors. */
 function leastBusy(key: ActorKey, places: readonly Place[]): Place | undefined {
-  let best: Place | undefined
-  let bestScore = 0
-  for (const place of places) {
-    const load = place.occupancy.load
-    if (best !== undefined && load > best.occupancy.load) continue
-    const score = rendezvousScore(key, place.candidate.boot)
-    if (best === undefined || load < best.occupancy.load || score > bestScore) {
-      best = place
-      bestScore = score
-    }
-  }
-  return best
+  const least = smallest(places, ({ occupancy }) => occupancy.load)
+  return least.length < 2
+    ? least[0]
+    : smallest(least, ({ candidate }) => -rendezvousScore(key, candidate.boot))[0]
 }
 
 /** How busy a preferred place may be. */
-export function busiestPreferred(places: readonly Place[]): number {
+export function busiestPreferred(places: readonly Place[], factor = OLDEST_FACTOR): number {
   const mean = places.reduce((sum, place) => sum + place.occupancy.load, 0) / Math.max(1, places.length)
-  return HOLDER_FACTOR * mean + HOLDER_EXTRA
+  return factor * mean + EXTRA_ACTORS
 }
 
 function withOldestClass(type: string, able: readonly Place[]): readonly Place[] {
@@ -65,7 +61,7 @@ function withOldestClass(type: string, able: readonly Place[]): readonly Place[]
 
 function nearest(key: ActorKey, able: readonly Place[], prefer: ReadonlySet<PeerId>): Place | undefined {
   if (prefer.size > 0) {
-    const limit = busiestPreferred(able)
+    const limit = busiestPreferred(able, HOLDER_FACTOR)
     const holder = leastBusy(
       key,
       able.filter((place) => prefer.has(place.candidate.peer) && place.occupancy.load <= limit),
