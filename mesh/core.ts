@@ -86,7 +86,10 @@ export class MeshCore {
     this.#env = env
     this.#parts = parts
     this.#keeper = new LogKeeper(env, pointers, logs, {
-      promised: (log, ballot) => this.#leadership.rivalled(log, ballot),
+      promised: (log, ballot) => {
+        if (follower.state?.journals.has(log)) env.emit({ type: 'sealed', journal: log })
+        this.#leadership.rivalled(log, ballot)
+      },
       reachesWriter: (log) => {
         const writer = follower.writerOf(log)
         if (writer === undefined) return false

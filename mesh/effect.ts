@@ -94,6 +94,8 @@ export type Effect =
   /** Everything issued under `old` is void, and its open tokens get no answer. */
   | { readonly type: 'fenced'; readonly old: BootId; readonly boot: BootId }
   | { readonly type: 'rolled'; readonly from: LogKey; readonly to: LogKey }
+  /** This store has sealed a journal, because the head recovers its writer. */
+  | { readonly type: 'sealed'; readonly journal: LogKey }
   /** The head suggests to move an actor of this boot, unless the actor is busy. */
   | { readonly type: 'suggested'; readonly move: MoveCommand }
   | { readonly type: 'event'; readonly event: MeshEvent }

@@ -26,6 +26,8 @@ export interface NetworkListener {
   disconnected(peer: PeerId, boot: BootId, refused: boolean): void
   message(from: PeerId, boot: BootId, message: MeshMessage): void
   service(from: PeerId, boot: BootId, frame: ServiceFrame): void
+  /** A frame that `sendService` took has certainly reached nobody, and never will. Other frames may be lost without this. */
+  unsent?(frame: ServiceFrame): void
   gossip(from: PeerId, facts: readonly Fact[]): void
   /** For people: wrong secret, other mesh, incompatible version, failed connections. Safety never depends on it. */
   warning(code: string, text: string): void

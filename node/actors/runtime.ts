@@ -42,6 +42,7 @@ import { Ending } from './ending.ts'
 import type { Executor, OpenExecutor, WatchRun } from './execute/executor.ts'
 import type { LocalExecutorInit } from './execute/local-executor.ts'
 import { watchStrayErrors } from './execute/stray-errors.ts'
+import { headStart } from './host/head-start.ts'
 import { type Home, makeHome } from './host/home.ts'
 import { Inspection } from './inspection.ts'
 import { BlockCache } from './journal/block-cache.ts'
@@ -225,7 +226,7 @@ export class Runtime {
       executor: init.harness?.executor,
     })
     this.#home = this.#makeHome()
-    this.#follow()
+    this.#follow(store)
   }
 
   /** Names of the types that can run here, for the peer's description. */
@@ -439,13 +440,18 @@ export class Runtime {
     }
   }
 
-  #follow(): void {
+  #follow(store: LogStore): void {
     this.#mesh.onRegistry(() => {
       if (this.#closed) return
       this.#indexes.keepOnly((journal) => this.#mesh.registry?.journals.has(journal) === true)
       this.#home.host.registryChanged()
       this.#client.registryChanged()
       this.#daemons.registryChanged()
+    })
+    this.#mesh.onSealed((journal) => {
+      if (this.#closed) return
+      const parts = { mesh: this.#mesh, store, indexes: this.#indexes, types: this.#types }
+      headStart({ ...parts, journals: this.#home.journals }, journal).catch(() => {}) // the starts will report it
     })
     this.#mesh.onSuggestedMove((actor) => this.#home.host.mayMove(actor))
     this.#mesh.onWay((peer, way) => this.#client.wayChanged(peer, way))

@@ -1,16 +1,17 @@
 // Frames of calls, which travel beside the protocol: over the link to a peer or, without one, through another peer
 // (docs/adr/0010-a-lost-link-is-bridged-by-one-hop.md).
 
+import { isBytes } from '../../checkpoint/realms.ts'
 import { type BootId, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { CallRelays } from '../../mesh/relays.ts'
 import type { Network, ServiceFrame } from '../ports.ts'
-import type { Pack, ServiceListener } from './mesh-handle.ts'
+import type { Packing, ServiceListener } from './mesh-handle.ts'
 import { frameForOld, frameFromOld, type LinkedFeatures } from './older-peers.ts'
 
 export class CallFrames {
   readonly #network: () => Network | undefined
   readonly #relays: () => CallRelays | undefined
-  readonly #services = new Map<string, { readonly listener: ServiceListener; readonly pack?: Pack }>()
+  readonly #services = new Map<string, { readonly listener: ServiceListener; readonly packing?: Packing }>()
   readonly #linked: LinkedFeatures
   #sent = 0
 
@@ -29,14 +30,14 @@ export class CallFrames {
     return this.#sent
   }
 
-  on(service: string, listener: ServiceListener, pack?: Pack): void {
-    this.#services.set(service, { listener, ...(pack && { pack }) })
+  on(service: string, listener: ServiceListener, packing?: Packing): void {
+    this.#services.set(service, { listener, ...(packing && { packing }) })
   }
 
   send(to: PeerId, { service, body }: ServiceFrame, isLate: boolean): boolean {
     this.#sent++
     if (this.#linked.isOld(to)) return this.#put(to, { service, body })
-    const frame = { service, body: this.#services.get(service)?.pack?.(body) ?? body }
+    const frame = { service, body: this.#services.get(service)?.packing?.pack(body) ?? body }
     const relay = this.#relays()?.to(to)
     if (relay !== undefined && !this.#linked.isOld(relay)) return this.#put(relay, { ...frame, to })
     const around = isLate ? this.#relays()?.around(to) : undefined
@@ -48,6 +49,11 @@ export class CallFrames {
   #put(to: PeerId, frame: ServiceFrame): boolean {
     const readable = this.#linked.isOld(to) ? frameForOld(frame) : frame
     return readable !== undefined && this.#network()?.sendService(to, readable) === true
+  }
+
+  /** A frame that was only passed on here says nothing about this peer's own. */
+  unsent({ service, body, from }: ServiceFrame): void {
+    if (isBytes(body) && from === undefined) this.#services.get(service)?.packing?.unsent(body)
   }
 
   queued(to: PeerId): number {

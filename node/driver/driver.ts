@@ -25,7 +25,7 @@ import {
   Fenced,
   type MeshHandle,
   type OpenJournal,
-  type Pack,
+  type Packing,
   type ServiceListener,
   type Way,
 } from './mesh-handle.ts'
@@ -91,6 +91,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly #fencedListeners: ((old: BootId, boot: BootId) => void)[] = []
   readonly #rolledListeners: ((from: LogKey, to: LogKey) => void)[] = []
   #mayMove: (actor: ActorKey) => boolean = () => true
+  #sealed: (journal: LogKey) => void = () => {}
   #left: ((clean: boolean) => void) | undefined
   #sent = 0
   #received = 0
@@ -272,14 +273,17 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   queued(to: PeerId): number {
     return this.#frames.queued(to)
   }
-  onService(service: string, listener: ServiceListener, pack?: Pack): void {
-    this.#frames.on(service, listener, pack)
+  onService(service: string, listener: ServiceListener, packing?: Packing): void {
+    this.#frames.on(service, listener, packing)
   }
   onRegistry(listener: (state: RegistryState) => void): void {
     this.#registryListeners.push(listener)
   }
   onSuggestedMove(mayMove: (actor: ActorKey) => boolean): void {
     this.#mayMove = mayMove
+  }
+  onSealed(listener: (journal: LogKey) => void): void {
+    this.#sealed = listener
   }
   onWay(listener: (peer: PeerId, way: Way) => void): void {
     this.#wayListeners.push(listener)
@@ -315,6 +319,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     if (this.#stopped || !isHeard(this.registry, from, false)) return // access X4
     if (frame.from === undefined || isHeard(this.registry, peerOfBoot(frame.from), true))
       this.#frames.received(from, boot, frame)
+  }
+  unsent(frame: ServiceFrame): void {
+    this.#frames.unsent(frame)
   }
   warning(code: string, text: string): void {
     this.#options.onEvent({ kind: 'warning', code, text })
@@ -425,6 +432,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         return this.#pending.resolve(effect.token, undefined)
       case 'rolled':
         return this.#rolled(effect.from, effect.to)
+      case 'sealed':
+        return this.#sealed(effect.journal)
       case 'fenced':
         return this.#fenced(effect.old, effect.boot)
       case 'suggested':

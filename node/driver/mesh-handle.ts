@@ -11,7 +11,14 @@ import type { ServiceFrame } from '../ports.ts'
 export type Way = 'link' | 'none' | 'detour'
 
 export type ServiceListener = (from: PeerId, boot: BootId, body: unknown) => void
-export type Pack = (body: unknown) => Uint8Array | undefined
+
+/** For a service with many frames. */
+export interface Packing {
+  /** Turns frequent bodies into bytes, which is also how the listener gets them. Returns undefined for other bodies. */
+  readonly pack: (body: unknown) => Uint8Array | undefined
+  /** Gets packed bodies of this peer back that have certainly reached nobody. */
+  readonly unsent: (body: Uint8Array) => void
+}
 
 /** One open journal of this boot. */
 export interface OpenJournal {
@@ -75,11 +82,7 @@ export interface MeshHandle {
    */
   sendService(to: PeerId, frame: ServiceFrame, isLate?: boolean): boolean
   queued(to: PeerId): number
-  /**
-   * `pack` turns frequent bodies into bytes, which is also how the listener gets them. It returns undefined for other
-   * bodies.
-   */
-  onService(service: string, listener: ServiceListener, pack?: Pack): void
+  onService(service: string, listener: ServiceListener, packing?: Packing): void
   onRegistry(listener: (state: RegistryState) => void): void
   /** Asked before an actor of this host is moved only because it fits better elsewhere. By default, every actor may move. */
   onSuggestedMove(mayMove: (actor: ActorKey) => boolean): void
@@ -89,6 +92,8 @@ export interface MeshHandle {
   onFenced(listener: (old: BootId, boot: BootId) => void): void
   /** A journal was rolled: actors whose newest record is in `from` should be copied into `to` in the background. */
   onRolled(listener: (from: LogKey, to: LogKey) => void): void
+  /** This store has sealed a journal, because the head recovers its writer. It may be reported again. */
+  onSealed(listener: (journal: LogKey) => void): void
 }
 
 /** This boot may not write any more. Nobody knows whether appends that were on their way survive. */

@@ -210,6 +210,25 @@ describe('a lost peer', () => {
     await until(() => a.isLinked(again), [a, again])
     expect(a.of('connected').length).toBe(2)
   })
+
+  it('never gets the frames that come back as unsent', async () => {
+    const [a, b] = [await peers.start(), await peers.start()]
+    await a.network.connectTo(b.addresses)
+    await until(() => b.isLinked(a))
+    const numbers = (heard: readonly { readonly frame: { readonly body: unknown } }[]): number[] =>
+      heard.map(({ frame }) => Buffer.from(frame.body as Uint8Array).readUInt32BE())
+    for (let n = 0; n < 5000; n++) {
+      const body = Buffer.alloc(2000)
+      body.writeUInt32BE(n)
+      a.network.sendService(b.id, { service: 'bulk', body })
+    }
+    await until(() => b.of('service').length > 0)
+    a.network.relink(b.id, b.boot)
+    await until(() => a.of('disconnected').length > 0 && b.of('disconnected').length > 0, [a])
+    const unsent = numbers(a.of('unsent'))
+    expect(unsent.at(-1)).toBe(4999)
+    expect(unsent[0]).toBeGreaterThan(Math.max(...numbers(b.of('service'))))
+  })
 })
 
 it('20 peers on one address link all to all, and gossip reaches everybody', async () => {

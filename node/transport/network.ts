@@ -414,6 +414,7 @@ export class LibP2pNetwork implements Network {
     const abandoned = replacedBy?.connection !== link.connection
     if (abandoned) this.#gossip.dismiss(link.connection)
     this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, end }, 'link closed')
+    for (const frame of link.unsent()) this.#notify((to) => to.unsent?.(frame))
     this.#notify((to) => to.disconnected(link.peer, link.boot, false))
     // Without its link, the rest of the connection is useless, and a new one is certainly complete.
     if (abandoned) abort(link.connection)

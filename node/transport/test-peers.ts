@@ -15,6 +15,7 @@ export type Heard =
   | { readonly kind: 'disconnected'; readonly peer: PeerId; readonly boot: BootId; readonly refused: boolean }
   | { readonly kind: 'message'; readonly from: PeerId; readonly message: MeshMessage }
   | { readonly kind: 'service'; readonly from: PeerId; readonly frame: ServiceFrame }
+  | { readonly kind: 'unsent'; readonly frame: ServiceFrame }
   | { readonly kind: 'gossip'; readonly from: PeerId; readonly facts: readonly Fact[] }
   | { readonly kind: 'warning'; readonly code: string; readonly text: string }
 
@@ -80,6 +81,7 @@ export class Peers {
         disconnected: (peer, of, refused) => heard.push({ kind: 'disconnected', peer, boot: of, refused }),
         message: (from, _boot, message) => heard.push({ kind: 'message', from, message }),
         service: (from, _boot, frame) => heard.push({ kind: 'service', from, frame }),
+        unsent: (frame) => heard.push({ kind: 'unsent', frame }),
         gossip: (from, facts) => heard.push({ kind: 'gossip', from, facts }),
         warning: (code, text) => heard.push({ kind: 'warning', code, text }),
       },

@@ -120,6 +120,7 @@ export class World {
     }
     network.onDelivery = (_from, to) => this.#spring('message', to)
     network.chaos = () => this.#fate()
+    network.isUnsent = () => network.delivered % 2 === 0
   }
 
   get live(): SimPeer[] {

@@ -89,6 +89,8 @@ export class SimNetwork {
   fate: ((from: PeerId, to: PeerId, message: MeshMessage) => number | 'lost') | undefined
   /** Returns a random fate for anything that is sent. */
   chaos: ((from: PeerId, to: PeerId, what: Sent) => Fate | undefined) | undefined
+  /** Called for a frame that is lost with its stream. True: it was still in its sender's queue, which reports that. */
+  isUnsent: (() => boolean) | undefined
   /** Called for every message before its receiver gets it. */
   onDelivery: ((from: PeerId, to: PeerId, message: MeshMessage) => void) | undefined
   /** The last stream of a dead process, by link. Data that is on its way there still arrives before the stream closes. */
@@ -122,7 +124,14 @@ export class SimNetwork {
       sendService: (to, frame) => {
         this.traceService?.(peer, to, frame)
         const read = this.#written(frame, (bytes) => decode(bytes) as ServiceFrame)
-        return this.#send(peer, to, 'frame', (at, boot) => at.service(peer, boot, read()))
+        return this.#send(
+          peer,
+          to,
+          'frame',
+          (at, boot) => at.service(peer, boot, read()),
+          0,
+          () => endpoint.schedule(() => endpoint.listener.unsent?.(frame)),
+        )
       },
       publish: (facts) => this.#publish(peer, facts),
       want: (peers) => {
@@ -258,6 +267,7 @@ export class SimNetwork {
     what: Sent,
     deliver: (listener: NetworkListener, boot: BootId) => void,
     lateMs = 0,
+    unsent?: () => void,
   ): boolean {
     const link = this.#link(from, to)
     const stream = this.#streams.get(link.pair)
@@ -273,7 +283,7 @@ export class SimNetwork {
     const arrive = () => {
       const receiver = this.#endpoints.get(to)
       const open = this.#streams.get(link.pair) === stream || this.#lastWords.get(link.name) === stream
-      if (!receiver || !open) return
+      if (!receiver || !open) return fate?.againMs === undefined && this.isUnsent?.() ? unsent?.() : undefined
       if (this.#cut.get(link.name) === 'noticed') return
       if (!link.stalled && this.#isLost(link, to)) this.#stall(link, to)
       if (link.stalled) return void link.stalled.held.push(arrive)

@@ -36,6 +36,8 @@ const MAX_LARGE = 1000
 /** Receives the answers to the frames of an attempt. */
 export interface Listener {
   hear(token: string, answer: Answer): void
+  /** One frame of the attempt has certainly reached nobody. */
+  unsent?(token: string): void
 }
 
 export class Exchange {
@@ -51,7 +53,10 @@ export class Exchange {
     this.#mesh = mesh
     this.#requestIds = new RequestIds(mesh.boot)
     this.#server = server
-    mesh.onService(CALL_SERVICE, (from, _boot, body) => this.#receive(from, body), pack)
+    mesh.onService(CALL_SERVICE, (from, _boot, body) => this.#receive(from, body), {
+      pack,
+      unsent: (body) => this.#unsent(body),
+    })
   }
 
   token(): string {
@@ -108,6 +113,11 @@ export class Exchange {
 
   #hear(token: string, answer: Answer): void {
     this.#waiting.get(token)?.hear(token, answer)
+  }
+
+  #unsent(body: Uint8Array): void {
+    const frame = readBody(body)
+    if (frame?.t === 'call') this.#waiting.get(frame.token)?.unsent?.(frame.token)
   }
 
   #receive(from: PeerId, body: unknown): void {

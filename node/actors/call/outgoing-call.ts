@@ -15,6 +15,8 @@
 //     while thousands of changes arrive.
 //  C7 A call that was sent before waits for its turn before it is sent again (repeats.ts). So does a new call to an
 //     actor whose earlier calls wait there.
+//  C8 An attempt does not count if its only frame never left this peer. The call then uses up no retry, and is no
+//     suspect for the loss of that host.
 
 import { type ActorKey, type BootId, type CallerId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { nextLife } from '../../../mesh/registry/life-numbers.ts'
@@ -86,6 +88,8 @@ interface Sent {
   /** When the frame was last put on a stream. -∞: it must be sent now. */
   at: number
   delivered: boolean
+  /** Its frames that may have left this peer. */
+  frames: number
 }
 
 /** A place in the queue of calls that are sent again. */
@@ -337,11 +341,21 @@ export class OutgoingCall implements Waiting, Listener {
     const isLate = !isNew && Number.isFinite(this.#sent?.at)
     if (isNew || this.#sent === undefined) {
       const token = exchange.token()
-      this.#sent = { boot: home, epoch, incarnation, token, before: this.#sent, at: now, delivered: false }
+      this.#sent = {
+        boot: home,
+        epoch,
+        incarnation,
+        token,
+        before: this.#sent,
+        at: now,
+        delivered: false,
+        frames: 0,
+      }
       exchange.listen(token, this)
     }
     const sent = this.#sent
     sent.at = now
+    sent.frames++
     const frame: CallFrame = {
       t: 'call',
       token: sent.token,
@@ -394,6 +408,15 @@ export class OutgoingCall implements Waiting, Listener {
       this.#answer = answer
       this.look()
     }
+  }
+
+  /** C8 */
+  unsent(token: string): void {
+    const sent = this.#sent
+    if (sent?.token !== token || sent.frames !== 1 || !sent.delivered) return
+    sent.frames = 0
+    sent.delivered = false
+    this.#attempts--
   }
 
   async #take(answer: Answer): Promise<void> {

@@ -7,8 +7,8 @@ import type { Clock } from '../../ports.ts'
 import { Pace } from '../../timing.ts'
 
 const PER_TURN = 100
-/** For calls that their host does not have: those of 2,000 actors a second. */
-const MISSING_PAUSE_MS = 50
+/** For calls that their host does not have: those of 4,000 actors a second. */
+const MISSING_PAUSE_MS = 25
 /** For calls that are only late, and nearly always there: 100 a second. */
 const LATE_PAUSE_MS = 1000
 

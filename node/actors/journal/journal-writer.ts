@@ -115,7 +115,11 @@ export class JournalWriter {
 
   /** The acknowledged length of a journal that this boot has open; undefined for any other journal. */
   acknowledged(journal: LogKey): number | undefined {
-    return this.#stopped ? undefined : this.#written.get(journal)?.acknowledged
+    if (this.#stopped) return undefined
+    const { boot, registry } = this.#init.mesh
+    const entry = registry?.journals.get(journal)
+    const isOwn = entry?.boot === boot && entry.status.kind === 'open'
+    return this.#written.get(journal)?.acknowledged ?? (isOwn ? 0 : undefined)
   }
 
   /** Always returns the same object for a journal, because the batcher compares them. */

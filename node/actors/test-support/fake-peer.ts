@@ -95,6 +95,7 @@ export class FakePeer implements MeshHandle {
     this.#onFenced.push(listener)
   }
   onSuggestedMove(): void {}
+  onSealed(): void {}
   onRolled(listener: (from: LogKey, to: LogKey) => void): void {
     this.#onRolled.push(listener)
   }

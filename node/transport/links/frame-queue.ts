@@ -38,6 +38,12 @@ export class FrameQueue {
     }
   }
 
+  /** Frames of one chunk, of which no byte was taken. Leaves out the first chunk, which may end a longer frame. */
+  untouched(lane: Lane): readonly Uint8Array[] {
+    const chunks = this.#lanes[lane] as Chunk[]
+    return chunks.filter(({ isLast }, at) => isLast && chunks[at - 1]?.isLast).map(({ bytes }) => bytes)
+  }
+
   /** The next bytes to send: about `maxBytes`, but at least one chunk. Undefined when nothing waits. */
   take(maxBytes: number): Uint8Array | undefined {
     const large = this.#large

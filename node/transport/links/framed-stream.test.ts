@@ -1,7 +1,7 @@
 import type { Stream } from '@libp2p/interface'
 import { expect, test } from 'vitest'
 import { ChunkReader, Lane } from '../chunks.ts'
-import { EARLY_FRAMES, EARLY_WRITES } from '../limits.ts'
+import { CHUNK_BYTES, EARLY_FRAMES, EARLY_WRITES } from '../limits.ts'
 import { FramedStream } from './framed-stream.ts'
 
 /** A stream that accepts everything. With `isFull`, it first has to be drained. */
@@ -33,7 +33,7 @@ function opened() {
   const send = (from: number, to: number): void => {
     for (const n of numbers(from, to)) framed.send(Lane.service, Uint8Array.of(n))
   }
-  return { stream, send }
+  return { stream, framed, send }
 }
 
 test('frames of one turn of the event loop leave in one write at its end', async () => {
@@ -74,4 +74,19 @@ test('many frames wait if the stream is full', async () => {
   stream.dispatchEvent(new Event('drain'))
   await turn()
   expect(stream.writes).toEqual([numbers(0, EARLY_FRAMES + 1)])
+})
+
+test('whole small frames that are left in the queue are unsent, once the stream has ended', async () => {
+  const { stream, framed, send } = opened()
+  send(0, 2)
+  await turn()
+  stream.isFull = true
+  framed.send(Lane.service, new Uint8Array(CHUNK_BYTES + 1).fill(100))
+  send(2, 4)
+  framed.send(Lane.service, Uint8Array.of(101), Uint8Array.of(102))
+  send(4, 5)
+  await turn()
+  expect(framed.unsent(Lane.service)).toEqual([])
+  framed.close({ kind: 'remote', detail: 'gone' })
+  expect(framed.unsent(Lane.service).map(([first]) => first)).toEqual([2, 3, 4])
 })

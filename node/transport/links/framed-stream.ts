@@ -106,6 +106,11 @@ export class FramedStream {
     return true
   }
 
+  /** Small frames that will never leave, because the stream has ended. Some of them may be missing. */
+  unsent(lane: Lane): readonly Uint8Array[] {
+    return this.#end === undefined ? [] : this.#queue.untouched(lane)
+  }
+
   /** Waits until everything queued was handed to the connection, or the stream ended. */
   async flush(timeoutMs: number): Promise<void> {
     const until = performance.now() + timeoutMs

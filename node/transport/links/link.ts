@@ -93,6 +93,11 @@ export class Link {
     return this.stream.queued < MAX_QUEUED_RELAYED_BYTES && this.stream.send(Lane.relayed, ...pieces)
   }
 
+  /** Packed frames that had not left when the link ended. */
+  unsent(): readonly ServiceFrame[] {
+    return this.stream.unsent(Lane.service).flatMap((bytes) => readBytesFrame(bytes) ?? [])
+  }
+
   /** True if the other end of this stream answers in time. */
   async verify(timeoutMs: number): Promise<boolean> {
     if (this.stream.end !== undefined) return false
