@@ -2,6 +2,7 @@
 
 import { describe, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { RESTORE_SERVICE, RESTORED_SERVICE } from '../node/actors/messages/journal-frames.ts'
 import type { MeshError } from '../node/api/errors.ts'
 import { meshOf } from './actor-stage.ts'
 
@@ -55,23 +56,44 @@ describe('outgoing-call C8: a call is on its way to a host that is lost', () => 
   })
 })
 
-test('a keeper that seals a journal reads it, and opens its own, before it has any of the actors', async () => {
+test('a keeper that seals a journal reads it before it has any of the actors', async () => {
   const { at, host } = await withActor()
   const { key: journal, boot } = at.journals('a').at(-1)!
   const keepers = at.keepers('a').filter((peer) => peer !== host)
   const reads = keepers.map((peer) => vi.spyOn(at.mesh.peers.get(peer)!.store, 'read'))
-  const hasJournal = (peer: PeerId): boolean =>
-    [...at.registry().journals.values()].some((each) => each.boot === at.boot(peer))
-  const bystanders = at.others(host, ...keepers).filter((peer) => !hasJournal(peer))
   at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'sealed' ? 'lost' : 0)
   at.mesh.kill(host)
-  await at.mesh.until('the keepers have journals', () => keepers.every(hasJournal))
+  await at.mesh.clock.run(500)
   expect(at.entry('a')!.home).toBe(boot)
   for (const { mock } of reads) expect(mock.calls.map(([log]) => log)).toContain(journal)
-  expect(bystanders.map(hasJournal)).toEqual([false])
-  const open = [...at.registry().journals.values()].filter((each) => each.boot !== boot)
-  const newest = open.toSorted((a, b) => b.order - a.order)[0]!
-  expect(newest.keepers.map(({ peer }) => peer)).not.toContain(host)
   at.mesh.network.fate = undefined
   expect(await at.tokens(keepers[0]!, 'a')).toEqual(['first'])
+})
+
+test('only the new home opens a journal: an empty one would hold up the recovery of its own peer', async () => {
+  const { at, host } = await withActor()
+  const writers = (): string[] => [...at.registry().journals.values()].map(({ boot }) => boot)
+  const before = writers()
+  at.mesh.kill(host)
+  await at.mesh.clock.run(10_000)
+  expect(writers().filter((boot) => boot !== at.entry('a')!.home && !before.includes(boot))).toEqual([])
+})
+
+test('a new home reports its journal as empty while the state is on its way', async () => {
+  const { at, host } = await withActor()
+  const keepers = at.keepers('a').filter((peer) => peer !== host)
+  for (const peer of keepers)
+    vi.spyOn(at.mesh.peers.get(peer)!.store, 'read').mockReturnValue(new Promise(() => {}))
+  const boot = at.boot(host)
+  at.mesh.kill(host)
+  await at.recovered(boot)
+  await at.mesh.until('it has a journal', () => at.journals('a').length > 0)
+  await at.mesh.clock.run(100)
+  const { driver } = at.mesh.peers.get(at.others(at.home('a'))[0]!)!
+  const answers: unknown[] = []
+  driver.onService(RESTORED_SERVICE, (_from, _boot, body) => answers.push(body))
+  const body = { q: 'length', id: '1', journal: at.journals('a')[0]!.key }
+  driver.sendService(at.home('a'), { service: RESTORE_SERVICE, body })
+  await at.mesh.clock.run(100)
+  expect(answers).toEqual([{ a: 'length', id: '1', length: 0 }])
 })

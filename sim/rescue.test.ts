@@ -390,15 +390,13 @@ describe('mesh recover', () => {
         message.kind === 'app' && from === host && to === short ? 'lost' : 0
       await on.call(host, 'a', 'add', 'after')
       on.mesh.kill(short)
-      // It returns, and is recovered from its own disk and the only other copy. Both are lost before they have journals.
-      on.mesh.network.fate = (_from, _to, message) =>
-        message.kind === 'cmd' && message.issued.command.kind === 'open' ? 'lost' : 0
+      on.mesh.network.fate = undefined
+      // It returns, and is recovered from its own disk and the only other copy. Both are then lost.
       on.mesh.kill(host)
       on.onRestore = () => false
       await on.mesh.start(host)
       await on.recovered(boot)
       for (const id of [host, whole]) on.mesh.kill(id)
-      on.mesh.network.fate = undefined
       await on.mesh.start(short)
       await on.mesh.clock.run(15_000)
       on.onRestore = () => true

@@ -418,15 +418,15 @@ describe('hypercore store: syncing', () => {
     await Promise.all([after.close(), store.close()])
   })
 
-  it('syncs by itself when half a megabyte has come, so that a seal need not wait for more', async () => {
+  it.each([50_000, 200_000])('syncs by itself after half a megabyte in blocks of %i bytes', async (size) => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()
     const store = await open(directory, { walDisk })
     const log = await store.createLog()
     const synced = new Promise<number>((resolve) => {
-      walDisk.onSynced = (_path, size) => resolve(size)
+      walDisk.onSynced = (_path, bytes) => resolve(bytes)
     })
-    for (let i = 0; i < 12; i += 1) await store.append(log, randomBytes(50_000))
+    for (let sum = 0; sum < 512 * 1024 + size; sum += size) await store.append(log, randomBytes(size))
     expect(await synced).toBeGreaterThan(512 * 1024)
     await store.close()
   })

@@ -56,10 +56,6 @@ export class WriteAheadFile {
     return this.#size
   }
 
-  get unsyncedBytes(): number {
-    return this.#size - this.#synced
-  }
-
   /** Writes blocks of a log, or, without any, that the log is dropped. The operating system has them when this returns. */
   write(log: LogKey, proofs: readonly Uint8Array[]): void {
     const key = Buffer.from(log, 'hex')

@@ -40,6 +40,8 @@ export class WriteAhead {
   #isPrepared = false
   /** hypercore has unsynced blocks that are not in the file. */
   #isWalBehind = false
+  /** Blocks that have come since the last sync began. */
+  #unsyncedBytes = 0
   #lastWalSync: Promise<void> = Promise.resolve()
 
   private constructor(file: WriteAheadFile, wal: WalSync, maxBytes: number) {
@@ -66,12 +68,13 @@ export class WriteAhead {
 
   /** True if a sync should begin, although nobody waits for one. */
   get isSyncDue(): boolean {
-    return this.#file.unsyncedBytes >= MOST_UNSYNCED_BYTES
+    return this.#unsyncedBytes >= MOST_UNSYNCED_BYTES
   }
 
   /** Resolves when the blocks that the log has just taken may be acknowledged (write-ahead-file A1). */
   async write(log: LogKey, open: OpenLog, proofs: readonly Uint8Array[]): Promise<void> {
     const bytes = proofs.reduce((sum, { byteLength }) => sum + byteLength, 0)
+    this.#unsyncedBytes += bytes
     if (bytes >= LARGE_BYTES && !this.#droppedInFile.has(log)) {
       await open.settle()
       this.#isWalBehind = true
@@ -102,6 +105,7 @@ export class WriteAhead {
 
   /** Resolves when all earlier writes survive a power failure. One call at a time. */
   async sync(): Promise<void> {
+    this.#unsyncedBytes = 0
     if (this.isFull) return this.#beginAnew()
     if (this.#isWalBehind) {
       this.#isWalBehind = false

@@ -451,7 +451,7 @@ export class Runtime {
     this.#mesh.onSealed((journal) => {
       if (this.#closed) return
       const parts = { mesh: this.#mesh, store, indexes: this.#indexes, types: this.#types }
-      headStart({ ...parts, journals: this.#home.journals }, journal).catch(() => {}) // the starts will report it
+      headStart(parts, journal).catch(() => {}) // the starts will report it
     })
     this.#mesh.onSuggestedMove((actor) => this.#home.host.mayMove(actor))
     this.#mesh.onWay((peer, way) => this.#client.wayChanged(peer, way))

@@ -415,6 +415,7 @@ export class OutgoingCall implements Waiting, Listener {
     const sent = this.#sent
     if (sent?.token !== token || sent.frames !== 1 || !sent.delivered) return
     sent.frames = 0
+    sent.at = Number.NEGATIVE_INFINITY // so the next frame is not late, and has no copy that takes a detour
     sent.delivered = false
     this.#attempts--
   }

@@ -1,25 +1,26 @@
 // A peer that has sealed the journal of a lost host will probably get some of its actors (placement/hosts.ts). While the
-// head commits that, the peer does what each of their starts would wait for. Nothing depends on this work.
+// head commits that, the peer reads what their starts would wait for. Nothing depends on this work.
+//
+// It does not open a journal of its own yet. If no actor came, the recovery of this peer would need the keepers of that
+// empty journal all the same.
 
 import type { JournalIndexes } from '../../../checkpoint/records/journal-index.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { sameClass } from '../../../mesh/registry/class.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
-import type { JournalWriter } from '../journal/journal-writer.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 
 export interface HeadStartParts {
   readonly mesh: MeshHandle
   readonly store: LogStore
   readonly indexes: JournalIndexes
-  readonly journals: JournalWriter
   readonly types: ActorTypes
 }
 
-/** Opens this peer's own journal, and reads the sealed one back as far as the actors need it. */
+/** Reads the sealed journal back as far as its actors need it. */
 export async function headStart(parts: HeadStartParts, sealed: LogKey): Promise<void> {
-  const { mesh, store, indexes, journals, types } = parts
+  const { mesh, store, indexes, types } = parts
   const { registry } = mesh
   const journal = registry?.journals.get(sealed)
   const self = registry?.peers.get(mesh.self)
@@ -28,8 +29,6 @@ export async function headStart(parts: HeadStartParts, sealed: LogKey): Promise<
     ({ key, home, options }) =>
       home === journal.boot && sameClass(options.class, journal.class) && types.find(typeOfActor(key)),
   )
-  if (actors.length === 0) return
-  journals.prepare(journal.class)
   const length = await store.length(sealed)
   for (const { key: actor, incarnation, epoch } of actors) {
     // The recovery may end the journal at another length, and the index serves one at a time.
