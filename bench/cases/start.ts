@@ -31,7 +31,8 @@ import { Counter } from './actors.mjs'
 const [dataDir, invite] = process.argv.slice(2)
 const node = await createNode({ dataDir, actors: [Counter], invite })
 await node.actor(Counter, 'a').increment()
-console.log('is up')
+const { user, system } = process.cpuUsage()
+console.log('is up after ' + (user + system))
 if (invite === undefined) process.exit()`
 const MESH = 'node_modules/actor-mesh/bin/mesh.mjs'
 
@@ -131,7 +132,9 @@ class Subject {
       const timed = async (name: string, args: () => readonly string[]) =>
         note(`${name}, ${cache}`, 'ms', await this.#processorMs(args, cache))
       await timed('import { Actor }', () => ['actors.mjs'])
-      await timed('createNode and a first call', () => ['app.mjs', this.#bench.directory()])
+      const app = () => ['app.mjs', this.#bench.directory()]
+      await timed('createNode and a first call', app)
+      note(`the same until its answer, ${cache}`, 'ms', await this.#processorMs(app, cache, 'is up after'))
     }
     await rested
     for (const [name, { child }] of peers) {
@@ -157,18 +160,20 @@ class Subject {
         )
   }
 
-  /** Runs the program in turn with `node -e 0`. */
-  async #processorMs(args: () => readonly string[], cache: Cache): Promise<Measured> {
-    const run = async (args: readonly string[], cache: Cache): Promise<number> => {
+  /** Runs the program in turn with `node -e 0`. With `until`, it says this text and its microseconds, and the rest does not count. */
+  async #processorMs(args: () => readonly string[], cache: Cache, until?: string): Promise<Measured> {
+    const run = async (args: readonly string[], cache: Cache, until?: string): Promise<number> => {
       const before = endedChildrenUs()
-      const [code] = await this.#start(args, cache).ended
+      const { says, ended } = this.#start(args, cache)
+      const said = until && (await says(until)).slice(until.length)
+      const [code] = await ended
       if (code !== 0) throw new Error(`node ${args.join(' ')} exited with ${code}`)
-      return (endedChildrenUs() - before) / 1000
+      return (said ? Number(said) : endedChildrenUs() - before) / 1000
     }
     let [ms, floorMs, runs] = [0, 0, 0]
     for (; ms < LEAST_MS; runs += 1) {
       floorMs += await run(['-e', '0'], 'first')
-      ms += await run(args(), cache)
+      ms += await run(args(), cache, until)
     }
     return { value: ms / runs, floor: floorMs / runs }
   }
