@@ -4,7 +4,7 @@ import type { Connection } from '@libp2p/interface'
 import { expect, it, onTestFinished, vi } from 'vitest'
 import { parseAddress } from './addresses.ts'
 import { Gossip } from './gossip.ts'
-import { createIdentity } from './identity.ts'
+import { createIdentity, type Identity } from './identity.ts'
 import { startLibp2p } from './libp2p-node.ts'
 import { GOSSIP_PATIENT_TICKS } from './limits.ts'
 import { Gate } from './links/gate.ts'
@@ -12,7 +12,7 @@ import { trust } from './links/strangers.ts'
 import { deriveKeys } from './secret.ts'
 import { secretOf } from './test-peers.ts'
 
-async function start() {
+async function start(identity?: Identity) {
   const heard = new Set<string>()
   const gossip = new Gossip({
     keys: deriveKeys(secretOf('a')),
@@ -20,7 +20,7 @@ async function start() {
     debug: () => {},
   })
   const { node } = await startLibp2p({
-    identity: await createIdentity(),
+    identity: identity ?? (await createIdentity()),
     listen: [parseAddress('127.0.0.1:0')],
     gossip,
     gate: new Gate({ isAllowed: () => true, warn: () => {} }),
@@ -50,6 +50,15 @@ async function pair() {
   await exchange('first')
   return { gossip, other, first, connect, exchange }
 }
+
+it('nothing is signed while no link is open', async () => {
+  const identity = await createIdentity()
+  const sign = vi.spyOn(identity, 'sign')
+  const { gossip, node } = await start(identity)
+  gossip.publish(Buffer.from('to nobody'))
+  await node.stop()
+  expect(sign).not.toHaveBeenCalled()
+})
 
 it('G5 gossip moves to a new connection, and stays there when the old one ends', async () => {
   const { gossip, other, first, connect, exchange } = await pair()

@@ -94,7 +94,8 @@ export class Gossip {
 
   publish(bytes: Uint8Array): void {
     const pubsub = this.#pubsub
-    if (pubsub === undefined || bytes.length > MAX_GOSSIP_BYTES) return
+    // Without a link, nobody would get what is signed here.
+    if (pubsub === undefined || this.#open.size === 0 || bytes.length > MAX_GOSSIP_BYTES) return
     pubsub
       .publish(this.#keys.topic, Buffer.concat([mac(this.#keys.gossip, this.#self, bytes), bytes]))
       .catch((error: unknown) => this.#init.debug('gossip was not published', error))
