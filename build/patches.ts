@@ -4,46 +4,73 @@
 import { sep } from 'node:path'
 import type { Plugin } from 'rolldown'
 
-/** By file, what to remove, or to replace with the text. */
-const PATCHES: Readonly<Record<string, readonly [RegExp, string?]>> = {
-  // libsodium and Node.js do the work of this WebAssembly and JavaScript (node/transport/links/noise.ts).
-  '@libp2p/noise/dist/src/crypto/index.js': [/^(import .*'@chainsafe\/as-|const (ctx|asImpl) =).*/gm],
-  '@libp2p/noise/dist/src/crypto/js.js': [/^import .*'@noble\/.*/gm],
-  // Identities are Ed25519 keys, which Node.js draws. None comes from a seed.
-  '@libp2p/crypto/dist/src/keys/ed25519/index.js': [/^import .*'@noble\/curves\/.*/gm],
-  '@libp2p/crypto/dist/src/keys/index.js': [/^import .*\/(rsa|ecdsa|secp256k1)\/.*/gm],
-  // Tables of 256 characters for an encoding that nothing uses.
-  'multiformats/dist/src/basics.js': [/, \.\.\.base256emoji|^import \* as base256emoji.*/gm],
-  // gossipsub gets no register for metrics.
-  '@libp2p/gossipsub/dist/src/gossipsub.js': [/(?<=^import .*)getMetrics, /gm],
-  // Any order will do for these lists in memory, and the first `localeCompare` sets up a collator.
-  '@libp2p/peer-store/dist/src/utils/dedupe-addresses.js': byCodeUnits(),
-  '@libp2p/peer-store/dist/src/utils/to-peer-pb.js': byCodeUnits(),
-  // Blocks travel in our messages, not in hypercore's own streams.
-  'hypercore/index.js': [/^const NoiseSecretStream = .*/gm],
-}
+/** A file in node_modules, what to remove from it, and a text to put there. */
+type Patch = readonly [file: string, pattern: RegExp, text?: string]
 
-function byCodeUnits(): readonly [RegExp, string] {
-  return [/return (\S+)\.localeCompare\((\S+)\);/g, 'return $1 < $2 ? -1 : Number($1 > $2);']
-}
+const LOCALE_COMPARE = /return (\S+)\.localeCompare\((\S+)\);/g
+const BY_CODE_UNITS = 'return $1 < $2 ? -1 : Number($1 > $2);'
+const UNUSED_SODIUM =
+  /^exports\.(?!crypto_(?:generichash|sign|box|scalarmult |stream_xor |aead_chacha)|randombytes_buf |sodium_free )(\w+) = (?:async )?function .*?^\}$/gms
+const MIGRATION = 'hypercore-storage/migrations/0/index.js'
+
+const PATCHES: readonly Patch[] = [
+  // libsodium and Node.js do the work of this WebAssembly and JavaScript (node/transport/links/noise.ts).
+  ['@libp2p/noise/dist/src/crypto/index.js', /^(import .*'@chainsafe\/as-|const (ctx|asImpl) =).*/gm],
+  ['@libp2p/noise/dist/src/crypto/js.js', /^import .*'@noble\/.*/gm],
+  // Identities are Ed25519 keys, which Node.js draws. None comes from a seed.
+  ['@libp2p/crypto/dist/src/keys/ed25519/index.js', /^import .*'@noble\/curves\/.*/gm],
+  ['@libp2p/crypto/dist/src/keys/index.js', /^import .*\/(rsa|ecdsa|secp256k1)\/.*/gm],
+  // Tables of 256 characters for an encoding that nothing uses.
+  ['multiformats/dist/src/basics.js', /, \.\.\.base256emoji|^import \* as base256emoji.*/gm],
+  // gossipsub gets no register for metrics.
+  ['@libp2p/gossipsub/dist/src/gossipsub.js', /(?<=^import .*)getMetrics, /gm],
+  // Any order will do for these lists in memory, and the first `localeCompare` sets up a collator.
+  ['@libp2p/peer-store/dist/src/utils/dedupe-addresses.js', LOCALE_COMPARE, BY_CODE_UNITS],
+  ['@libp2p/peer-store/dist/src/utils/to-peer-pb.js', LOCALE_COMPARE, BY_CODE_UNITS],
+  // Each protobuf message has a second decoder, for streams.
+  ...['gossipsub/dist/src/message/rpc', 'peer-store/dist/src/pb/peer'].map(
+    (file): Patch => [`@libp2p/${file}.js`, /^( +\}), function\* \(reader, .*?^\1\);$/gms, '$1);'],
+  ),
+  // The locks of the peer store are not shared with other threads and processes.
+  ['mortice/dist/src/mortice.js', /^import impl .*/gm, 'const impl = () => new EventTarget();'],
+  // libp2p's connection monitor, redialler and dialler are not used (node/transport/libp2p-node.ts).
+  ['libp2p/dist/src/libp2p.js', /^import \{ ConnectionMonitor .*/gm],
+  ['libp2p/dist/src/connection-manager/reconnect-queue.js', /^import pRetry .*/gm],
+  ['libp2p/dist/src/connection-manager/resolvers/dnsaddr.js', /^import .*'@multiformats\/dns'.*/gm],
+  // Only the service identify would read a peer's own protocols from the peer store.
+  ['libp2p/dist/src/registrar.js', /^ +await this\.components\.peerStore\.(merge|patch)\(.*?\);$/gms],
+  // Blocks travel in our messages, not in hypercore's own streams.
+  ['hypercore/index.js', /^const (NoiseSecretStream|Protomux) = .*/gm],
+  ['hypercore/lib/replicator.js', /^class Peer \{.*?^\}$|^ {2}static Peer = [^\n]*/gms],
+  // No store is in the format of hypercore 10. What remains of its migration begins a new store.
+  [
+    MIGRATION,
+    /^const m = .*|^ {2}const stream = new CoreListStream.*|(?<=^module\.exports = \{ store), core/gm,
+  ],
+  [MIGRATION, /^class CoreListStream .*?(?=^module\.exports)/gms],
+  [MIGRATION, /^ {2}for await \(const data of stream\).*?^ {2}\}$/gms],
+  // Most functions of libsodium are never called. The others need node:assert only if an argument is wrong.
+  ['sodium-native/index.js', UNUSED_SODIUM, 'exports.$1 = undefined'],
+  ['sodium-native/index.js', /require\('assert'\)/g, '(holds, text) => holds || $&(holds, text)'],
+]
 
 /** Fails the build if a patch does not fit a new version of its package. */
 export function patches(): Plugin {
-  const unused = new Set(Object.keys(PATCHES))
+  const unused = new Set(PATCHES)
   return {
     name: 'patches',
     transform: {
       filter: { id: /node_modules/ },
       handler(code, id) {
         const file = id.replaceAll(sep, '/').split('/node_modules/').at(-1)!
-        const [pattern, text = ''] = PATCHES[file] ?? []
-        if (pattern === undefined || code.search(pattern) === -1) return null
-        unused.delete(file)
-        return code.replace(pattern, text)
+        const fitting = PATCHES.filter(([name, pattern]) => name === file && code.search(pattern) !== -1)
+        for (const patch of fitting) unused.delete(patch)
+        if (fitting.length === 0) return null
+        return fitting.reduce((rest, [, pattern, text = '']) => rest.replace(pattern, text), code)
       },
     },
     buildEnd(error) {
-      if (!error && unused.size > 0) this.error(`build/patches.ts does not fit ${[...unused].join(', ')}`)
+      if (!error && unused.size > 0) this.error(`build/patches.ts does not fit ${[...unused].join('\n')}`)
     },
   }
 }

@@ -17,8 +17,8 @@ export const realClock: Clock = {
 export const realPause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 export const realRandom: Random = {
-  // The global is loaded at its first use. node:crypto would be loaded with every module of actors.
-  id: () => crypto.getRandomValues(Buffer.alloc(16)).toString('hex'),
+  // An import of node:crypto would load it with every module of actors, and the global `crypto` loads all of Web Crypto.
+  id: () => process.getBuiltinModule('node:crypto').randomBytes(16).toString('hex'),
   number: () => Math.random(),
 }
 

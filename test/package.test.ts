@@ -150,6 +150,51 @@ test('a node does not keep its own `connect` of node:net, which would get around
   expect(filesOfNode().filter((file) => keeps.test(textOf(file)))).toEqual([])
 })
 
+test('a node calls no function of libsodium that the build has left out', () => {
+  const code = filesOfNode().map(textOf).join('')
+  const leftOut = [...code.matchAll(/^\texports\.(\w+) = void 0;$/gm)].map(([, name]) => name!)
+  const called = [...code.matchAll(/sodium\w*\.(\w+)\(/g)].map(([, name]) => name!)
+  expect(leftOut).toContain('crypto_pwhash')
+  expect(called).toEqual(expect.arrayContaining(['crypto_scalarmult', 'crypto_sign_detached']))
+  expect(called.filter((name) => leftOut.includes(name))).toEqual([])
+})
+
+test('a node loads no module of Node.js that only unused parts of its libraries need', async () => {
+  const loaded = await printedBy(`import { createNode } from 'actor-mesh'
+    const node = await createNode({ dataDir: 'few-modules' })
+    console.log(JSON.stringify(process.moduleLoadList.map((line) => line.split(' ').at(-1))))
+    await node.close()`)
+  expect(loaded).toContain('net')
+  for (const name of ['assert', 'internal/crypto/webcrypto']) expect(loaded).not.toContain(name)
+})
+
+test('the scripts are ASCII, because they are read as Latin-1', () => {
+  const scripts = builtFiles().filter((name) => name.includes('-script-'))
+  expect(scripts.map((name) => /\P{ASCII}/u.test(textOf(name)))).toEqual([false, false, false])
+})
+
+test('the founder of a testnet saves its compiled code at once for the others, and more of it later', async () => {
+  rmSync(join(installed, 'dist/compiled'), { recursive: true, force: true })
+  const printed = await printedBy(`import { readdirSync, statSync } from 'node:fs'
+    import { createTestnet } from 'actor-mesh/testnet'
+    const folder = 'node_modules/actor-mesh/dist/compiled/'
+    const sizes = () => readdirSync(folder).map((name) => statSync(folder + name, { throwIfNoEntry: false })?.size ?? 0)
+    const bytes = () => sizes().reduce((sum, size) => sum + size, 0)
+    let files, atOnce
+    const peer = (index) => {
+      if (index === 1) [files, atOnce] = [sizes().length, bytes()]
+      return {}
+    }
+    const net = await createTestnet(2, { peer })
+    try {
+      await net.waitUntil('more code is saved', () => bytes() > atOnce)
+      console.log(files)
+    } finally {
+      await net.end()
+    }`)
+  expect(printed).toBe(3)
+})
+
 test('a start uses the compiled code of an earlier one, unless that is damaged or of another source', async () => {
   const copy = join(app, 'node_modules/cached-copy')
   const compiled = join(copy, 'dist/compiled')

@@ -8,6 +8,7 @@ import { importActors } from '../node/actors-module.ts'
 import type { MeshNode, NodeEvents } from '../node/api/node.ts'
 import { errorToWire } from '../node/control/wire.ts'
 import { createNode } from '../node/create-node.ts'
+import { shareCompiledCode } from '../node/platform/code-cache.ts'
 import { Clients } from './chaos/clients.ts'
 import { surviveFullDisk } from './disk/full.ts'
 import { slowDisk } from './disk/slow.ts'
@@ -77,6 +78,7 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   void node.closed.then(() => {
     if (!asked) setTimeout(() => process.exit(1), EXIT_AFTER_MS)
   })
+  if (options.join === undefined) shareCompiledCode() // The next peers wait for the founder.
   flushCompileCache() // again, for the actors
   return snapshot()
 }

@@ -33,13 +33,14 @@ interface Compiled {
 }
 
 const unsaved: Compiled[] = []
+let isPlanned = false
 
 /** Evaluates a file with one expression (build/cached-code.ts). Throws UnsupportedPlatformError if it is missing. */
 export function evaluate(url: URL): unknown {
   const file = fileURLToPath(url)
   if (!existsSync(file)) throw new UnsupportedPlatformError(IN_A_BUNDLE)
   const bytes = readFileSync(file)
-  const source = bytes.toString()
+  const source = bytes.toString('latin1') // It is ASCII, and UTF-8 would be copied twice.
   // Under jest, a Script would run outside the test's realm, and make objects that no test recognises.
   if (runInThisContext('Object') !== Object) return new Function(`return ${source}\n//# sourceURL=${url}`)()
   const path = join(dirname(file), 'compiled', `${basename(file)}-${process.version}-${process.arch}`)
@@ -53,14 +54,19 @@ export function evaluate(url: URL): unknown {
 
 /** A peer has started. Saves what had to be compiled for it, soon or when the process exits. */
 export function saveCompiledCode(): void {
-  const compiled = unsaved.splice(0)
-  if (compiled.length === 0) return
+  if (unsaved.length === 0 || isPlanned) return
+  isPlanned = true
   const saveAll = (): void => {
     process.off('exit', saveAll)
-    for (const each of compiled) save(each)
+    for (const each of unsaved.splice(0)) save(each)
   }
   setTimeout(saveAll, SAVE_AFTER_MS).unref()
   process.on('exit', saveAll)
+}
+
+/** Saves what is compiled so far, for peers that are about to start. The later save replaces it, with more functions. */
+export function shareCompiledCode(): void {
+  for (const each of unsaved) save(each)
 }
 
 function read(path: string, checksum: number): Buffer | undefined {
