@@ -11,7 +11,7 @@ import { named, startMesh } from '../mesh/mesh.ts'
 const PEERS = 5
 const TCP_FAIL_OVER = 'raw TCP to a standby'
 /** A round with 10,000 actors takes most of a minute. */
-const LARGE_ROUNDS = 2
+const LARGE_ROUNDS = 3
 /** No actor moves by itself, so all stay where the round needs them. */
 const settings = { rebalanceMoves: 0 }
 
@@ -58,7 +58,6 @@ export const recovery: Case = {
           }),
         ...(name === 'killed' && { floors: [TCP_FAIL_OVER] }),
         watched: [mesh.client],
-        servers: mesh.hosts,
       }))
       const floor: Subject = { name: TCP_FAIL_OVER, measure: () => tcpFailOver(bench) }
       const rounds = actors >= 10_000 ? Math.min(LARGE_ROUNDS, bench.rounds) : bench.rounds

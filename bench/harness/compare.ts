@@ -45,7 +45,8 @@ export async function compare(
       const result = await subject.measure()
       const used = processorUs([...watched, ...servers]) - usedBefore
       measurements.get(name)?.push(result)
-      processor.get(name)?.push(used / (result.perSecond * ((performance.now() - since) / 1000)))
+      const calls = result.perSecond * ((performance.now() - since) / 1000)
+      processor.get(name)?.push(result.processorUs ?? used / calls)
       const seen = await Promise.all(watched.map((each) => each.stalls()))
       if (watched.length > 0)
         stalls.set(name, worst([...seen, ...(stalls.get(name) ? [stalls.get(name)!] : [])]))

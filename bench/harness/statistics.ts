@@ -2,6 +2,8 @@
 
 /** One measurement of many equal calls, in milliseconds. */
 export interface Measured {
+  /** Processor time for each call, from a subject that has done other work besides. */
+  readonly processorUs?: number
   readonly p50Ms: number
   readonly p99Ms: number
   readonly maxMs: number

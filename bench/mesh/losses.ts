@@ -1,6 +1,7 @@
 // Loses a host. Fills it with actors, calls them for a while, kills or freezes the host, and then calls each actor at
 // once.
 
+import { processorUs } from '../harness/processor.ts'
 import type { Measured } from '../harness/statistics.ts'
 import { type Mesh, named, seat } from './mesh.ts'
 
@@ -44,11 +45,13 @@ export async function loseHost(
   await populate(mesh, names, victim)
   const target = { type: 'Cell', method: 'set', names, bytes: BYTES }
   await mesh.client.run('calls', { ...target, inFlight: IN_FLIGHT, forMs: busyMs })
-  const since = Date.now()
+  const survivors = mesh.all.filter((peer) => peer !== mesh.hosts[victim])
+  const [usedBefore, since] = [processorUs(survivors), Date.now()]
   mesh.hosts[victim]!.signal(signal)
   const result = await mesh.client.run('served', { ...target, since })
+  const used = processorUs(survivors) - usedBefore
   await mesh.hosts[victim]!.kill()
   await mesh.restart(victim)
   await mesh.client.run('remove', { type: 'Cell', names })
-  return result
+  return { ...result, processorUs: used / actors }
 }
