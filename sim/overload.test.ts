@@ -236,3 +236,19 @@ describe('large-messages L1: a large message without an answer is repeated only 
     expect(await at.mesh.await(done, 1500)).toEqual({ ok: true })
   })
 })
+
+test('candidate C10: a head does not begin one term after the other for a peer that gets no snapshot', async () => {
+  const at = await meshOf(4)
+  const fifth = at.mesh.name(4)
+  const tried = new Set<string>()
+  at.mesh.network.fate = (_from, to, message) => {
+    if (to !== fifth || message.kind !== 'app' || message.class !== 'registry') return 0
+    tried.add(message.log)
+    return 'lost'
+  }
+  await at.mesh.start(fifth)
+  await at.mesh.clock.run(30_000)
+  // Each attempt takes almost three seconds, and another peer may become head during it.
+  expect(tried.size).toBeGreaterThan(0)
+  expect(tried.size).toBeLessThanOrEqual(6)
+})
