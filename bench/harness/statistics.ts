@@ -2,7 +2,7 @@
 
 /** One measurement of many equal calls, in milliseconds. */
 export interface Measured {
-  /** Processor time for each call, from a subject that has done other work besides. */
+  /** Processor microseconds for each call. Only a subject with a set-up that must not count measures them itself. */
   readonly processorUs?: number
   readonly p50Ms: number
   readonly p99Ms: number
