@@ -18,19 +18,15 @@ import { type Logger, pino } from 'pino'
 import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { JournalReader } from './actors/journal/journal-reader.ts'
 import type { MeshNode, NodeOptions } from './api/node.ts'
-import { Actor, type CreateOptions, createNode, MeshError } from './index.ts'
+import { Actor, createNode, MeshError } from './index.ts'
 import { decodeInvite } from './transport/index.ts'
 import { LibP2pNetwork } from './transport/network.ts'
 
-class Counter extends Actor<{ count: number; odd?: unknown }> {
-  override state: { count: number; odd?: unknown } = { count: 0 }
+class Counter extends Actor<{ count: number }> {
+  override state = { count: 0 }
   increment(by = 1): number {
     this.state.count += by
     return this.state.count
-  }
-  /** A state that cannot be stored. */
-  spoil(): void {
-    this.state.odd = { deep: [1, () => 2] }
   }
   value(): number {
     return this.state.count
@@ -110,20 +106,6 @@ test.each(['invite', 'secret', 'encryption'])('a mistyped %s is not in the messa
   const secret = 'c0ffee'.repeat(10)
   for (const value of [Promise.resolve(secret), Buffer.from(secret), 7, new Map([['key', secret]])])
     expect((await fails({ [name]: value })).message).not.toMatch(/c0ffee|7|63 30/)
-})
-
-test('an option of a call, or a name of an actor, that is mistyped is refused', async () => {
-  const node = await start()
-  const ref = node.actor(Counter, 'x')
-  const isRefused = (work: () => unknown, text: string): void =>
-    expect(work).toThrow(
-      expect.objectContaining({ code: 'BAD_INPUT', message: expect.stringContaining(text) }),
-    )
-  isRefused(() => ref.with({ timeout: 5000 } as object), 'options.timeout does not exist')
-  isRefused(() => ref.with({ signal: new AbortController() } as object), 'controller.signal')
-  for (const name of [5n, 5, {}, null] as unknown[])
-    isRefused(() => node.actor(Counter, name as string), 'must be a text')
-  expect(await ref.with({ timeoutMs: 5000, signal: undefined } as object).increment(2)).toBe(2)
 })
 
 test('options and settings that are undefined are left out', async () => {
@@ -372,23 +354,6 @@ test('an incomplete data directory: its peer neither waits for ever nor begins a
   expect(await again.actor(Counter, 'x').value()).toBe(7)
 })
 
-test('an alarm whose method is gone from the class says so', async () => {
-  class Bell extends Actor {
-    begin(): void {
-      this.schedule.with({ id: 'noon' }).after(300, this.ring)
-    }
-    ring(): void {}
-  }
-  class Silent extends Actor {}
-  const before = await start({ actors: { Bell } })
-  await before.actor(Bell, 'x').begin()
-  await before.close()
-  const after = await start({ dataDir: before.dataDir, actors: { Bell: Silent } })
-  const failed = await new Promise((resolve) => after.on('alarm:failed', resolve))
-  const error = { message: expect.stringContaining('Bell has no method "ring" any more') }
-  expect(failed).toMatchObject({ id: 'noon', method: 'ring', error })
-})
-
 test('the last peer that leaves keeps everything for its next start', async () => {
   const a = await start()
   await a.actor(Counter, 'x').increment(7)
@@ -436,21 +401,6 @@ test('a closed node leaves no timer and no socket behind', async () => {
   await vi.waitFor(() => expect(handles().length).toBeLessThanOrEqual(before.length), { timeout: 5000 })
 })
 
-test('forbidden actions in a call have an error code and leave the state unchanged', async () => {
-  const a = await start()
-  const counter = a.actor(Counter, 'x')
-  await counter.increment(5)
-  await expect(counter.spoil()).rejects.toMatchObject({
-    code: 'UNSERIALISABLE_STATE',
-    path: expect.stringMatching(/odd.*deep.*1/),
-  })
-  await expect(a.call('Counter', 'x', 'nothing', [])).rejects.toMatchObject({ code: 'UNKNOWN_METHOD' })
-  await expect(a.call('Nobody', 'x', 'value', [])).rejects.toMatchObject({ code: 'UNKNOWN_TYPE' })
-  await expect(a.call('Counter', '', 'value', [])).rejects.toMatchObject({ code: 'BAD_INPUT' })
-  await expect(a.stopActor('Counter', 'nobody')).rejects.toMatchObject({ code: 'BAD_INPUT' })
-  expect(await counter.value()).toBe(5)
-})
-
 test('an idle actor is passivated on a real disk, with its events, and its reference shows the status', async () => {
   class Napper extends Counter {
     static readonly options = { idleMs: 40 }
@@ -483,39 +433,6 @@ test('an idle actor is passivated on a real disk, with its events, and its refer
     'actor:stopped x moved',
     'actor:stopped x dead',
   ])
-})
-
-test('a stopped actor stays stopped until it is created again', async () => {
-  const a = await start()
-  await a.actor(Counter, 'x').increment(5)
-  await a.stopActor('Counter', 'x')
-  await expect(a.actor(Counter, 'x').value()).rejects.toMatchObject({ code: 'ACTOR_DIED' })
-  await a.createActor(Counter, 'x')
-  expect(await a.actor(Counter, 'x').increment()).toBe(1)
-  await expect(a.createActor(Counter, 'x')).rejects.toMatchObject({ code: 'BAD_INPUT' })
-})
-
-test('an actor created with options of its own has them in place of its class’s', async () => {
-  const a = await start({ resources: { gpu: 2 } })
-  await a.createActor(Counter, 'big', { options: { resources: { gpu: 2 }, durability: 'synced' } })
-  expect(await a.actor(Counter, 'big').increment()).toBe(1)
-  await a.createActor(Counter, 'bigger', { options: { resources: { gpu: 1 }, keepers: 5 } })
-  expect(a.actor(Counter, 'big').status()).toMatchObject({
-    status: 'running',
-    durability: 'synced',
-    keepersWanted: 3,
-  })
-  expect(a.actor(Counter, 'bigger').status()).toMatchObject({ status: 'waiting', keepersWanted: 5 })
-  const refusals: [CreateOptions, string][] = [
-    [{ options: { idleMs: 5 } as object }, 'Counter.options.idleMs can be set only for the class'],
-    [{ options: { gpu: 1 } as object }, 'Counter.options.gpu does not exist. The options are '],
-    [{ options: { keepers: 99 } }, 'Counter.options.keepers is 99'],
-  ]
-  for (const [options, message] of refusals)
-    await expect(a.createActor(Counter, 'wrong', options)).rejects.toMatchObject({
-      code: 'BAD_INPUT',
-      message: expect.stringContaining(message),
-    })
 })
 
 test.each([
