@@ -10,7 +10,8 @@ import { rolldown } from 'rolldown'
 import { afterEach, expect, test } from 'vitest'
 
 const PACKAGE = new URL('./index.ts', import.meta.url).href
-const run = promisify(execFile)
+const env = { ...process.env, TEST_AS_AN_APP: '1' }
+const run = (file: string, cwd: string) => promisify(execFile)(process.execPath, [file], { cwd, env })
 
 const dirs: string[] = []
 afterEach(() => {
@@ -55,7 +56,7 @@ async function bundle(input: string, minify: boolean): Promise<string> {
 test('an actor continues after its app was bundled and minified', async () => {
   const cwd = tempDir()
   const app = writeApp(cwd, '{ Counter, Cart }')
-  const says = async (file: string) => (await run(process.execPath, [file], { cwd })).stdout.trim()
+  const says = async (file: string) => (await run(file, cwd)).stdout.trim()
   expect(await says(app)).toBe('true 1')
   expect(await says(await bundle(app, false))).toBe('true 2')
   expect(await says(await bundle(app, true))).toBe('false 3')
@@ -66,8 +67,8 @@ test('an actor continues after its app was bundled and minified', async () => {
 
 test('a renamed class: a warning about its actors appears even without a logger', async () => {
   const cwd = tempDir()
-  await run(process.execPath, [writeApp(cwd, '{ Counter }')], { cwd })
-  const { stdout, stderr } = await run(process.execPath, [writeApp(cwd, '{ Visits: Counter }')], { cwd })
+  await run(writeApp(cwd, '{ Counter }'), cwd)
+  const { stdout, stderr } = await run(writeApp(cwd, '{ Visits: Counter }'), cwd)
   expect(stdout).toBe('true 1\n')
   expect(stderr.split('\n')).toContain(
     'actor-mesh: no peer has the class of some actors any more: Counter (1). Their states are kept until a peer has it; if Visits is that class under a new name, give it the old one: createNode({ actors: { Counter: Visits } })',
