@@ -1,6 +1,5 @@
 // The jobs of a process that is one peer of a mesh and calls its actors.
 
-import { importActors } from '../../node/actors-module.ts'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import { createNode } from '../../node/index.ts'
 import { makeInstruments } from '../../node/metrics/instruments.ts'
@@ -8,8 +7,8 @@ import { measuredNodes } from '../../node/metrics/offer.ts'
 import { PrometheusMeter } from '../../node/metrics/prometheus.ts'
 import { drive, each, type Plan, payload } from '../harness/drive.ts'
 import { type Measured, measured } from '../harness/statistics.ts'
+import * as actors from './actors.ts'
 
-const ACTORS = new URL('./actors.ts', import.meta.url).href
 const POLL_MS = 10
 
 /** The actors to call, and the method. */
@@ -34,7 +33,7 @@ const until = async (what: string, holds: () => boolean, forMs = 60_000): Promis
 
 /** Resolves with the peer's ID. */
 export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Promise<string> {
-  node = await createNode({ ...options, actors: await importActors(ACTORS) })
+  node = await createNode({ ...options, actors: { ...actors } })
   return node.peerId
 }
 
