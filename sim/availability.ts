@@ -24,6 +24,8 @@
 //     Changes less than SETTLED_MS earlier may still cause theirs. A term that compacts a full log does not count: some
 //     seeds fill their short logs once a second. If several lossy peers recover at the same moment, each further one
 //     may cause a term: its links count as good at another time, when enough pings have made up for the late ones.
+//     The first term with five keepers does not count either. A registry with one keeper takes three as soon as it can,
+//     so peers that are admitted one after the other make it grow twice.
 
 import type { MeshEvent } from '../mesh/effect.ts'
 import { type ActorKey, type BootId, type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
@@ -60,9 +62,11 @@ export class Availability {
   readonly #calls = new Set<Call>()
   /** The newest term, now and at the last change of the network. */
   #terms = { changedAt: 0, before: 1, now: 1 }
+  #hadFiveKeepers: boolean
 
   constructor(mesh: SimMesh) {
     this.#mesh = mesh
+    this.#hadFiveKeepers = this.#newest()?.driver.pointer?.keepers.length === 5
     const look = (): void => {
       this.#look()
       mesh.clock.set(LOOK_EVERY_MS, look)
@@ -93,8 +97,11 @@ export class Availability {
       this.#terms = { ...this.#terms, changedAt, before: this.#terms.now }
     if (term <= this.#terms.now) return
     this.#terms.now = term
-    const compacts = (peers.get(id)?.driver.pointer?.parent?.length ?? 0) > settings.registryMaxBlocks
-    if (compacts) this.#terms.before++
+    const pointer = peers.get(id)?.driver.pointer
+    const compacts = (pointer?.parent?.length ?? 0) > settings.registryMaxBlocks
+    const growsToFive = !this.#hadFiveKeepers && pointer?.keepers.length === 5
+    this.#hadFiveKeepers ||= growsToFive
+    if (compacts || growsToFive) this.#terms.before++
     const changes = network.contact.changesWithin(SETTLED_MS)
     const lossy = Math.max(0, network.contact.lossyRecovered - 1)
     const most = changes * TERMS_PER_CHANGE + lossy + Math.floor((clock.now - changedAt) / TERM_EVERY_MS)
