@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import type { LogKey, PeerId } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
+import { defaultMeshSettings } from '../mesh/settings.ts'
 import type { Receipted } from '../node/api/call-options.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
@@ -131,4 +132,44 @@ test('no caller waits for ever if journals roll meanwhile', async () => {
     await at.mesh.await(Promise.all(all), 20_000)
   }
   expect((await at.tokens(at.ids[2]!, 'a')).length).toBe(81)
+})
+
+test.each([undefined, 'synced'] as const)(
+  'writer W6: a keeper that missed a block catches up while calls go on (%s)',
+  async (level) => {
+    const { at, one, caller } = await stage(4)
+    const behind = at.keepers('a').find((peer) => peer !== one)!
+    let missed: { readonly log: LogKey; readonly index: number } | undefined
+    let held = 0
+    at.mesh.network.fate = (from, to, message) => {
+      if (message.kind === 'ack' && from === behind && message.log === missed?.log) held = message.length
+      if (missed || message.kind !== 'app' || from !== one || to !== behind) return 0
+      if (message.proofs.length === 0) return 0
+      missed = { log: message.log, index: message.from }
+      return 'lost'
+    }
+    const until = at.mesh.clock.now + 4 * defaultMeshSettings.resendMs
+    for (let n = 0; at.mesh.clock.now < until; n++) await at.mesh.await(proven(at, caller, `b${n}`, level))
+    expect(held).toBeGreaterThan(missed!.index + 5)
+  },
+)
+
+test('writer W6: a keeper with a slow disk gets no block twice while calls go on', async () => {
+  const { at, one, caller } = await stage(4)
+  const slow = at.keepers('a').find((peer) => peer !== one)!
+  const { key } = at.journals('a').at(-1)!
+  at.mesh.diskSlowness.set(slow, 300)
+  const sent: number[] = []
+  at.mesh.network.trace = (_from, to, message) => {
+    if (message.kind === 'app' && message.log === key && to === slow)
+      sent.push(...message.proofs.map((_, n) => message.from + n))
+  }
+  const calls: Promise<Proven>[] = []
+  for (let n = 0; n < 300; n++) {
+    calls.push(proven(at, caller, `b${n}`, 'synced'))
+    await at.mesh.clock.run(10)
+  }
+  await at.mesh.await(Promise.all(calls))
+  expect(sent.length).toBeGreaterThan(50)
+  expect(sent).toEqual([...new Set(sent)])
 })

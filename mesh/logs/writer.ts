@@ -9,6 +9,8 @@
 //    pointer is on its disk. Without that, it may be a late answer to an `app` that the candidate sent before there was
 //    a pointer.
 // W5 synced = on the disks of a majority, each of which has said so, up to that length.
+// W6 a keeper that missed a block gets it again, however busy the log is. Such a keeper answers later blocks without
+//    taking them. A keeper that is only slow is silent meanwhile, and gets nothing twice while the log is busy.
 
 import type { Env } from '../env.ts'
 import type { LogKey, StoreId } from '../ids.ts'
@@ -38,6 +40,8 @@ interface Replica {
   relinkedAt: number
   /** Time of the last message that needs an answer. */
   askedAt: number
+  /** Times of the first and the last of its latest answers that had no new block, although more were sent (W6). */
+  stall?: { readonly from: number; readonly to: number } | undefined
   proving: boolean
   confirmedRound: number
   lost: boolean
@@ -216,9 +220,11 @@ export class LogWriter {
     const { now, settings } = this.#env
     for (const replica of this.#replicas) {
       const behind = replica.acknowledged < this.#length || !replica.informed || this.#wantsSync(replica)
-      if (!behind || replica.lost || now - replica.askedAt < settings.resendMs) continue
+      const stalledMs = replica.stall ? replica.stall.to - replica.stall.from : 0 // W6
+      if (!behind || replica.lost || Math.max(now - replica.askedAt, stalledMs) < settings.resendMs) continue
       if (this.#env.large.isUnderWay(replica.keeper.peer, this.key)) continue
       replica.sent = Math.max(0, replica.acknowledged)
+      replica.stall = undefined
       this.#ask(replica)
     }
     if (this.#roundWaiting.length > 0 && now - this.#roundStartedAt >= settings.resendMs) this.#sendRound()
@@ -271,6 +277,9 @@ export class LogWriter {
 
   #acknowledged(replica: Replica, length: number, synced: number): void {
     replica.synced = Math.max(replica.synced, Math.min(synced, this.#length))
+    const { now } = this.#env
+    const isStalled = length <= replica.acknowledged && replica.acknowledged < replica.sent
+    replica.stall = isStalled ? { from: replica.stall?.from ?? now, to: now } : undefined
 
     // A keeper cannot have more than was appended, and a late answer with a smaller length changes nothing.
     replica.acknowledged = Math.max(replica.acknowledged, Math.min(length, this.#length))
