@@ -81,7 +81,7 @@ export class LogKeeper {
       case 'fetch':
         return this.#fetch(from, message)
       case 'fetched':
-        return this.#repairs.fetched(from, message)
+        return this.#repairs.fetched(message)
     }
   }
 

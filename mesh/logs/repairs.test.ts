@@ -4,19 +4,36 @@ import { Bench, peer, store } from '../role.testing.ts'
 import { KeptLogs } from './kept-logs.ts'
 import { Repairs } from './repairs.ts'
 
-test('journal-recovery V1: a keeper says that it holds a repaired log only after a sync', () => {
+const log = logKey('journal')
+const FETCHED = { kind: 'fetched', log, from: 0, id: 0, proofs: [Uint8Array.of(1)] } as const
+const fill = (source: string) =>
+  ({ kind: 'fill', log, store: store('c'), upTo: 1, hash: '', source: peer(source) }) as const
+
+function keeper(): { bench: Bench; repairs: Repairs } {
   const bench = new Bench('c', ['a', 'b'])
   const { env } = bench
-  const log = logKey('journal')
   const logs = new KeptLogs(env, { storeId: env.store, boots: [], logs: {}, peers: {} }, 'system', new Map())
   logs.open(log, 'replicated', 1)
-  const repairs = new Repairs(env, logs)
+  return { bench, repairs: new Repairs(env, logs) }
+}
+
+test('journal-recovery V1: a keeper says that it holds a repaired log only after a sync', () => {
+  const { bench, repairs } = keeper()
   bench.slow = 'sync'
-  repairs.fill(peer('a'), { kind: 'fill', log, store: store('c'), upTo: 1, hash: '', source: peer('b') })
-  repairs.fetched(peer('b'), { kind: 'fetched', log, from: 0, id: 0, proofs: [Uint8Array.of(1)] })
+  repairs.fill(peer('a'), fill('b'))
+  repairs.fetched(FETCHED)
   bench.settle()
   expect(bench.take('held')).toEqual([])
   bench.slow = undefined
+  bench.settle()
+  expect(bench.take('held')).toMatchObject([{ length: 1 }])
+})
+
+test('a repair takes the late answer of a holder, although the head has named another one meanwhile', () => {
+  const { bench, repairs } = keeper()
+  repairs.fill(peer('a'), fill('b'))
+  repairs.fill(peer('a'), fill('a'))
+  repairs.fetched(FETCHED)
   bench.settle()
   expect(bench.take('held')).toMatchObject([{ length: 1 }])
 })

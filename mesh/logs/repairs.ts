@@ -53,11 +53,12 @@ export class Repairs {
     })
   }
 
-  fetched(from: PeerId, message: LogMessage & { kind: 'fetched' }): void {
+  /** Takes the blocks of any holder: the head names another source with each repeat, which may come before a slow answer. */
+  fetched(message: LogMessage & { kind: 'fetched' }): void {
     const env = this.#env
     const log = this.#logs.get(message.log)
     const repair = log?.repair
-    if (!log || !repair || message.id !== 0 || from !== repair.source || message.proofs.length === 0) return
+    if (!log || !repair || message.id !== 0 || message.proofs.length === 0) return
     env.ingest(message.log, message.proofs, (length) => {
       if (length !== null) log.length = Math.max(log.length, length)
       if (log.repair !== repair || length === null) return
