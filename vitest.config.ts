@@ -72,11 +72,11 @@ export default defineConfig({
       {
         extends: true,
         test: {
-          name: 'in pairs',
+          name: 'small meshes',
           include: ['{node,cli,testnet,examples,bench}/**/*.test.ts'],
           exclude: [...SIDE_BY_SIDE, ...ALONE, ...IN_CONTEXT],
-          // Small meshes of real processes wait most of their time: two of them fit on two cores.
-          maxWorkers: 2,
+          // Small meshes of real processes wait half of their time: three of them fit on two cores.
+          maxWorkers: 3,
           sequence: { groupOrder: 1 },
         },
       },
