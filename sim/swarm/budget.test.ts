@@ -18,12 +18,16 @@ test('a journal that only the head knows counts before it is in the registry', a
   expect(decided()).toEqual([])
 })
 
-test('if one of three peers is leaving, only that one may lose its disk', async () => {
+test('if one of three peers is leaving, only that one may lose its disk, once the head knows of the leave', async () => {
   const on = await stage(3, 3)
   const head = on.mesh.peers.get(on.head)!
   const [leaver] = on.ids.filter((id) => id !== on.head)
   expect(on.ids.filter((id) => outlivesLossOf(id, head, new Set()))).toEqual(on.ids)
-  expect(on.ids.filter((id) => outlivesLossOf(id, head, new Set([leaver!])))).toEqual([leaver])
+  const mayLose = () => on.ids.filter((id) => outlivesLossOf(id, head, new Set([leaver!])))
+  expect(mayLose()).toEqual([])
+  const { driver } = on.mesh.peers.get(leaver!)!
+  await on.mesh.await(driver.command({ kind: 'leaving', peer: leaver!, boot: driver.boot }))
+  expect(mayLose()).toEqual([leaver])
 })
 
 test('peers believe in a lost disk until its streams are closed', async () => {

@@ -37,15 +37,16 @@ export function decidedSets({ peers }: SimMesh, { key: log }: Pointer, committed
 
 /**
  * Whether every log that begins before the head has noticed the loss of this peer's disk would survive that loss. Peers
- * that are leaving keep nothing new, so they do not count.
+ * that are leaving keep nothing new, so they do not count. But the head can choose one until its leave is committed.
  */
 export function outlivesLossOf(id: PeerId, head: SimPeer, leaving: ReadonlySet<PeerId>): boolean {
   const entries = head.driver.registry?.peers
   const able = head.driver.members().filter(({ peer, liveness, connected }) => {
     const isHere = peer === head.id || (connected && (liveness === 'alive' || liveness === 'suspect'))
-    return isHere && entries?.get(peer)?.leaving === false && !leaving.has(peer)
+    return isHere && entries?.get(peer)?.leaving === false
   })
-  return able.length >= OUTLIVES_ONE || able.every(({ peer }) => peer !== id)
+  const staying = able.filter(({ peer }) => !leaving.has(peer))
+  return staying.length >= OUTLIVES_ONE || able.every(({ peer }) => peer !== id)
 }
 
 /** Whether a peer still believes in a lost disk, and could choose it as a keeper. */
