@@ -9,7 +9,8 @@
 // --for-ms <ms> (700)      duration of one measurement of calls in a loop
 // --warm-up-ms <ms> (3000) duration of the calls before a subject is measured
 // --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
-// --sources                peers run the sources instead of the build; --metrics does that, too
+// --sources                peers run the sources instead of the build; so do they with --metrics, and in `memory`,
+//                          `large-state` and `packets`
 // --beside <checkout>      `start` also measures another checkout, which must be built
 //
 // The tables show the median of the rounds, with their range in brackets. The last one has the project's targets.

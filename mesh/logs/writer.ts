@@ -40,7 +40,7 @@ interface Replica {
   relinkedAt: number
   /** Time of the last message that needs an answer. */
   askedAt: number
-  /** Times of the first and the last of its latest answers that had no new block, although more were sent (W6). */
+  /** Its answers in this time had no new block, although more were sent. An answer with a new block ends the stall (W6). */
   stall?: { readonly from: number; readonly to: number } | undefined
   proving: boolean
   confirmedRound: number
