@@ -46,7 +46,7 @@ export class Election {
   }
 
   #absence(writer: BootId): { gone: boolean; force: Force } {
-    const { env, membership } = this.#parts
+    const { env, membership, candidate } = this.#parts
     const peer = peerOfBoot(writer)
     const member = membership.get(peer)
     const speaks = env.connected.get(peer) === writer
@@ -54,7 +54,8 @@ export class Election {
     if (newer) return { gone: true, force: 'newer-boot' }
     if (membership.hasEnded(writer)) return { gone: true, force: 'refused' }
     if (membership.reach().isCutOff(peer)) return { gone: true, force: 'cut-off' }
-    return { gone: member?.liveness === 'dead' || member?.liveness === 'left', force: 'none' }
+    const isDown = member?.liveness === 'dead' || member?.liveness === 'left'
+    return { gone: isDown || candidate.hasStoppedHead, force: 'none' } // candidate C11
   }
 
   /** The number of live peers with a lower ID. */

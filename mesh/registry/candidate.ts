@@ -21,6 +21,8 @@
 // C9 a term that needs slow links is not given up for a link that looks better for a moment, as a lossy one does. Its keepers
 //    protect the head (promises K11), and three of them are enough.
 // C10 a head that has failed to make a boot a keeper begins no other term for that boot's sake for a while.
+// C11 once it has sealed a majority, the head can commit nothing more. It then counts the head as gone, even if the head
+//    answers pings or an old confirmation arrives late. So an attempt that fails after its seals is soon followed by another.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'
@@ -110,6 +112,7 @@ export class Candidate {
   readonly #slow = new Set<StoreId>()
   /** The table for which this peer found no other keeper (C6). While there is none, it stays out of the way of others. */
   #alone: RegistryTable | undefined
+  #hasStoppedHead = false
 
   constructor(env: Env, pointers: PointerStore, follower: Follower, owner: CandidateOwner) {
     this.#env = env
@@ -121,6 +124,11 @@ export class Candidate {
 
   get active(): boolean {
     return this.#state.kind !== 'idle'
+  }
+
+  /** It has sealed a majority of the present term's keepers (C11). */
+  get hasStoppedHead(): boolean {
+    return this.#hasStoppedHead
   }
 
   /** The length of the snapshot that this peer wrote to that log, if it did. */
@@ -174,6 +182,7 @@ export class Candidate {
     this.#failures = 0
     this.#rivals.reset()
     this.#alone = undefined
+    this.#hasStoppedHead = false
   }
 
   handle(from: PeerId, message: LogMessage): void {
@@ -293,6 +302,7 @@ export class Candidate {
     const own = pointer.keepers.find(({ peer }) => peer === this.#env.self)
     if (own) this.#askToSeal(own, state, pointer)
     if (!decides(answers, pointer.keepers.length)) return
+    this.#hasStoppedHead = true
     const accepted = answers
       .flatMap((answer) => (answer.accepted ? [answer.accepted] : []))
       .sort((a, b) => compareBallots(b.ballot, a.ballot))[0]
