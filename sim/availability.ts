@@ -8,7 +8,8 @@
 //  V3 A call is answered within UNTOUCHED_MS, whatever happens elsewhere, if the caller is admitted, knows the actor's
 //     home and has reached it for SETTLED_MS, and the home has reached a majority of the actor's keepers for as long.
 //     When an actor moves, the time begins anew. While one peer alone keeps the registry, the home must reach it too:
-//     no other head could open the home's journal, or admit a keeper that has started again.
+//     no other head could open the home's journal, or admit a keeper that has started again. During a hand-over the
+//     home must reach the head, and the head a majority of the registry's keepers: only a commit ends a hand-over.
 //  V4 A call is answered within ANSWERED_MS of the last change of the network, and of each one less than SETTLED_MS
 //     before it, if the caller reaches a peer that can be head and the actor's home, and the home can write. If the home
 //     cannot write, the caller must reach a peer that can be head and write, because the actor moves there. A peer that
@@ -143,10 +144,14 @@ export class Availability {
     const writes = home !== null && this.#mayWrite(driver, entry) && reaches(home) < NEVER
     const { registry: known, admitted } = call.from.driver
     const knows = admitted && known?.actors.get(call.actor)?.epoch === entry.epoch
-    const { key, keepers } = driver.pointer!
+    const { key, keepers, writer } = driver.pointer!
     const registry = keepers.map(({ peer }) => peer)
     const headed = writes && registry.length === 1 ? contact.majority(home, registry) : 0
-    const untouched = writes && knows ? Math.max(contact.direct(from, home), reaches(home), headed) : NEVER
+    const head = peerOfBoot(writer)
+    const isMoving = writes && entry.status.kind === 'moving'
+    const handsOver = isMoving ? Math.max(contact.overOne(home, head), contact.majority(head, registry)) : 0
+    const untouched =
+      writes && knows ? Math.max(contact.direct(from, home), reaches(home), headed, handsOver) : NEVER
     const informed = [...this.#mesh.peers.values()].filter((peer) => peer.driver.pointer?.key === key)
     const heads = [...this.#mesh.peers.keys()].map((id) => ({
       id,

@@ -16,6 +16,12 @@ export type MemoryWrite =
   | { readonly kind: 'append'; readonly log: LogKey; readonly blocks: readonly MemoryBlock[] }
   | { readonly kind: 'drop'; readonly log: LogKey }
 
+/** The store that has a disk open. */
+interface Owner {
+  readonly inFlight: ReadonlySet<MemoryWrite>
+  crash(keepInFlight: boolean): void
+}
+
 type Logs = Map<LogKey, MemoryBlock[]>
 
 export interface Crash {
@@ -46,7 +52,7 @@ export class MemoryDisk {
   #boots = 1
   readonly #damaged = new Set<LogKey>()
   /** The store that has the disk open. */
-  #owner: { crash(keepInFlight: boolean): void } | undefined
+  #owner: Owner | undefined
   #fault: 'none' | 'sync' | 'write' = 'none'
 
   constructor(name = 'disk') {
@@ -146,16 +152,22 @@ export class MemoryDisk {
     return this.#facts?.log(log)
   }
 
+  /** Blocks that the open store is appending to that log, and that are not written yet. */
+  blocksInFlight(log: LogKey): readonly MemoryBlock[] {
+    const writes = [...(this.#owner?.inFlight ?? [])]
+    return writes.flatMap((write) => (write.kind === 'append' && write.log === log ? write.blocks : []))
+  }
+
   // The rest is for memory-store.ts.
 
   /** False if another store has the disk open. */
-  own(owner: { crash(keepInFlight: boolean): void }): boolean {
+  own(owner: Owner): boolean {
     if (this.#owner !== undefined) return false
     this.#owner = owner
     return true
   }
 
-  disown(owner: { crash(keepInFlight: boolean): void }): void {
+  disown(owner: Owner): void {
     if (this.#owner === owner) this.#owner = undefined
   }
 

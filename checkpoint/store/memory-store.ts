@@ -49,7 +49,7 @@ class MemoryStore implements LogStore {
   readonly #turns = new Turns<LogKey>()
   readonly #writable = new Set<LogKey>()
   /** Writes that the disk has received and not finished. */
-  readonly #inFlight = new Set<MemoryWrite>()
+  readonly inFlight = new Set<MemoryWrite>()
   readonly #syncing = new SharedRun(() => this.#guard(() => this.#syncDisk()))
   readonly #persisting = new SharedRun(() => this.#guard(() => this.#persistPending()))
   #pending: FactsPatch[] = []
@@ -75,7 +75,7 @@ class MemoryStore implements LogStore {
   crash(keepInFlight: boolean): void {
     this.#crashed = true
     if (!keepInFlight) return
-    for (const write of this.#inFlight) this.#disk.write(write)
+    for (const write of this.inFlight) this.#disk.write(write)
     this.#disk.persist(this.#persistingNow)
   }
 
@@ -207,9 +207,9 @@ class MemoryStore implements LogStore {
   }
 
   #write(operation: MemoryOperation, write: MemoryWrite): Promise<void> {
-    this.#inFlight.add(write)
+    this.inFlight.add(write)
     return this.#step(operation, () => {
-      this.#inFlight.delete(write)
+      this.inFlight.delete(write)
       this.#disk.write(write)
     })
   }

@@ -17,7 +17,7 @@ interface KeptSet {
 const OUTLIVES_ONE = 3
 
 /**
- * Sets of keepers that are on some disk and may still be committed: journals opened in blocks from `committed` on, and
+ * Sets of keepers that are on some disk, or on their way there, and may still be committed: journals opened in blocks from `committed` on, and
  * accepted successors.
  */
 export function decidedSets({ peers }: SimMesh, { key: log }: Pointer, committed: number): KeptSet[] {
@@ -25,7 +25,8 @@ export function decidedSets({ peers }: SimMesh, { key: log }: Pointer, committed
   for (const { disk } of peers.values()) {
     const successor = disk.durableLog(log)?.accepted?.successor
     if (successor) sets.push(successor)
-    for (const { block } of disk.writtenLogs.get(log)?.slice(committed) ?? []) {
+    const written = disk.writtenLogs.get(log)?.slice(committed) ?? []
+    for (const { block } of [...written, ...disk.blocksInFlight(log)]) {
       const content = decode(block) as RegistryBlock
       if (content.kind !== 'commands') continue
       for (const { command } of content.commands)
