@@ -8,6 +8,7 @@ import type { Command, PeerEntry, RegistryState } from './registry/types.ts'
 /** The features of this release, each with what people call it. A name is never removed or used for something else. */
 const TITLES = {
   'protocol-2': 'the protocol of the releases after 0.1.0',
+  'packed-blocks': 'the compact messages for blocks',
   trials: 'the search for calls that end their hosts',
   backups: 'backups',
   'class-versions': 'placement by the versions of classes',

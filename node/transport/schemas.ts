@@ -43,7 +43,7 @@ import { MAX_AMOUNT } from '../../mesh/resources.ts'
 import type { ServiceFrame } from '../ports.ts'
 import { MAX_ADDRESSES, MAX_PREVIOUS_KEYS, MAX_TEXT } from './limits.ts'
 
-const MAX_ID = 256
+export const MAX_ID = 256
 /** Limit for lists that grow with the number of actors or blocks. */
 const MANY = 1_000_000
 

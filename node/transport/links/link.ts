@@ -2,6 +2,7 @@
 // life, and knows nothing of other links.
 
 import type { Connection } from '@libp2p/interface'
+import { hasFeature } from '../../../mesh/features.ts'
 import type { BootId, PeerId } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import type { ServiceFrame } from '../../ports.ts'
@@ -18,6 +19,7 @@ import {
 } from '../codec.ts'
 import type { Introduction } from '../handshake.ts'
 import { LINK_DEAD_MS, LINK_IDLE_MS, MAX_FRAME_BYTES, MAX_QUEUED_RELAYED_BYTES } from '../limits.ts'
+import { isPacked, packMessage, unpackMessage } from '../packed-messages.ts'
 import type { FramedStream, StreamEnd } from './framed-stream.ts'
 
 export interface LinkEvents {
@@ -38,6 +40,7 @@ export class Link {
   readonly connection: Connection
   readonly stream: FramedStream
   readonly #events: LinkEvents
+  readonly #packs: boolean
   #verifying: ((alive: boolean) => void)[] = []
 
   constructor(init: {
@@ -54,6 +57,7 @@ export class Link {
     this.connection = init.connection
     this.stream = init.stream
     this.#events = init.events
+    this.#packs = hasFeature(init.remote, 'packed-blocks')
     void this.stream.ended.then(() => this.#answer(false))
   }
 
@@ -72,7 +76,7 @@ export class Link {
   }
 
   send(message: MeshMessage): boolean {
-    const bytes = encodeMessage(message)
+    const bytes = (this.#packs ? packMessage(message) : undefined) ?? encodeMessage(message)
     if (bytes === undefined || bytes.length > MAX_FRAME_BYTES) {
       this.#events.unknown(this, `a message "${message.kind}" of ours that cannot be sent`)
       return false
@@ -136,6 +140,7 @@ export class Link {
       else this.#answer(true)
       return
     }
+    if (lane === Lane.protocol && isPacked(payload)) return this.#packed(payload)
     const bytes = lane === Lane.service ? readBytesFrame(payload) : undefined
     if (bytes !== undefined) return this.#events.service(this, bytes)
     const decoded = decodePlain(payload)
@@ -145,6 +150,12 @@ export class Link {
       if (frame === undefined) this.#events.unknown(this, 'a service frame without a service')
       else this.#events.service(this, frame)
     } else this.#message(decoded.value)
+  }
+
+  #packed(bytes: Uint8Array): void {
+    const message = unpackMessage(bytes)
+    if (message === undefined) this.#events.unknown(this, 'a packed message that cannot be read')
+    else this.#events.message(this, message)
   }
 
   #message(value: unknown): void {
