@@ -22,15 +22,15 @@ function joining(stream: MessageStream): MessageStream {
 }
 
 /** Fields of a yamux 8 stream. They are not part of its interface, so their presence is checked. */
-interface Windowed {
+export interface Windowed {
   readonly state: number
   readonly recvWindow: number
-  readonly recvWindowCapacity: number
+  recvWindowCapacity: number
   sendWindowUpdate(): void
 }
 
 /** `StreamState.Established`: in this state, an update only reports the window. */
-const ESTABLISHED = 3
+export const ESTABLISHED = 3
 
 /** Renews the window of a stream when half of it is used (V2). Returns false for a stream of another muxer, which stays as it is. */
 export function renewWindowLate(stream: Stream): boolean {

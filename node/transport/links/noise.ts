@@ -16,10 +16,10 @@ import { type ICryptoInterface, type NoiseComponents, noise } from '@libp2p/nois
 import { defaultCrypto } from '@libp2p/noise/crypto'
 import sodium from 'sodium-native'
 
-const TAG_BYTES = 16
+export const TAG_BYTES = 16
 const KEY_BYTES = 32
-const LENGTH_BYTES = 2
-const MOST_PACKET_BYTES = 0xffff
+export const LENGTH_BYTES = 2
+export const MOST_PACKET_BYTES = 0xffff
 const MOST_TEXT_BYTES = MOST_PACKET_BYTES - TAG_BYTES
 
 /** libp2p's bytes in several parts. */
@@ -48,7 +48,7 @@ const crypto: ICryptoInterface = {
 
   chaCha20Poly1305Encrypt(plaintext, nonce, ad, key) {
     const sealed = room ?? Buffer.allocUnsafe(plaintext.byteLength + TAG_BYTES)
-    const text = copyInto(sealed, plaintext instanceof Uint8Array ? [plaintext] : plaintext)
+    const text = plaintext instanceof Uint8Array ? plaintext : plaintext.subarray()
     sodium.crypto_aead_chacha20poly1305_ietf_encrypt(sealed, text, ad, null, nonce, key)
     return sealed
   },
@@ -84,8 +84,8 @@ interface Internals {
   encrypt?: (data: Parts) => Uint8Array
   decrypt?: (packet: Parts) => Parts
 }
-interface Ciphers {
-  encrypt(text: Parts): unknown
+export interface Ciphers {
+  encrypt(text: Uint8Array): unknown
   decrypt(packet: Uint8Array, target: Uint8Array): Uint8Array
 }
 
@@ -104,25 +104,35 @@ function encrypted(ciphers: Ciphers, data: Parts): Uint8Array {
   const { byteLength } = data
   const count = Math.ceil(byteLength / MOST_TEXT_BYTES)
   const packets = Buffer.allocUnsafe(byteLength + count * (LENGTH_BYTES + TAG_BYTES))
-  try {
-    for (let from = 0, at = 0; from < byteLength; from += MOST_TEXT_BYTES) {
-      const text = count === 1 ? data : data.sublist(from, Math.min(from + MOST_TEXT_BYTES, byteLength))
-      const start = packets.writeUInt16BE(text.byteLength + TAG_BYTES, at)
-      at = start + text.byteLength + TAG_BYTES
-      room = packets.subarray(start, at)
-      ciphers.encrypt(text)
-    }
-  } finally {
-    room = undefined
+  for (let from = 0, at = 0; from < byteLength; from += MOST_TEXT_BYTES) {
+    const text = count === 1 ? data : data.sublist(from, Math.min(from + MOST_TEXT_BYTES, byteLength))
+    const start = packets.writeUInt16BE(text.byteLength + TAG_BYTES, at)
+    at = start + text.byteLength + TAG_BYTES
+    copyInto(packets.subarray(start), text)
+    seal(ciphers, packets.subarray(start, at))
   }
   return packets
 }
+
+/** Encrypts the text in a packet, and fills in the tag at its end. */
+export function seal(ciphers: Ciphers, packet: Uint8Array): void {
+  try {
+    room = packet
+    ciphers.encrypt(packet.subarray(0, -TAG_BYTES))
+  } finally {
+    room = undefined
+  }
+}
+
+/** Decrypts a packet in place and returns its text. Throws if the peer has not sealed it. */
+export const unseal = (ciphers: Ciphers, packet: Uint8Array): Uint8Array =>
+  ciphers.decrypt(packet, packet.subarray(0, -TAG_BYTES))
 
 /** E4 */
 function decrypted(ciphers: Ciphers, packet: Parts): Parts {
   const parts = [...packet]
   const whole = parts.length === 1 ? parts[0]! : copyInto(joined, parts)
-  const text = ciphers.decrypt(whole, whole.subarray(0, -TAG_BYTES))
+  const text = unseal(ciphers, whole)
   let at = 0
   if (parts.length > 1)
     for (const part of parts) {

@@ -57,6 +57,7 @@ export function distrust(given: MultiaddrConnection): MultiaddrConnection {
     readBacklogs()
   }
   limited.set(connection.timeline, () => {
+    limited.delete(connection.timeline)
     connection.onData = onData
     for (const slice of backlog.slices.splice(0)) read(slice)
     watchers.get(connection.socket)?.()

@@ -1,0 +1,107 @@
+import { randomBytes } from 'node:crypto'
+import { Socket } from 'node:net'
+import { afterEach, expect, it, vi } from 'vitest'
+import { confirm, factOf, Peers, type TestPeer, until } from '../test-peers.ts'
+import { FramedStream } from './framed-stream.ts'
+
+const peers = new Peers()
+afterEach(async () => {
+  vi.restoreAllMocks()
+  await peers.stop()
+})
+
+async function linked(): Promise<[TestPeer, TestPeer]> {
+  const [a, b] = [await peers.start(), await peers.start()]
+  await a.network.connectTo(b.addresses)
+  await until(() => b.isLinked(a), [a, b])
+  return [a, b]
+}
+
+/** Around the limits of a packet, of a socket's buffer and of the window. Together they fill many windows. */
+const SIZES = [1, 100, 20_000, 65_480, 65_500, 65_536, 100, 300_000, 1, 40_000, 40_000, 40_000]
+
+/** Sends frames of all sizes, with gossip in between. Returns their bodies. */
+async function sendAll(from: TestPeer, to: TestPeer, sizes = SIZES): Promise<readonly Buffer[]> {
+  const bodies = [...sizes, ...sizes, ...sizes].map((size) => randomBytes(size))
+  for (const [at, body] of bodies.entries()) {
+    expect(from.network.sendService(to.id, { service: 'test', body })).toBe(true)
+    if (at % 5 === 0) from.network.publish([factOf(from, at)])
+    await new Promise(setImmediate)
+  }
+  return bodies
+}
+
+async function expectArrival(at: TestPeer, bodies: readonly Buffer[]): Promise<void> {
+  await until(() => at.of('service').length >= bodies.length || at.of('disconnected').length > 0)
+  const arrived = at.of('service').map(({ frame }, n) => bodies[n]?.equals(frame.body as Uint8Array))
+  expect(arrived).toEqual(bodies.map(() => true))
+}
+
+it('an ordinary message causes no event in the streams of libp2p', async () => {
+  const [a, b] = await linked()
+  const events = vi.spyOn(EventTarget.prototype, 'dispatchEvent')
+  const messages = 100
+  for (let round = 0; round < messages; round++) {
+    a.network.send(b.id, confirm(round))
+    await until(() => b.of('message').length > round, [a, b])
+  }
+  // libp2p would dispatch six for each. Pings and gossip continue meanwhile.
+  expect(events.mock.calls.length).toBeLessThan(2 * messages)
+})
+
+it.each(['both ends', 'one end'])('S1 S2 with a shortcut at %s, frames keep their order', async (ends) => {
+  if (ends === 'one end') vi.spyOn(FramedStream.prototype, 'takeShortcut').mockImplementationOnce(() => {})
+  const [a, b] = await linked()
+  const [toB, toA] = await Promise.all([sendAll(a, b), sendAll(b, a)])
+  await expectArrival(b, toB)
+  await expectArrival(a, toA)
+})
+
+it('S1 packets may be split anywhere on their way', async () => {
+  const [a, b] = await linked()
+  const { push } = Socket.prototype
+  let reads = 0
+  vi.spyOn(Socket.prototype, 'push').mockImplementation(function (this: Socket, bytes: Buffer | null) {
+    const at = reads++ % 50
+    if (bytes === null || at === 0 || at >= bytes.length) return push.call(this, bytes)
+    push.call(this, bytes.subarray(0, at))
+    return push.call(this, bytes.subarray(at))
+  })
+  await expectArrival(b, await sendAll(a, b, Array(40).fill(10)))
+})
+
+it('S2 small frames wait for the window of a peer that does not read', async () => {
+  const push = vi.spyOn(Socket.prototype, 'push')
+  const [a, b] = await linked()
+  const socket = (push.mock.contexts as Socket[]).find(({ localPort }) => localPort === b.network.ports()[0])!
+  socket.pause()
+  const bodies = await sendAll(a, b, Array(20).fill(30_000))
+  expect(a.network.queued(b.id)).toBeGreaterThan(1_000_000)
+  socket.resume()
+  await expectArrival(b, bodies)
+})
+
+it('S3 a socket that takes nothing is not filled beyond its limit', async () => {
+  const write = vi.spyOn(Socket.prototype, 'write')
+  const [a, b] = await linked()
+  const socket = (write.mock.contexts as Socket[]).find(
+    ({ localPort }) => localPort === b.network.ports()[0],
+  )!
+  socket.cork()
+  const bodies = await sendAll(b, a, Array(20).fill(4000))
+  expect(socket.writableLength).toBeLessThan(socket.writableHighWaterMark + 10_000)
+  socket.uncork()
+  await expectArrival(a, bodies)
+})
+
+it('a forged packet ends the link, and delivers nothing', async () => {
+  const [a, b] = await linked()
+  const { write } = Socket.prototype
+  vi.spyOn(Socket.prototype, 'write').mockImplementation(function (this: Socket, packet) {
+    if (packet.length > 5000) (packet as Uint8Array)[4000]! ^= 1
+    return write.call(this, packet)
+  })
+  a.network.sendService(b.id, { service: 'test', body: randomBytes(5000) })
+  await until(() => b.of('disconnected').length > 0, [a, b])
+  expect(b.of('service')).toEqual([])
+})
