@@ -5,29 +5,34 @@ import { Buffer } from 'node:buffer'
 import { asBuffer } from './records/codec.ts'
 
 /** The limit for all texts of a frame together. */
-export const MOST_CHARACTERS = 2000
+const MOST_CHARACTERS = 2000
 /** The limit for its last field. For more bytes, copying costs more than it saves. */
-export const MOST_BYTES = 64 * 1024
+const MOST_BYTES = 64 * 1024
 
 /** A character takes three bytes at most. Each text begins with its length, and numbers take at most eight bytes. */
 const head = Buffer.alloc(3 * MOST_CHARACTERS + 100)
 
-/** The caller has checked the limits. Counts are whole, and not negative. */
+/** Undefined if the fields exceed the limits, or a count is negative or not whole. */
 export function packFields(
   kind: number,
   texts: readonly string[],
   counts: readonly number[],
   rest?: Uint8Array,
-): Uint8Array {
+): Uint8Array | undefined {
+  if (rest !== undefined && rest.length > MOST_BYTES) return undefined
+  let characters = 0
   let end = 0
   head[end++] = kind
   for (const text of texts) {
+    characters += text.length
+    if (characters > MOST_CHARACTERS) return undefined
     const length = head.write(text, end + 2)
     head[end] = length >>> 8
     head[end + 1] = length
     end += 2 + length
   }
   for (let count of counts) {
+    if (!Number.isSafeInteger(count) || count < 0) return undefined
     for (; count >= 0x80; count = Math.floor(count / 0x80)) head[end++] = (count % 0x80) | 0x80
     head[end++] = count
   }

@@ -23,13 +23,16 @@ it.each<[string, MeshMessage]>([
   ['the vote of a copied store', { ...ack, copied: true }],
   ['a request to sync', { ...app, sync: true }],
   ['a pointer', { ...app, pointer: {} as never }],
+  ['a negative count', { ...app, commit: -1 }],
+  ['a count that is not whole', { ...ack, synced: 1.5 }],
   ['no block', { ...app, proofs: [] }],
   ['two blocks', { ...app, proofs: [...proofs, ...proofs] }],
   ['a large block', { ...app, proofs: [Buffer.alloc(100_000)] }],
 ])('a message with %s is not packed', (_what, message) => expect(packMessage(message)).toBeUndefined())
 
-it('an acknowledgement that is cut short is refused', () => {
+it('an acknowledgement that is cut short or too long is refused', () => {
   const bytes = packMessage(ack)!
+  expect(unpackMessage(Uint8Array.of(...bytes, 0))).toBeUndefined()
   for (let end = 1; end < bytes.length; end++) expect(unpackMessage(bytes.subarray(0, end))).toBeUndefined()
 })
 

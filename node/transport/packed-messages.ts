@@ -1,7 +1,7 @@
 // A compact form for the two messages that each block of a log causes: the usual `app`, and its `ack`. It is used on
 // links to peers with the feature `packed-blocks`. docs/protocol/wire.md has the layout.
 
-import { FieldReader, MOST_BYTES, packFields } from '../../checkpoint/packing.ts'
+import { FieldReader, packFields } from '../../checkpoint/packing.ts'
 import type { LogKey, StoreId } from '../../mesh/ids.ts'
 import type { LogClass } from '../../mesh/log-types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
@@ -21,8 +21,7 @@ export function packMessage(message: MeshMessage): Uint8Array | undefined {
     return message.copied ? undefined : packFields(ACK, [log, store], [length, message.synced])
   const { proofs, pointer, sync, order, from, commit } = message
   const [proof] = proofs
-  if (proof === undefined || proofs.length > 1 || proof.length > MOST_BYTES || pointer || sync)
-    return undefined
+  if (proof === undefined || proofs.length > 1 || pointer || sync) return undefined
   return packFields(APP, [log, store], [length, CLASSES.indexOf(message.class), order, from, commit], proof)
 }
 
@@ -37,7 +36,8 @@ export function unpackMessage(bytes: Uint8Array): MeshMessage | undefined {
   if (!isId(log) || !isId(store)) return undefined
   if (bytes[0] === ACK) {
     const synced = reader.count()
-    return reader.isWhole ? { kind: 'ack', log, store, length, synced } : undefined
+    const isExact = reader.isWhole && reader.rest().length === 0
+    return isExact ? { kind: 'ack', log, store, length, synced } : undefined
   }
   const logClass = CLASSES[reader.count()]
   const order = reader.count()

@@ -1,7 +1,7 @@
 // A compact form for the usual call and its result, which are nearly all frames. Every other call or answer travels as
 // plain data (frames.ts). docs/protocol/calls.md has the layout.
 
-import { FieldReader, MOST_BYTES, MOST_CHARACTERS, packFields } from '../../../checkpoint/packing.ts'
+import { FieldReader, packFields } from '../../../checkpoint/packing.ts'
 import { isBytes } from '../../../checkpoint/realms.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
 import { type CallFrame, type Frame, readFrame } from './frames.ts'
@@ -18,18 +18,15 @@ export const readBody = (body: unknown): Frame | undefined => (isBytes(body) ? u
 export function pack(body: unknown): Uint8Array | undefined {
   const frame = body as Frame
   if (frame.t === 'call') {
-    if (!isUsual(frame) || frame.args.length > MOST_BYTES) return undefined
+    if (!isUsual(frame)) return undefined
     const { token, id, floors, actor, incarnation, epoch, method, args, leftMs, lost } = frame
-    if (token.length + id.caller.length + actor.length + method.length > MOST_CHARACTERS) return undefined
     const counts = [id.n, floors.own, floors.all, incarnation, epoch, Math.ceil(leftMs)]
     if (lost !== undefined) counts.push(lost)
     return packFields(lost === undefined ? CALL : CALL_AGAIN, [token, id.caller, actor, method], counts, args)
   }
   if (frame.t !== 'answer' || frame.answer.kind !== 'result') return undefined
   const { result, receipt } = frame.answer
-  if (receipt !== undefined || result.length > MOST_BYTES || frame.token.length > MOST_CHARACTERS)
-    return undefined
-  return packFields(RESULT, [frame.token], [], result)
+  return receipt === undefined ? packFields(RESULT, [frame.token], [], result) : undefined
 }
 
 const isUsual = ({ id, chain, series, system, durability, receipt, trace }: CallFrame): boolean =>

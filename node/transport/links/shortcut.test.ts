@@ -2,7 +2,9 @@ import { randomBytes } from 'node:crypto'
 import { Socket } from 'node:net'
 import { afterEach, expect, it, vi } from 'vitest'
 import { confirm, factOf, Peers, type TestPeer, until } from '../test-peers.ts'
+import { ESTABLISHED } from './fewer-writes.ts'
 import { FramedStream } from './framed-stream.ts'
+import { Shortcut } from './shortcut.ts'
 
 const peers = new Peers()
 afterEach(async () => {
@@ -104,4 +106,42 @@ it('a forged packet ends the link, and delivers nothing', async () => {
   a.network.sendService(b.id, { service: 'test', body: randomBytes(5000) })
   await until(() => b.of('disconnected').length > 0, [a, b])
   expect(b.of('service')).toEqual([])
+})
+
+/** Layers that hold nothing, and a cipher that changes nothing. `ways` has the way that each arriving packet took. */
+function idleLayers() {
+  const ways: string[] = []
+  const idle = { writeStatus: 'writable', writeBufferLength: 0, readStatus: 'readable', readBufferLength: 0 }
+  const decoding = () => ({ decoder: { buffer: { byteLength: 0 } } })
+  const socket = { writableHighWaterMark: 1000, writableLength: 0, write: () => true }
+  const tcp = { ...idle, socket, onData: (_bytes: Uint8Array) => {} }
+  const handshake = { encrypt: () => {}, decrypt: (_packet: Uint8Array, text: Uint8Array) => text }
+  const noise = { ...idle, ...decoding(), stream: tcp, handshake, onData: () => ways.push('libp2p') }
+  const muxer = { ...decoding(), maConn: noise }
+  const stream = { ...idle, streamId: 1, state: ESTABLISHED, sendWindowCapacity: 99, recvWindowCapacity: 99 }
+  const shortcut = new Shortcut({ muxer } as never, stream as never, () => ways.push('shortcut'))
+  /** A packet with one byte of data, whose header names these flags and this length. */
+  const arrive = (flags = 0, length = 1) =>
+    tcp.onData(Buffer.of(0, 29, 0, 0, 0, flags, 0, 0, 0, 1, 0, 0, 0, length, 7, ...Buffer.alloc(16)))
+  return { tcp, noise, muxer, stream, shortcut, ways, arrive }
+}
+
+it.each(['tcp', 'noise', 'stream'] as const)(
+  'S1 a write does not overtake bytes that wait in the %s',
+  (layer) => {
+    const layers = idleLayers()
+    expect(layers.shortcut.write(Uint8Array.of(1))).toBe(true)
+    layers[layer].writeBufferLength = 1
+    expect(layers.shortcut.write(Uint8Array.of(1))).toBe(false)
+  },
+)
+
+it('S1 S2 libp2p gets frames with flags, and all parts of a frame that is longer than its packet', () => {
+  const { muxer, ways, arrive } = idleLayers()
+  arrive()
+  arrive(4)
+  arrive(0, 14)
+  muxer.decoder.buffer.byteLength = 13
+  arrive() // the rest of that frame, which looks like a whole one
+  expect(ways).toEqual(['shortcut', 'libp2p', 'libp2p', 'libp2p'])
 })
