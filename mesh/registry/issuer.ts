@@ -1,6 +1,7 @@
 // Commands that this peer wants committed. Each gets a number of this boot and goes to the writer that the pointer
 // names. It is repeated, through any number of heads, until it is answered. The answer is passed on only when this
-// peer's registry contains the command, so an issuer always sees its own writes.
+// peer's registry contains the command, so an issuer always sees its own writes. If the answer is late, the issuer
+// looks for the result in that registry, because records can reach a peer that has no way to the head.
 
 import type { Env } from '../env.ts'
 import { type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
@@ -83,9 +84,7 @@ export class Issuer {
       const applied = sameLog
         ? this.#follower.applied > answer.position
         : this.#follower.term > answer.term && this.#follower.applied > 0
-      if (!applied) continue
-      this.#waiting.delete(waiting.n)
-      waiting.then(answer.result)
+      if (applied) this.#end(waiting, answer.result)
     }
   }
 
@@ -93,8 +92,16 @@ export class Issuer {
     const log = this.#pointers.current?.key
     for (const waiting of this.#waiting.values()) {
       const due = this.#env.now - waiting.sentAt >= this.#env.settings.resendMs * 2 || waiting.sentFor !== log
-      if (!waiting.answer && due) this.#send(waiting)
+      if (waiting.answer || !due) continue
+      const result = this.#follower.state?.issued.get(this.#env.boot)?.results.get(waiting.n)
+      if (result) this.#end(waiting, result)
+      else this.#send(waiting)
     }
+  }
+
+  #end({ n, then }: Waiting, result: CommandResult): void {
+    this.#waiting.delete(n)
+    then(result)
   }
 
   /** A new connection to that peer. Messages on the old one may be lost. */
