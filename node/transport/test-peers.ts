@@ -92,6 +92,14 @@ export class Peers {
     return peer
   }
 
+  /** Two new peers. The first one has dialled the second, and both know the link. */
+  async pair(): Promise<[TestPeer, TestPeer]> {
+    const [a, b] = [await this.start(), await this.start()]
+    await a.network.connectTo(b.addresses)
+    await until(() => b.isLinked(a), [a, b])
+    return [a, b]
+  }
+
   async stop(): Promise<void> {
     await Promise.all(this.#peers.splice(0).map((peer) => peer.network.stop()))
   }

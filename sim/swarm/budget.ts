@@ -17,8 +17,8 @@ interface KeptSet {
 const OUTLIVES_ONE = 3
 
 /**
- * Sets of keepers that are on some disk, or on their way there, and may still be committed: journals opened in blocks from `committed` on, and
- * accepted successors.
+ * Sets of keepers that are on some disk, or on their way there, and may still be committed: journals opened in
+ * blocks from `committed` on, and accepted successors.
  */
 export function decidedSets({ peers }: SimMesh, { key: log }: Pointer, committed: number): KeptSet[] {
   const sets: KeptSet[] = []

@@ -13,9 +13,7 @@ afterEach(async () => {
 })
 
 it('V1, V2 a message is one write, and is not answered with another one', async () => {
-  const [a, b] = [await peers.start(), await peers.start()]
-  await a.network.connectTo(b.addresses)
-  await until(() => b.isLinked(a), [a, b])
+  const [a, b] = await peers.pair()
   const write = vi.spyOn(Socket.prototype, 'write')
   for (let round = 0; round < MESSAGES; round++) {
     a.network.send(b.id, confirm(round))

@@ -12,9 +12,7 @@ afterEach(async () => {
 })
 
 async function linked(): Promise<[TestPeer, TestPeer]> {
-  const [a, b] = [await peers.start(), await peers.start()]
-  await a.network.connectTo(b.addresses)
-  await until(() => b.isLinked(a), [a, b])
+  const [a, b] = await peers.pair()
   a.want(b)
   b.want(a)
   return [a, b]

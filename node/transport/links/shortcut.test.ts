@@ -12,13 +12,6 @@ afterEach(async () => {
   await peers.stop()
 })
 
-async function linked(): Promise<[TestPeer, TestPeer]> {
-  const [a, b] = [await peers.start(), await peers.start()]
-  await a.network.connectTo(b.addresses)
-  await until(() => b.isLinked(a), [a, b])
-  return [a, b]
-}
-
 /** Around the limits of a packet, of a socket's buffer and of the window. Together they fill many windows. */
 const SIZES = [1, 100, 20_000, 65_480, 65_500, 65_536, 100, 300_000, 1, 40_000, 40_000, 40_000]
 
@@ -40,7 +33,7 @@ async function expectArrival(at: TestPeer, bodies: readonly Buffer[]): Promise<v
 }
 
 it('an ordinary message causes no event in the streams of libp2p', async () => {
-  const [a, b] = await linked()
+  const [a, b] = await peers.pair()
   const events = vi.spyOn(EventTarget.prototype, 'dispatchEvent')
   const messages = 100
   for (let round = 0; round < messages; round++) {
@@ -53,14 +46,14 @@ it('an ordinary message causes no event in the streams of libp2p', async () => {
 
 it.each(['both ends', 'one end'])('S1 S2 with a shortcut at %s, frames keep their order', async (ends) => {
   if (ends === 'one end') vi.spyOn(FramedStream.prototype, 'takeShortcut').mockImplementationOnce(() => {})
-  const [a, b] = await linked()
+  const [a, b] = await peers.pair()
   const [toB, toA] = await Promise.all([sendAll(a, b), sendAll(b, a)])
   await expectArrival(b, toB)
   await expectArrival(a, toA)
 })
 
 it('S1 packets may be split anywhere on their way', async () => {
-  const [a, b] = await linked()
+  const [a, b] = await peers.pair()
   const { push } = Socket.prototype
   let reads = 0
   vi.spyOn(Socket.prototype, 'push').mockImplementation(function (this: Socket, bytes: Buffer | null) {
@@ -74,7 +67,7 @@ it('S1 packets may be split anywhere on their way', async () => {
 
 it('S2 small frames wait for the window of a peer that does not read', async () => {
   const push = vi.spyOn(Socket.prototype, 'push')
-  const [a, b] = await linked()
+  const [a, b] = await peers.pair()
   const socket = (push.mock.contexts as Socket[]).find(({ localPort }) => localPort === b.network.ports()[0])!
   socket.pause()
   const bodies = await sendAll(a, b, Array(20).fill(30_000))
@@ -85,7 +78,7 @@ it('S2 small frames wait for the window of a peer that does not read', async () 
 
 it('S3 a socket that takes nothing is not filled beyond its limit', async () => {
   const write = vi.spyOn(Socket.prototype, 'write')
-  const [a, b] = await linked()
+  const [a, b] = await peers.pair()
   const socket = (write.mock.contexts as Socket[]).find(
     ({ localPort }) => localPort === b.network.ports()[0],
   )!
@@ -97,7 +90,7 @@ it('S3 a socket that takes nothing is not filled beyond its limit', async () => 
 })
 
 it('a forged packet ends the link, and delivers nothing', async () => {
-  const [a, b] = await linked()
+  const [a, b] = await peers.pair()
   const { write } = Socket.prototype
   vi.spyOn(Socket.prototype, 'write').mockImplementation(function (this: Socket, packet) {
     if (packet.length > 5000) (packet as Uint8Array)[4000]! ^= 1
