@@ -18,7 +18,6 @@ export async function bundle(dir: string, note: (file: string) => void): Promise
     input: ENTRIES,
     platform: 'node',
     external: [...INSTALLED],
-    resolve: { alias: { 'cbor-extract': join(ROOT, 'build/cbor-texts.cjs') } },
     // mutative has a second build for production. Users get only the one that we test.
     transform: { define: { 'process.env.NODE_ENV': '"development"' } },
     preserveEntrySignatures: 'strict',

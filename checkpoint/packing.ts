@@ -2,7 +2,8 @@
 // rest. docs/protocol/wire.md has the layout.
 
 import { Buffer } from 'node:buffer'
-import { asBuffer } from './records/codec.ts'
+import { asBuffer } from './cbor-reader.ts'
+import { nameAt } from './names.ts'
 
 /** The limit for all texts of a frame together. */
 const MOST_CHARACTERS = 2000
@@ -53,14 +54,24 @@ export class FieldReader {
     this.#bytes = asBuffer(bytes)
   }
 
-  /** Returns `likely` itself if that is the text. */
-  text(likely = ''): string {
+  text(): string {
+    const from = this.#passText()
+    return this.isWhole ? this.#bytes.toString(undefined, from, this.#at) : ''
+  }
+
+  /** A text that is likely to come again. */
+  name(): string {
+    const from = this.#passText()
+    return this.isWhole ? nameAt(this.#bytes, from, this.#at) : ''
+  }
+
+  /** Returns where the text begins. */
+  #passText(): number {
     const bytes = this.#bytes
     const from = this.#at + 2
     this.#at = from + (((bytes[from - 2] ?? 0) << 8) | (bytes[from - 1] ?? 0))
     if (this.#at > bytes.length) this.isWhole = false
-    const text = this.isWhole ? bytes.toString('utf8', from, this.#at) : ''
-    return text === likely ? likely : text
+    return from
   }
 
   count(): number {

@@ -19,6 +19,8 @@ export function typeOf(value: object): unknown {
   const prototype = Object.getPrototypeOf(value) as { readonly constructor?: unknown } | null
   if (prototype === Object.prototype) return Object
   if (prototype === Array.prototype) return Array
+  if (prototype === Uint8Array.prototype) return Uint8Array
+  if (prototype === Buffer.prototype) return Buffer
   if (prototype === null) return undefined
   return Object.hasOwn(prototype, 'constructor') ? prototype.constructor : prototype
 }

@@ -2,21 +2,14 @@
 // Set, Date, BigInt, typed arrays, Buffer, undefined, and references to actors. A value that would change is refused
 // with its path before anything is written, so nothing is lost silently.
 
-import { Buffer } from 'node:buffer'
-import { Decoder } from 'cbor-x'
-import { isSound } from '../sound.ts'
+import { EARLIER_SPECIAL_TAG, REFERENCE_TAG, SPECIAL_TAG } from '../cbor.ts'
+import { asBuffer, readValue, refuse } from '../cbor-reader.ts'
 import { checkUser } from './checked.ts'
-import { withNotes } from './exact.ts'
-import type { MakeRef } from './reference.ts'
-import { reading } from './reference-tag.ts'
+import { ofEarlierForm, ofSpecial } from './exact.ts'
+import { type MakeRef, referentOf } from './reference.ts'
 import { write } from './writer.ts'
 
 export { checkUser, memberPath, UnserialisableValue } from './checked.ts'
-
-// Records distinguish objects from Maps. Copies prevent a small value from keeping the whole block in memory from which
-// it was read.
-const options = { useRecords: true, mapsAsObjects: false, copyBuffers: true }
-const decoder = new Decoder(options)
 
 /**
  * Encodes a value that is known to be plain data: the mesh's own structures, or data that was checked or read before.
@@ -25,21 +18,23 @@ const decoder = new Decoder(options)
 export const encode = (value: unknown, bytes = 0): Uint8Array => write(value, bytes)
 
 /** Decodes bytes of {@link encode}. Throws on other bytes, which may come from another peer. */
-export function decode(bytes: Uint8Array): unknown {
-  const special: number[] = []
-  if (!isSound(bytes, special)) throw new Error('bytes that hold no value')
-  return decoder.decode(special.length === 0 ? bytes : withNotes(bytes, special))
-}
+export const decode = (bytes: Uint8Array): unknown => readValue(bytes, ofOwnTag)
 
-/** Decodes a user's value. `makeRef` makes the references to actors in it usable. Throws like {@link decode}. */
+/**
+ * Decodes a user's value. `makeRef` makes the references to actors in it usable. Throws like {@link decode}. A Buffer
+ * comes back as one, whatever the class of `bytes`.
+ */
 export const decodeUser = (bytes: Uint8Array, makeRef: MakeRef | undefined): unknown =>
-  reading(makeRef, () => decode(asBuffer(bytes)))
+  readValue(asBuffer(bytes), (tag, content) => ofOwnTag(tag, content, makeRef))
 
-/** The bytes from that offset on. cbor-x returns Buffers only if it reads from a Buffer. */
-export const asBuffer = (bytes: Uint8Array, from = 0): Buffer =>
-  from === 0 && Buffer.isBuffer(bytes)
-    ? bytes
-    : Buffer.from(bytes.buffer, bytes.byteOffset + from, bytes.byteLength - from)
+function ofOwnTag(tag: number, content: readonly unknown[], makeRef?: MakeRef): unknown {
+  if (tag === SPECIAL_TAG) return ofSpecial(content)
+  if (tag === EARLIER_SPECIAL_TAG) return ofEarlierForm(content)
+  if (tag !== REFERENCE_TAG) refuse(`it has the tag ${tag}`)
+  const referent = referentOf(content)
+  if (makeRef !== undefined) return makeRef(referent)
+  throw new Error(`a reference to ${referent.type}/${referent.name} where none belongs`)
+}
 
 /** Encodes a user's value; `root` names it in the error. Throws {@link UnserialisableValue}. */
 export function encodeUser(value: unknown, root: string): Uint8Array {

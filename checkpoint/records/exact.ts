@@ -1,17 +1,7 @@
 // Some values would change on their way through CBOR or cbor-x. They are written in a special form that keeps them as
 // they are.
 
-import { addExtension } from 'cbor-x'
 import { isBytes } from '../realms.ts'
-
-/**
- * The special form is a table of packed CBOR, `51([[note], [], [], plain])`, whose value does not refer to the table.
- * So release 0.1.0 reads the nearest plain value, which is what it would have written itself. These bytes come before
- * the note.
- */
-export const SPECIAL_HEAD: readonly number[] = [0xd8, 51, 0x84, 0x81]
-/** The library would skip the note, so the form gets this tag from the first-come range just before it is decoded. */
-const TAG = 43_122
 
 /** What the plain value lacks. */
 type Note =
@@ -22,12 +12,11 @@ type Note =
 
 export type Special = readonly [Note, plain: unknown]
 
-/** Copies bytes with special forms at these offsets, each as `43122([note, [], [], plain])`. */
-export function withNotes(bytes: Uint8Array, offsets: readonly number[]): Uint8Array {
-  const copy = Buffer.isBuffer(bytes) ? Buffer.from(bytes) : new Uint8Array(bytes)
-  for (const at of offsets) copy.set([0xd9, TAG >> 8, TAG & 0xff, 0x84], at)
-  return copy
-}
+/**
+ * The content of the special form's tag: a table of packed CBOR, whose value does not refer to the table. So release
+ * 0.1.0 reads the nearest plain value, which is what it would have written itself.
+ */
+export const contentOfSpecial = ([note, plain]: Special): readonly unknown[] => [[note], [], [], plain]
 
 const LONGEST = 2n ** 64n
 /**
@@ -75,11 +64,13 @@ export function asKey(key: unknown): string {
   return key
 }
 
-/** Throws if the content has none of these forms. */
-function restored(content: unknown): unknown {
-  const [note, , , plain] = content as readonly unknown[]
-  if (!Array.isArray(note)) return ofEarlierForm(content as readonly unknown[])
-  const [kind, ...rest] = note as unknown[]
+/** The value for the result of {@link contentOfSpecial}. Throws for other content. */
+export function ofSpecial([notes, , , plain]: readonly unknown[]): unknown {
+  const note: unknown = Array.isArray(notes) ? notes[0] : undefined
+  return restored(Array.isArray(note) ? note : [], plain)
+}
+
+function restored([kind, ...rest]: readonly unknown[], plain?: unknown): unknown {
   if (kind === '-0') return -0
   if (kind === 'text' && isBytes(rest[0])) return Buffer.from(rest[0]).toString('utf16le')
   if (kind === 'holes' && Array.isArray(plain) && rest.every(Number.isInteger)) {
@@ -95,15 +86,15 @@ function restored(content: unknown): unknown {
 /** V8 makes a list of this length a hash table, whose holes take no memory. It stays one until it is nearly full. */
 const NEVER_DENSE = 2 ** 30
 
-/** Builds between 0.1.0 and this release wrote the tag itself, with the kind and then pairs. Logs still contain that. */
-function ofEarlierForm([kind, ...rest]: readonly unknown[]): unknown {
+/** Builds between 0.1.0 and this release wrote a tag of their own, with the kind and then pairs. Logs still contain that. */
+export function ofEarlierForm([kind, ...rest]: readonly unknown[]): unknown {
   const [first] = rest
   const pairs = (items: readonly unknown[]) =>
     items.flatMap((item, at) => (at % 2 ? [] : [[item, items[at + 1]]]))
   if (kind === 'record') return Object.fromEntries(pairs(rest).map(([key, item]) => [asKey(key), item]))
   if (kind === 'whole' && typeof first === 'string')
     return first.startsWith('-') ? -BigInt(`0x${first.slice(1)}`) : BigInt(`0x${first}`)
-  if (kind !== 'list') return restored([[kind, first]])
+  if (kind !== 'list') return restored([kind, first])
   if (typeof first !== 'number' || first > MAX_HOLES + rest.length) throw new Error('a list of holes')
   const list: unknown[] = []
   list.length = NEVER_DENSE
@@ -114,23 +105,3 @@ function ofEarlierForm([kind, ...rest]: readonly unknown[]): unknown {
   }
   return list
 }
-
-addExtension({ tag: TAG, decode: restored } as never)
-
-// The library's own reader takes a second for 100 kB of a long number.
-const whole = (bytes: Uint8Array): bigint => BigInt(`0x0${Buffer.from(bytes).toString('hex')}`)
-addExtension({ tag: 2, decode: whole } as never)
-addExtension({ tag: 3, decode: (bytes: Uint8Array) => -1n - whole(bytes) } as never)
-
-/** V8 keeps this many bytes inside an array's object. Asking for their `buffer` costs far more than copying them. */
-export const INLINE_BYTES = 64
-
-// The library's own reader copies the bytes that it was given, which are a copy already where one is wanted.
-addExtension({
-  tag: 64,
-  decode: (bytes: unknown): Uint8Array => {
-    if (!isBytes(bytes)) throw new Error('a byte array without bytes')
-    if (bytes.length <= INLINE_BYTES) return new Uint8Array(bytes)
-    return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.length)
-  },
-} as never)

@@ -1,6 +1,8 @@
 // References to actors as values. A stored reference only says which actor it means. The reader makes it usable again,
 // so everybody who decodes passes a function for that.
 
+import { isBytes } from '../realms.ts'
+
 /** The actor that is meant, and the encoded arguments of its constructor, in case the first call comes through this reference. */
 export interface Referent {
   readonly type: string
@@ -25,4 +27,20 @@ export class Reference {
   [INSPECT](): string {
     return `[actor ${this[REFERENT].type}/${this[REFERENT].name}]`
   }
+}
+
+/** What is written after the tag of a reference. */
+export function contentOf(reference: Reference): readonly unknown[] {
+  const { type, name, init } = reference[REFERENT]
+  return init.length === 0 ? [type, name] : [type, name, init]
+}
+
+/** No actor has a name with half of a surrogate pair. */
+const isName = (value: unknown): value is string => typeof value === 'string' && value.isWellFormed()
+
+/** Reads the result of {@link contentOf}. Throws for other content. */
+export function referentOf([type, name, init = new Uint8Array()]: readonly unknown[]): Referent {
+  if (!isName(type) || !isName(name) || !isBytes(init))
+    throw new Error('a reference to an actor that names none')
+  return { type, name, init }
 }

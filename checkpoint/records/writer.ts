@@ -1,40 +1,50 @@
 // Writes plain data as CBOR, in one pass, with the special forms of exact.ts. docs/protocol/wire.md has the layout.
-// cbor-x reads these bytes. It would write the same ones, but much more slowly (docs/adr/0030).
+// cbor-x would write the same bytes, but much more slowly (docs/adr/0030).
 
 import { Buffer } from 'node:buffer'
 import { types } from 'node:util'
+import {
+  BYTES,
+  DATE_TAG,
+  DEFINITION,
+  FALSE,
+  FIRST_RECORD,
+  FLOAT_64,
+  IN_1,
+  IN_2,
+  IN_4,
+  IN_8,
+  LIST,
+  LONG_NEGATIVE_TAG,
+  LONG_TAG,
+  MAP,
+  NEGATIVE,
+  NULL,
+  RECORDS,
+  REFERENCE_TAG,
+  SET_TAG,
+  SPECIAL_TAG,
+  TAG,
+  TEXT,
+  TRUE,
+  TYPED_ARRAYS,
+  UNDEFINED,
+  WHOLE,
+} from '../cbor.ts'
 import { asOfHere, typeOf } from '../realms.ts'
-import { BYTES, DEFINITION, FIRST_RECORD, LIST, MAP, RECORDS, TAG, TEXT } from '../sound.ts'
-import { isLong, isTaken, SPECIAL_HEAD, type Special, specialList, specialRecord } from './exact.ts'
-import { Reference } from './reference.ts'
-import { contentOf, REFERENCE_TAG } from './reference-tag.ts'
+import { contentOfSpecial, isLong, isTaken, type Special, specialList, specialRecord } from './exact.ts'
+import { contentOf, Reference } from './reference.ts'
 
-const WHOLE = 0
-const NEGATIVE = 1
-const [FALSE, TRUE, NULL, UNDEFINED, FLOAT] = [0xf4, 0xf5, 0xf6, 0xf7, 0xfb]
-/** Added to a major type: the number follows in 1, 2, 4 or 8 bytes. */
-const [IN_1, IN_2, IN_4, IN_8] = [24, 25, 26, 27]
 const LONGEST_HEAD = 9
-const [DATE_TAG, LONG_TAG, LONG_NEGATIVE_TAG, SET_TAG] = [1, 2, 3, 258]
-
-/** The tags of RFC 8746, little-endian. A Buffer has none. */
-const ARRAY_TAGS = new Map<unknown, number>([
-  [Uint8Array, 64],
-  [Uint8ClampedArray, 68],
-  [Uint16Array, 69],
-  [Uint32Array, 70],
-  [BigUint64Array, 71],
-  [Int8Array, 72],
-  [Int16Array, 77],
-  [Int32Array, 78],
-  [BigInt64Array, 79],
-  [Float32Array, 85],
-  [Float64Array, 86],
-])
+const ARRAY_TAGS = new Map<unknown, number>(Array.from(TYPED_ARRAYS, ([tag, type]) => [type, tag]))
 
 /** Up to this length, a loop copies a text faster than a call of Node.js. */
 const SHORT_TEXT = 23
 const { charCodeAt } = String.prototype
+
+/** Turns a number into its bytes, the lowest first, as in the typed arrays here. */
+const float = new Float64Array(1)
+const floatBytes = new Uint8Array(float.buffer)
 
 /** Small values share buffers of this length. A larger one gets its own, which no small one keeps in memory. */
 const SHARED_BYTES = 8192
@@ -85,8 +95,10 @@ class Writer {
   }
 
   #object(value: object): void {
-    if (Array.isArray(value)) this.#list(value)
-    else if (Object.getPrototypeOf(value) === Object.prototype) this.#record(value)
+    if (Array.isArray(value)) return this.#list(value)
+    const type = typeOf(value)
+    if (type === Buffer) this.#byteString(value as Buffer)
+    else if (type === Object) this.#record(value)
     else this.#instance(asOfHere(value))
   }
 
@@ -118,8 +130,10 @@ class Writer {
   /** The first object with these keys defines a tag for them. Later ones have that tag, and only their values. */
   #record(record: object): void {
     const keys = Object.keys(record)
-    const kind = this.#kinds.findIndex((known) => areSame(known, keys))
-    if (kind >= 0) {
+    const kinds = this.#kinds
+    let kind = 0
+    while (kind < kinds.length && !areSame(kinds[kind]!, keys)) kind++
+    if (kind < kinds.length) {
       this.#head(TAG, FIRST_RECORD + kind)
       this.#head(LIST, keys.length)
     } else if (keys.some(isTaken)) return this.#special(specialRecord(record))
@@ -136,9 +150,8 @@ class Writer {
     this.#list(keys)
   }
 
-  #special([note, plain]: Special): void {
-    for (const byte of SPECIAL_HEAD) this.#byte(byte)
-    for (const item of [note, [], [], plain]) this.#value(item)
+  #special(special: Special): void {
+    this.#tagged(SPECIAL_TAG, contentOfSpecial(special))
   }
 
   #tagged(tag: number, content: unknown): void {
@@ -147,7 +160,7 @@ class Writer {
   }
 
   #text(text: string): void {
-    if (text.length <= SHORT_TEXT && this.#ascii(text)) return
+    if (text.length <= SHORT_TEXT ? this.#shortAscii(text) : text.length < 0x100 && this.#ascii(text)) return
     // Half of a surrogate pair is no text in UTF-8.
     if (!text.isWellFormed())
       return this.#special([['text', Buffer.from(text, 'utf16le')], text.toWellFormed()])
@@ -157,8 +170,19 @@ class Writer {
     this.#at += this.#bytes.write(text, this.#at)
   }
 
-  /** False if the text has other characters. Then nothing is written. */
+  /** For texts whose length takes one byte. False if the text has other characters. Then nothing is written. */
   #ascii(text: string): boolean {
+    const { length } = text
+    // With less room, a character of several bytes could be left out, and the count would be right by chance.
+    this.#room(2 + 3 * length)
+    if (this.#bytes.write(text, this.#at + 2) !== length) return false
+    this.#head(TEXT, length)
+    this.#at += length
+    return true
+  }
+
+  /** The same for texts whose length is in their first byte. */
+  #shortAscii(text: string): boolean {
     const { length } = text
     this.#room(1 + length)
     const bytes = this.#bytes
@@ -176,8 +200,12 @@ class Writer {
   #binary(view: ArrayBufferView): void {
     const tag = ARRAY_TAGS.get(typeOf(view))
     if (tag !== undefined) this.#head(TAG, tag)
-    const bytes =
-      view instanceof Uint8Array ? view : new Uint8Array(view.buffer, view.byteOffset, view.byteLength)
+    this.#byteString(
+      view instanceof Uint8Array ? view : new Uint8Array(view.buffer, view.byteOffset, view.byteLength),
+    )
+  }
+
+  #byteString(bytes: Uint8Array): void {
     this.#head(BYTES, bytes.length)
     this.#room(bytes.length)
     this.#bytes.set(bytes, this.#at)
@@ -192,8 +220,9 @@ class Writer {
   }
 
   #float(value: number): void {
-    this.#byte(FLOAT)
-    this.#at = this.#bytes.writeDoubleBE(value, this.#at)
+    this.#byte(FLOAT_64)
+    float[0] = value
+    for (let left = 8; left > 0; ) this.#bytes[this.#at++] = floatBytes[--left]!
   }
 
   #date(seconds: number): void {

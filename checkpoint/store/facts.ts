@@ -1,8 +1,8 @@
 // The facts of an open store. Patches are merged into them; snapshots of them go to the journal.
 
-import { Encoder } from 'cbor-x'
+import { Encoder } from 'cbor-x/encode'
+import { readPlain } from '../cbor-reader.ts'
 import type { FactsPatch, LogFacts, LogKey, StoreFacts } from '../mesh-types.ts'
-import { isSoundPlain } from '../sound.ts'
 
 export class FactsTable {
   readonly #logs: Map<string, LogFacts>
@@ -80,8 +80,7 @@ export function encodeFactsEntry(entry: FactsEntry): Buffer {
 /** Undefined for any other bytes; never throws. Call it only on bytes with a correct checksum. */
 export function decodeFactsEntry(bytes: Uint8Array): FactsEntry | undefined {
   try {
-    if (!isSoundPlain(bytes)) return undefined
-    const entry = codec.decode(bytes) as FactsEntry
+    const entry = readPlain(bytes) as FactsEntry
     const isEntry =
       entry.kind === 'snapshot'
         ? typeof entry.facts.storeId === 'string' &&

@@ -4,13 +4,12 @@
 
 import { Buffer } from 'node:buffer'
 import { randomBytes } from 'node:crypto'
-import { Encoder } from 'cbor-x'
+import { Encoder } from 'cbor-x/encode'
+import { asBuffer, readPlain } from '../../checkpoint/cbor-reader.ts'
 import { isBytes } from '../../checkpoint/realms.ts'
-import { asBuffer } from '../../checkpoint/records/codec.ts'
 import { encodeWith } from '../../checkpoint/records/encode-with.ts'
 import { isPlain } from '../../checkpoint/records/exact.ts'
 import { tryRead } from '../../checkpoint/shapes.ts'
-import { isSoundPlain } from '../../checkpoint/sound.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { ServiceFrame } from '../ports.ts'
@@ -35,7 +34,7 @@ type Decoded = { readonly ok: true; readonly value: unknown } | { readonly ok: f
 /** Not ok if the bytes are not CBOR, or CBOR that no peer writes. */
 export const decodePlain = (bytes: Uint8Array): Decoded => {
   try {
-    return isSoundPlain(bytes) ? { ok: true, value: plain.decode(bytes) } : { ok: false }
+    return { ok: true, value: readPlain(bytes) }
   } catch {
     return { ok: false }
   }

@@ -4,10 +4,10 @@
 // anything is dialled.
 
 import { createHash } from 'node:crypto'
-import { Encoder } from 'cbor-x'
+import { Encoder } from 'cbor-x/encode'
+import { readPlain } from '../../checkpoint/cbor-reader.ts'
 import { isBytes } from '../../checkpoint/realms.ts'
 import { list, object, optional, text, where } from '../../checkpoint/shapes.ts'
-import { isSoundPlain } from '../../checkpoint/sound.ts'
 import { parseAddress } from './addresses.ts'
 import { messageOf, TransportError } from './errors.ts'
 import { MAX_ADDRESSES, MAX_INVITE_ID, MAX_TEXT } from './limits.ts'
@@ -76,8 +76,7 @@ export const decodeInvite = (pasted: string): Invite => {
   if (bytes.length <= CHECK_BYTES || !checksum(body).equals(bytes.subarray(-CHECK_BYTES)))
     throw bad('its checksum is wrong, so part of it is missing or mistyped')
   try {
-    if (!isSoundPlain(body)) throw new Error('it is no value')
-    const { m, i, s, a } = payload(cbor.decode(body))
+    const { m, i, s, a } = payload(readPlain(body))
     if (i !== id) throw new Error('its ID is mistyped')
     for (const address of a) parseAddress(address)
     return { meshId: m, ...(i && { id: i }), secret: new Uint8Array(s), addresses: a }

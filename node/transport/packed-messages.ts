@@ -30,8 +30,8 @@ export const isPacked = (bytes: Uint8Array): boolean => bytes[0] === APP || byte
 /** Undefined if no peer sends such bytes. */
 export function unpackMessage(bytes: Uint8Array): MeshMessage | undefined {
   const reader = new FieldReader(bytes)
-  const log = reader.text() as LogKey
-  const store = reader.text() as StoreId
+  const log = reader.name() as LogKey
+  const store = reader.name() as StoreId
   const length = reader.count()
   if (!isId(log) || !isId(store)) return undefined
   if (bytes[0] === ACK) {

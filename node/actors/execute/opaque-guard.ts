@@ -2,8 +2,8 @@
 // without a record, and an error would not undo it (guarantees G1, G4). So the guard keeps a copy of each. When a call
 // ends, it finds such a change, undoes it, and lets the call fail with a message that says what to write instead.
 
+import { INLINE_BYTES } from '../../../checkpoint/cbor-reader.ts'
 import { isOpaque } from '../../../checkpoint/records/codec.ts'
-import { INLINE_BYTES } from '../../../checkpoint/records/exact.ts'
 import { StateError } from '../../api/errors.ts'
 
 type Opaque = Date | ArrayBufferView

@@ -32,10 +32,6 @@ export function pack(body: unknown): Uint8Array | undefined {
 const isUsual = ({ id, chain, series, system, durability, receipt, trace }: CallFrame): boolean =>
   id.path === '' && chain.length === 0 && (series ?? system ?? durability ?? receipt ?? trace) === undefined
 
-/** A host looks callers and methods up in several tables. That is faster with the same string as before than with an equal one. */
-let lastCaller = '' as CallerId
-let lastMethod = ''
-
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new FieldReader(bytes)
   const token = reader.text()
@@ -43,11 +39,9 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     const answer = { kind: 'result', result: reader.rest() } as const
     return reader.isWhole ? { t: 'answer', token, answer } : undefined
   }
-  const caller = reader.text(lastCaller) as CallerId
-  const actor = reader.text() as ActorKey
-  const method = reader.text(lastMethod)
-  lastCaller = caller
-  lastMethod = method
+  const caller = reader.name() as CallerId
+  const actor = reader.name() as ActorKey
+  const method = reader.name()
   const id = { caller, n: reader.count(), path: '' }
   const floors = { own: reader.count(), all: reader.count() }
   const incarnation = reader.count()

@@ -1,0 +1,168 @@
+// The reader accepts everything that the encoders here write, and nothing that multiplies.
+
+import { Decoder, Encoder } from 'cbor-x'
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { readPlain } from './cbor-reader.ts'
+import { decode, decodeUser, encode } from './records/codec.ts'
+
+const plain = new Encoder({ useRecords: false, mapsAsObjects: true, tagUint8Array: true })
+
+test('values and messages are read as cbor-x reads them', () => {
+  const library = new Decoder({ useRecords: true, mapsAsObjects: false, copyBuffers: true })
+  const key = fc.string({ unit: 'grapheme' }).filter((text) => text !== '__keys__')
+  const value = fc.anything({
+    key,
+    values: [
+      fc.string({ unit: 'grapheme', size: 'medium' }),
+      fc.double().filter((number) => !Object.is(number, -0)),
+      fc.maxSafeInteger(),
+      fc.uint8Array({ size: 'medium' }).map((bytes) => Buffer.from(bytes)),
+      fc.constantFrom(true, false, null, undefined),
+    ],
+    withBigInt: true,
+    withDate: true,
+    withMap: true,
+    withSet: true,
+    withTypedArray: true,
+  })
+  fc.assert(
+    fc.property(value, (original) => {
+      const written = encode(original)
+      expect(decode(written)).toEqual(library.decode(written))
+      const message = plain.encode(original)
+      expect(readPlain(message)).toEqual(plain.decode(message))
+    }),
+    { numRuns: 500 },
+  )
+})
+
+test('a value comes back from the greatest allowed depth', () => {
+  let deep: unknown = new Set([1])
+  for (let level = 0; level < 499; level++) deep = level % 2 === 0 ? new Map([[1, deep]]) : { deep }
+  expect(decodeUser(encode(deep), undefined)).toEqual(deep)
+  for (let level = 0; level < 500; level++) deep = { __keys__: level === 0 ? -0 : deep }
+  expect(decodeUser(encode(deep), undefined)).toEqual(deep)
+})
+
+test.each([
+  ['f90000', 0],
+  ['f98000', -0],
+  ['f90001', 2 ** -24],
+  ['f93e00', 1.5],
+  ['f97bff', 65_504],
+  ['f9fc00', Number.NEGATIVE_INFINITY],
+  ['f97e00', Number.NaN],
+  ['fa47c35000', 100_000],
+])('the short float %s of other encoders is read', (hex, number) => {
+  expect(readPlain(Buffer.from(hex, 'hex'))).toBe(number)
+})
+
+test('the binary data of a value shares no memory with its bytes, or with anything else', () => {
+  const arrays = [3, 300].flatMap((length) => [
+    Buffer.alloc(length, 1),
+    new Uint8Array(length).fill(2),
+    new Float64Array(length).fill(3),
+  ])
+  const bytes = encode(arrays)
+  const read = decodeUser(bytes, undefined) as typeof arrays
+  bytes.fill(0)
+  expect(read).toStrictEqual(arrays)
+  expect(read.map(({ buffer }) => buffer.byteLength)).toEqual(arrays.map(({ byteLength }) => byteLength))
+})
+
+test('a key __proto__ does not replace the prototype of its object', () => {
+  const object: unknown = JSON.parse('{"__proto__":{"polluted":1}}')
+  for (const read of [readPlain(plain.encode(object)), decode(encode(object))]) {
+    expect(Object.getPrototypeOf(read)).toBe(Object.prototype)
+    expect(read).toEqual({ __proto_: { polluted: 1 } })
+  }
+})
+
+test('more kinds of objects than there are tags for them come back', () => {
+  const kinds = Array.from({ length: 700 }, (_, n) => ({
+    ...Object.fromEntries(Array.from({ length: n % 30 }, (_, key) => [`k${key}`, key])),
+    [`kind ${n}`]: { [`inner ${n % 300}`]: n },
+  }))
+  const value = [...kinds, ...kinds.toReversed()]
+  expect(decodeUser(encode(value), undefined)).toEqual(value)
+})
+
+/** Each list contains the next one twice, by a reference. So each level has 15 more bytes, and twice as many items. */
+const doubled = (depth: number): readonly number[] =>
+  depth === 0 ? [0x80] : [0xd8, 28, 0x82, ...doubled(depth - 1), 0xd8, 29, depth]
+
+test.each([
+  ['nothing', []],
+  ['lists that hold others twice', doubled(20)],
+  ['a list of more items than there are bytes', [0x9a, 0xff, 0xff, 0xff, 0xff]],
+  ['lists of lists of more items than there are bytes', [0x83, 0x9a, 0, 0, 0, 9, 0x80, 0x80]],
+  ['a text that ends too early', [0x65, 0x61]],
+  ['a list without an end', [0x9f, 1, 0xff]],
+  ['more than one value', [1, 2]],
+  ['100,000 levels', [...Array.from({ length: 100_000 }, () => 0x81), 1]],
+  ['a regular expression', [...new Encoder({ structuredClone: true }).encode(/(a+)+b/)]],
+  ['a tag that nobody here writes', [0xd9, 0x12, 0x34, 1]],
+  ['such a tag around the content of a reference', [0xd9, 0x12, 0x34, ...encode(['Type', 'name'])]],
+  ['a number whose bytes are an object with a length', [0xc2, ...plain.encode({ length: 9 })]],
+  ['a set of a set', [0xd9, 1, 2, 0xd9, 1, 2, 0x80]],
+  ['a length of 8 bytes', [0x9b, 0, 0, 0, 0, 0, 0, 0, 0]],
+  ['an object whose keys were never defined', [0xd9, 0xe0, 0, 0x81, 1]],
+  ['an object with fewer values than keys', [0x82, ...encode({ a: 1 }), 0xd9, 0xe0, 0, 0x80]],
+  ['an object whose values are a byte string', [0x82, ...encode({ a: 1 }), 0xd9, 0xe0, 0, 0x41, 1]],
+  ['a definition without keys', [0xd9, 0xdf, 0xff, 0x81, 0x19, 0xe0, 0]],
+  ['a definition of another tag', [0xd9, 0xdf, 0xff, 0x82, 0x19, 0xf0, 0, 0x80]],
+  ['a key that is a list', [0xd9, 0xdf, 0xff, 0x83, 0x19, 0xe0, 0, 0x81, 0x80, 1]],
+  ['a date that is a text', [0xc1, 0x61, 0x31]],
+  ['a simple value that nobody here writes', [0xf8, 0x20]],
+])('bytes with %s are refused', (_name, bytes) => {
+  expect(() => decode(Uint8Array.from(bytes))).toThrow('bytes that hold no value')
+  expect(() => readPlain(Uint8Array.from(bytes))).toThrow('bytes that hold no value')
+})
+
+test('all lists together announce no more items than there are bytes', () => {
+  const heads = Array.from({ length: 100 }, () => [0x99, 0x01, 0x00]).flat()
+  expect(() => decode(Uint8Array.from(heads))).toThrow('more items than bytes')
+})
+
+test("plain data has none of the forms that only users' values have", () => {
+  for (const value of [{ a: 1 }, '\ud800', new Array(3)])
+    expect(() => readPlain(encode(value))).toThrow('it has the tag')
+})
+
+const special = (note: unknown, value: unknown): Uint8Array =>
+  Uint8Array.from([0xd8, 51, ...encode([[note], [], [], value])])
+
+test('the special forms of lists and objects cannot express impossible ones', () => {
+  const read = (note: unknown, value: unknown): unknown => decodeUser(special(note, value), undefined)
+  expect(read(['holes', 0, 2, 2 ** 32 - 2], [1, 'x', 1])).toStrictEqual(new Array(3).fill('x', 1, 2))
+  expect(read(['keys', '__keys__'], { a: 1 })).toEqual({ __keys__: 1 })
+  for (const [note, value] of [
+    [['holes', 'length'], [1]],
+    [['holes', 0], { 0: 1 }],
+    [['keys', '__proto__'], { a: { polluted: 1 } }],
+    [['keys', ['__proto__']], { a: 1 }],
+    [['class', 'Money'], {}],
+    ['list', -1],
+  ])
+    expect(() => read(note, value)).toThrow()
+})
+
+test('bytes never decode to more items than there are bytes', () => {
+  const count = (value: unknown): number =>
+    typeof value === 'object' && value !== null && !ArrayBuffer.isView(value)
+      ? Object.values(value).reduce<number>((sum, item) => sum + count(item), 1)
+      : 1
+  fc.assert(
+    fc.property(fc.uint8Array({ maxLength: 100 }), (bytes) => {
+      let value: unknown
+      try {
+        value = decodeUser(bytes, undefined)
+      } catch {
+        return
+      }
+      expect(count(value)).toBeLessThanOrEqual(bytes.length)
+    }),
+    { numRuns: 20_000 },
+  )
+})

@@ -1,0 +1,253 @@
+// Reads CBOR in one pass: the values of records/writer.ts, and plain data such as messages (docs/adr/0032). The bytes may come
+// from another peer, so it reads only what this project writes. Reading then takes memory and time in proportion to the
+// bytes. CBOR itself does not promise that: a list can refer to another one twice, so 150 bytes can make millions of
+// items.
+
+import { Buffer } from 'node:buffer'
+import {
+  BYTE_ARRAY_TAG,
+  BYTES,
+  DATE_TAG,
+  DEFINITION,
+  FALSE,
+  FIRST_RECORD,
+  FLOAT_16,
+  FLOAT_32,
+  FLOAT_64,
+  IN_1,
+  IN_4,
+  IN_8,
+  LIST,
+  LONG_NEGATIVE_TAG,
+  LONG_TAG,
+  MAP,
+  MAP_TAG,
+  NEGATIVE,
+  NULL,
+  RECORDS,
+  SET_TAG,
+  TAG,
+  TEXT,
+  TRUE,
+  TYPED_ARRAYS,
+  UNDEFINED,
+  WHOLE,
+} from './cbor.ts'
+import { nameAt } from './names.ts'
+
+/** 500 levels of a user's value, each of which is at most two tags and two lists, plus the structures around it. */
+const MAX_DEPTH = 2100
+/** Texts up to this length are mostly keys, or one of a few words. */
+const NAME_BYTES = 10
+/** V8 keeps this many bytes inside an array's object. Asking for their `buffer` costs far more than copying them. */
+export const INLINE_BYTES = 64
+
+/** Returns the value for a tag that only this project uses, and its list. Throws for any other tag. */
+export type OwnTag = (tag: number, content: readonly unknown[]) => unknown
+
+/**
+ * Reads a value of records/writer.ts. Binary data is copied, so that a small value keeps no whole block in memory.
+ * Throws for other bytes.
+ */
+export const readValue = (bytes: Uint8Array, ownTag: OwnTag): unknown => new Reader(bytes, ownTag).whole()
+
+/**
+ * Reads a message, an invite or facts. Their maps are objects, and they have no references, special forms or records.
+ * Their byte arrays may be views of `bytes`. Throws for other bytes.
+ */
+export const readPlain = (bytes: Uint8Array): unknown => new Reader(bytes, undefined).whole()
+
+/** The bytes from that offset on, without a copy. */
+export const asBuffer = (bytes: Uint8Array, from = 0): Buffer =>
+  from === 0 && Buffer.isBuffer(bytes)
+    ? bytes
+    : Buffer.from(bytes.buffer, bytes.byteOffset + from, bytes.byteLength - from)
+
+export function refuse(why: string): never {
+  throw new Error(`bytes that hold no value: ${why}`)
+}
+
+class Reader {
+  /** Bytes without a tag get the class of this array. */
+  readonly #source: Uint8Array
+  readonly #bytes: Buffer
+  /** Undefined for plain data. */
+  readonly #ownTag: OwnTag | undefined
+  #at = 0
+  #depth = 0
+  /** The items that lists may still announce. Each takes at least one byte. */
+  #items: number
+  /** The keys of each kind of object so far. */
+  readonly #kinds: (readonly string[] | undefined)[] = []
+
+  constructor(bytes: Uint8Array, ownTag: OwnTag | undefined) {
+    this.#source = bytes
+    this.#bytes = asBuffer(bytes)
+    this.#ownTag = ownTag
+    this.#items = bytes.length
+  }
+
+  get #isPlain(): boolean {
+    return this.#ownTag === undefined
+  }
+
+  whole(): unknown {
+    const value = this.#value()
+    if (this.#at !== this.#bytes.length) refuse('there is more after its end')
+    return value
+  }
+
+  #value(): unknown {
+    const first = this.#bytes[this.#take(1)]!
+    const major = first >> 5
+    if (major > TAG) return this.#simple(first)
+    if (major <= NEGATIVE && (first & 0x1f) === IN_8) {
+      const count = this.#bytes.readBigUInt64BE(this.#take(8))
+      return major === WHOLE ? count : -1n - count
+    }
+    const count = this.#count(first)
+    if (major === WHOLE) return count
+    if (major === TEXT) return this.#text(count)
+    if (major === NEGATIVE) return -1 - count
+    if (major === BYTES) return this.#untagged(count)
+    if (++this.#depth > MAX_DEPTH) refuse('it has too many levels')
+    let value: unknown
+    if (major === LIST) value = this.#list(count)
+    else if (major === TAG) value = count >= DEFINITION ? this.#record(count) : this.#tagged(count)
+    else value = this.#isPlain ? this.#object(count) : this.#map(count)
+    this.#depth--
+    return value
+  }
+
+  /** Passes that many bytes, and returns where they begin. */
+  #take(length: number): number {
+    const from = this.#at
+    if (length > this.#bytes.length - from) refuse('it ends too early')
+    this.#at = from + length
+    return from
+  }
+
+  /** The number in the head that begins with this byte. */
+  #count(first: number): number {
+    const short = first & 0x1f
+    if (short < IN_1) return short
+    if (short > IN_4) refuse('a length is too long, or indefinite')
+    let count = 0
+    for (let at = this.#take(1 << (short - IN_1)); at < this.#at; at++) count = count * 256 + this.#bytes[at]!
+    return count
+  }
+
+  /** The number in the head of the next item, which must have this major type. */
+  #head(major: number): number {
+    const first = this.#bytes[this.#take(1)]!
+    if (first >> 5 !== major) refuse('a tag has the wrong content')
+    return this.#count(first)
+  }
+
+  #simple(first: number): unknown {
+    if (first === FLOAT_64) return this.#bytes.readDoubleBE(this.#take(8))
+    if (first === TRUE || first === FALSE) return first === TRUE
+    if (first === NULL) return null
+    if (first === UNDEFINED) return undefined
+    if (first === FLOAT_32) return this.#bytes.readFloatBE(this.#take(4))
+    if (first === FLOAT_16) return halfOf(this.#bytes.readUInt16BE(this.#take(2)))
+    return refuse(`it has the byte ${first}`)
+  }
+
+  #text(length: number): string {
+    const from = this.#take(length)
+    if (length <= NAME_BYTES) return nameAt(this.#bytes, from, this.#at)
+    return this.#bytes.toString(undefined, from, this.#at)
+  }
+
+  #untagged(length: number): Uint8Array {
+    const from = this.#take(length)
+    if (this.#isPlain) return this.#source.subarray(from, this.#at)
+    return Uint8Array.prototype.slice.call(this.#source, from, this.#at)
+  }
+
+  /** The content of a tag, as a plain Uint8Array. Unless it may be a view, it has its buffer for itself. */
+  #byteArray(mayBeView: boolean): Uint8Array {
+    const bytes = this.#bytes
+    const length = this.#head(BYTES)
+    const from = this.#take(length)
+    if (length > INLINE_BYTES) {
+      const view = new Uint8Array(bytes.buffer, bytes.byteOffset + from, length)
+      return mayBeView ? view : new Uint8Array(view)
+    }
+    const copy = new Uint8Array(length)
+    for (let at = 0; at < length; at++) copy[at] = bytes[from + at]!
+    return copy
+  }
+
+  #list(length: number): unknown[] {
+    this.#items -= length
+    if (this.#items < 0) refuse('it has more items than bytes')
+    const list = new Array<unknown>(length)
+    for (let index = 0; index < length; index++) list[index] = this.#value()
+    return list
+  }
+
+  #map(size: number): Map<unknown, unknown> {
+    const map = new Map<unknown, unknown>()
+    for (let left = size; left > 0; left--) map.set(this.#value(), this.#value())
+    return map
+  }
+
+  #object(size: number): object {
+    const object: Record<string, unknown> = {}
+    for (let left = size; left > 0; left--) object[keyOf(this.#value())] = this.#value()
+    return object
+  }
+
+  #record(tag: number): object {
+    if (this.#isPlain) refuse(`it has the tag ${tag}`)
+    const items = this.#head(LIST)
+    const keys = tag === DEFINITION ? this.#define() : this.#kinds[tag - FIRST_RECORD]
+    if (keys?.length !== (tag === DEFINITION ? items - 2 : items)) refuse('an object does not fit its keys')
+    const record: Record<string, unknown> = {}
+    for (let index = 0; index < keys.length; index++) record[keys[index]!] = this.#value()
+    return record
+  }
+
+  #define(): readonly string[] {
+    const kind = this.#head(WHOLE) - FIRST_RECORD
+    if (kind < 0 || kind >= RECORDS) refuse('it defines a tag that is not for objects')
+    const keys = this.#list(this.#head(LIST)).map(keyOf)
+    this.#kinds[kind] = keys
+    return keys
+  }
+
+  #tagged(tag: number): unknown {
+    if (tag === BYTE_ARRAY_TAG) return this.#byteArray(this.#isPlain)
+    if (tag === DATE_TAG) return dateOf(this.#value())
+    if (tag === SET_TAG) return new Set(this.#list(this.#head(LIST)))
+    if (tag === MAP_TAG) return this.#map(this.#head(MAP))
+    if (tag === LONG_TAG) return longOf(this.#byteArray(true))
+    if (tag === LONG_NEGATIVE_TAG) return -1n - longOf(this.#byteArray(true))
+    const TypedArray = TYPED_ARRAYS.get(tag)
+    if (TypedArray !== undefined) return new TypedArray(this.#byteArray(false).buffer as ArrayBuffer)
+    if (this.#ownTag === undefined) refuse(`it has the tag ${tag}`)
+    return this.#ownTag(tag, this.#list(this.#head(LIST)))
+  }
+}
+
+/** A key `__proto__` would replace the prototype of its object, so it gets the name that earlier releases gave it. */
+function keyOf(key: unknown): string {
+  if (typeof key === 'object' && key !== null) refuse('a key is an object')
+  return key === '__proto__' ? '__proto_' : String(key)
+}
+
+const dateOf = (seconds: unknown): Date =>
+  typeof seconds === 'number' ? new Date(Math.round(seconds * 1000)) : refuse('a date is no number')
+
+const longOf = (digits: Uint8Array): bigint => BigInt(`0x0${Buffer.from(digits).toString('hex')}`)
+
+/** IEEE 754 binary16. Nothing here writes it, but other encoders choose the shortest form of a number. */
+function halfOf(bits: number): number {
+  const sign = bits >> 15 === 0 ? 1 : -1
+  const exponent = (bits >> 10) & 0x1f
+  const fraction = bits & 0x3ff
+  if (exponent === 0x1f) return fraction === 0 ? sign * Number.POSITIVE_INFINITY : Number.NaN
+  return sign * (exponent === 0 ? fraction * 2 ** -24 : (0x400 + fraction) * 2 ** (exponent - 25))
+}
