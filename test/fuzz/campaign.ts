@@ -87,6 +87,8 @@ export class Campaign {
       execArgv: [
         `--import=${import.meta.resolve('./coverage.ts')}`,
         '--expose-gc',
+        // Otherwise the buffers of one run are freed during the next, and hide the memory that it takes.
+        '--no-concurrent-array-buffer-sweeping',
         '--max-old-space-size=1024',
       ],
       // The targets make their files there. Without options, tests load the same files of libraries as a run by hand.
