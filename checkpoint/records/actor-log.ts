@@ -533,12 +533,16 @@ export class ActorLog implements RecordSource {
 }
 
 /** The other changes that a snapshot contains, including snapshots that became unnecessary. */
-const foldedOf = (pending: readonly Pending[]): readonly FoldedChange[] =>
-  pending.slice(-MAX_FOLDED).flatMap((item): readonly FoldedChange[] => {
-    if (item.change !== undefined)
-      return [[item.sequence, item.change.method, item.change.call?.caller ?? null]]
-    return item === pending.at(-1) ? [] : [[item.sequence, '#snapshot ', null]]
-  })
+function foldedOf(pending: readonly Pending[]): readonly FoldedChange[] {
+  const folded: FoldedChange[] = []
+  for (const item of pending.slice(-MAX_FOLDED)) {
+    const { sequence, change } = item
+    if (change !== undefined) folded.push([sequence, change.method, change.call?.caller ?? null])
+    else if (item !== pending.at(-1)) folded.push([sequence, '#snapshot ', null])
+  }
+  return folded
+}
+
 const sizeOf = ({ change }: Pending): number =>
   change === undefined ? 0 : change.patches.length + (change.call?.result.length ?? 0)
 

@@ -49,8 +49,11 @@ const ARRAY_TYPES: ReadonlySet<unknown> = new Set([
   Buffer,
 ])
 
+/** The name of a value in errors. A function is called only for an error. */
+type Root = string | (() => string)
+
 /** Returns about how many bytes the value has when it is encoded. Throws {@link UnserialisableValue}; `root` names the value in it. */
-export function checkUser(value: unknown, root: string): number {
+export function checkUser(value: unknown, root: Root): number {
   try {
     const check = new Check(root)
     check.value(value)
@@ -77,7 +80,7 @@ function handleRejections(refused: unknown): void {
 }
 
 class Check {
-  readonly #root: string
+  readonly #root: Root
   /** The containers around the present value… */
   readonly #above: object[] = []
   /** …and the place of the next one in each: a key or an index. In a Map, keys and values are counted in turn. */
@@ -87,7 +90,7 @@ class Check {
   /** Those after the first {@link MAX_REPEATED}: few values have as many, and only theirs are worth remembering. */
   #seen: Set<object> | undefined
 
-  constructor(root: string) {
+  constructor(root: Root) {
     this.#root = root
   }
 
@@ -186,7 +189,7 @@ class Check {
   #refuse(what: string): never {
     const path = this.#steps.reduce<string>(
       (to, step, depth) => pathIn(this.#above[depth]!, to, step),
-      this.#root,
+      typeof this.#root === 'string' ? this.#root : this.#root(),
     )
     throw new UnserialisableValue(path, what)
   }

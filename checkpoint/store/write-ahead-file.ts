@@ -59,9 +59,9 @@ export class WriteAheadFile {
   /** Writes blocks of a log, or, without any, that the log is dropped. The operating system has them when this returns. */
   write(log: LogKey, proofs: readonly Uint8Array[]): void {
     const key = Buffer.from(log, 'hex')
-    const entries = (proofs.length === 0 ? [[key]] : proofs.map((proof) => [key, proof])).flatMap(
-      (payload) => [entryHeader(KIND, this.#synced, payload), ...payload],
-    )
+    const entries: Uint8Array[] = []
+    for (const payload of proofs.length === 0 ? [[key]] : proofs.map((proof) => [key, proof]))
+      entries.push(entryHeader(KIND, this.#synced, payload), ...payload)
     const bytes = entries.reduce((sum, { byteLength }) => sum + byteLength, 0)
     // A shorter entry in its place would leave a rest of the torn one, which the next start would see as damage (A3).
     if (this.#isTorn) throw new Error('the file system did not take what was written before')

@@ -14,10 +14,16 @@ import { isSend } from './callers.ts'
 import { Mailbox } from './mailbox.ts'
 import type { EndTrial } from './trials.ts'
 
+/** A caller's attempt that waits for the answer. */
+interface Attempt {
+  readonly token: string
+  readonly reply: Reply
+}
+
 export interface Job {
   readonly frame: CallFrame
-  /** The callers' attempts that wait for its answer, by token. */
-  readonly replies: Map<string, Reply>
+  /** Nearly always one. */
+  attempts: readonly Attempt[]
   readonly cancellation: Cancellation
   /** When its caller stops waiting. */
   readonly deadline: number
@@ -36,7 +42,7 @@ export interface Job {
 /** A job for a call that has just arrived. */
 export const jobOf = (frame: CallFrame, reply: Reply, now: number, alarm?: AlarmEntry): Job => ({
   frame,
-  replies: new Map<string, Reply>().set(frame.token, reply),
+  attempts: [{ token: frame.token, reply }],
   cancellation: new Cancellation(),
   deadline: now + frame.leftMs,
   alarm,
@@ -92,8 +98,11 @@ export class Jobs {
   /** True if the same call is here already; then this attempt gets its answer, too (live-actor L3). */
   attach(frame: CallFrame, reply: Reply): boolean {
     const job = this.find(frame.id)
-    job?.replies.set(frame.token, reply)
-    return job !== undefined
+    if (job === undefined) return false
+    const { token } = frame
+    const known = job.attempts.findIndex((attempt) => attempt.token === token)
+    job.attempts = job.attempts.toSpliced(known < 0 ? job.attempts.length : known, 1, { token, reply })
+    return true
   }
 
   add(job: Job): void {
@@ -116,7 +125,9 @@ export class Jobs {
 
   cancel({ id, token }: CancelFrame): void {
     const job = this.find(id)
-    if (job?.replies.delete(token) !== true || job.replies.size > 0) return // live-actor L5
+    if (!job?.attempts.some((attempt) => attempt.token === token)) return
+    job.attempts = job.attempts.filter((attempt) => attempt.token !== token)
+    if (job.attempts.length > 0) return // live-actor L5
     if (this.#queue.remove(id.caller, job)) this.#drop(job)
     else job.cancellation.cancel()
   }
@@ -155,7 +166,7 @@ export class Jobs {
     if (!this.#drop(job)) return
     this.touch()
     job.endTrial?.()
-    for (const reply of job.replies.values()) reply(answer)
+    for (const { reply } of job.attempts) reply(answer)
   }
 
   /** False if the job was not here. */
@@ -195,9 +206,9 @@ export class Jobs {
    */
   abandon(answer: Answer, begun: Answer, isLost: boolean): void {
     this.#isOver = true
-    for (const { runsSince, replies, endTrial } of this.#jobs?.values() ?? []) {
+    for (const { runsSince, attempts, endTrial } of this.#jobs?.values() ?? []) {
       endTrial?.(runsSince !== undefined && isLost)
-      for (const reply of replies.values()) reply(runsSince === undefined ? answer : begun)
+      for (const { reply } of attempts) reply(runsSince === undefined ? answer : begun)
     }
     this.#jobs = undefined
     this.#queue.takeAll()

@@ -5,55 +5,80 @@ import type { CallFloors, CallId } from '../../../checkpoint/records/call-table.
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import { BusyMap } from './busy-map.ts'
 
-/** Identifies a call, wherever it is sent. `floors` returns the present floors, and is called at each sending. */
+/** Identifies a call, wherever it is sent. */
 export interface CallIdentity {
   readonly id: CallId
+  /** Returns the present floors. It is called at each sending. */
   readonly floors: () => CallFloors
+  /** The call was answered or abandoned, so its caller will not ask again. Only this peer's own numbers need that. */
+  readonly settle?: () => void
 }
 
 export class CallNumbers {
   readonly #mesh: { readonly boot: BootId }
   #next = 1
-  /** The lowest unanswered number, or the next one. An iterator would skip all deleted entries for each call. */
-  #lowest = 1
-  /** Unanswered numbers with their actors, ascending. */
-  readonly #open = new BusyMap<number, ActorKey>()
-  readonly #perActor = new BusyMap<ActorKey, Set<number>>()
+  readonly #all = new Ascending()
+  /** Only actors with unanswered calls. */
+  readonly #perActor = new BusyMap<ActorKey, Ascending>()
 
   constructor(mesh: { readonly boot: BootId }) {
     this.#mesh = mesh
   }
 
   /** For a new call to that actor. */
-  take(actor: ActorKey): CallIdentity {
+  take(actor: ActorKey): Required<CallIdentity> {
     const n = this.#next++
-    this.#open.set(n, actor)
-    const numbers = this.#perActor.get(actor) ?? new Set()
-    this.#perActor.set(actor, numbers.add(n))
-    return { id: { caller: this.#mesh.boot, n, path: '' }, floors: () => this.#floors(actor) }
-  }
-
-  /** The call was answered or abandoned, so its caller will not ask again. */
-  settle(n: number): void {
-    const actor = this.#open.get(n)
-    if (actor === undefined) return
-    this.#open.delete(n)
-    if (n === this.#lowest)
-      this.#lowest = this.#open.get(n + 1) !== undefined ? n + 1 : (first(this.#open.keys()) ?? this.#next)
-    const numbers = this.#perActor.get(actor)
-    numbers?.delete(n)
-    if (numbers?.size === 0) this.#perActor.delete(actor)
-  }
-
-  #floors(actor: ActorKey): CallFloors {
+    const own = this.#perActor.get(actor) ?? new Ascending()
+    if (own.lowest === undefined) this.#perActor.set(actor, own)
+    const amongAll = this.#all.add(n)
+    const amongOwn = own.add(n)
+    let isOpen = true
     return {
-      own: first(this.#perActor.get(actor)) ?? this.#next,
-      all: this.#lowest,
+      id: { caller: this.#mesh.boot, n, path: '' },
+      floors: () => ({ own: own.lowest ?? n, all: this.#all.lowest ?? n }),
+      settle: () => {
+        if (!isOpen) return
+        isOpen = false
+        this.#all.remove(amongAll)
+        own.remove(amongOwn)
+        if (own.lowest === undefined) this.#perActor.delete(actor)
+      },
     }
   }
 }
 
-function first(numbers: Iterable<number> | undefined): number | undefined {
-  for (const n of numbers ?? []) return n
-  return undefined
+interface Place {
+  readonly n: number
+  lower: Place | undefined
+  higher: Place | undefined
+}
+
+/** Unanswered numbers in a linked list. A Set would rebuild its table all the time, and needs an iterator for its first item. */
+class Ascending {
+  #first: Place | undefined
+  #last: Place | undefined
+
+  get lowest(): number | undefined {
+    return this.#first?.n
+  }
+
+  /** The number is higher than all before. */
+  add(n: number): Place {
+    const place: Place = { n, lower: this.#last, higher: undefined }
+    if (this.#last === undefined) this.#first = place
+    else this.#last.higher = place
+    this.#last = place
+    return place
+  }
+
+  remove(place: Place): void {
+    const { lower, higher } = place
+    if (lower === undefined) this.#first = higher
+    else lower.higher = higher
+    if (higher === undefined) this.#last = lower
+    else higher.lower = lower
+    // Otherwise a removed place in V8's old generation would keep all later ones alive.
+    place.lower = undefined
+    place.higher = undefined
+  }
 }

@@ -4,10 +4,8 @@ import { CallCancelledError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 
 /** A signal that is aborted as soon as one of these is; undefined if there is none. */
-export function anySignal(...signals: readonly (AbortSignal | undefined)[]): AbortSignal | undefined {
-  const given = signals.filter((signal) => signal !== undefined)
-  return given.length > 1 ? AbortSignal.any(given) : given[0]
-}
+export const anySignal = (one?: AbortSignal, other?: AbortSignal): AbortSignal | undefined =>
+  one && other ? AbortSignal.any([one, other]) : (one ?? other)
 
 /** Settles like `work`. After an abort, it rejects with the result of `abandon`, and ignores `work`. */
 export async function unlessAborted<T>(
@@ -83,12 +81,10 @@ export class Recent<Known = true> {
     this.#texts.delete(text)
   }
 
-  add(text: string, known: Known): void {
+  /** Returns `known`. */
+  add(text: string, known: Known): Known {
     this.#texts.set(text, known)
-    if (this.#texts.size <= this.#limit) return
-    for (const oldest of this.#texts.keys()) {
-      this.#texts.delete(oldest)
-      return
-    }
+    if (this.#texts.size > this.#limit) this.#texts.delete(this.#texts.keys().next().value!)
+    return known
   }
 }

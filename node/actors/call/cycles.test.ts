@@ -185,7 +185,7 @@ test('Z1 a run that can still continue is in no cycle, however long it takes', a
 function refusedAfter(changes: number): number {
   const clock = new VirtualClock()
   const boot = bootId(peerId('a'), 'boot')
-  const run = (name: string): Waits => new Waits(actorKey('Account', name), name, clock, () => {})
+  const run = (name: string): Waits => new Waits(actorKey('Account', name), name, 1, clock, () => {})
   const runs = { ada: run('ada'), bob: run('bob') }
   const call = (from: Waits, to: Waits): void => {
     const awaited = {

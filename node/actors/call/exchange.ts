@@ -1,6 +1,6 @@
 // Delivers answers to the waiting calls of this peer, and calls of other peers to the host.
 
-import type { PeerId } from '../../../mesh/ids.ts'
+import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { ProbeFrame, RefuseFrame } from '../messages/cycle-frames.ts'
 import type { Reply } from '../messages/frames.ts'
@@ -32,6 +32,7 @@ export interface CallServer {
 const LARGE_BYTES = 4 * 1024 * 1024
 /** The limit for attempts that are remembered as large. */
 const MAX_LARGE = 1000
+const MAX_HOMES = 1000
 
 /** Receives the answers to the frames of an attempt. */
 export interface Listener {
@@ -48,6 +49,8 @@ export class Exchange {
   readonly #requestIds: RequestIds
   /** Attempts with a large answer. */
   readonly #large = new Recent(MAX_LARGE)
+  /** The peers of homes. Several tables are asked for each, and would have to hash a new string first. */
+  readonly #peers = new Recent<PeerId>(MAX_HOMES)
 
   constructor(mesh: MeshHandle, server: CallServer) {
     this.#mesh = mesh
@@ -70,8 +73,9 @@ export class Exchange {
     this.#waiting.delete(token)
   }
 
-  /** False if that peer cannot be reached. Calls to this peer itself take the same path, without the network. */
-  send(to: PeerId, frame: CallFrame, isLate = false): boolean {
+  /** False if the home's peer cannot be reached. Calls to this peer itself take the same path, without the network. */
+  send(home: BootId, frame: CallFrame, isLate = false): boolean {
+    const to = this.#peers.get(home) ?? this.#peers.add(home, peerOfBoot(home))
     if (to !== this.#mesh.self)
       return this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame }, isLate)
     this.#server.receive(frame, (answer) => this.#hear(frame.token, answer))

@@ -251,9 +251,9 @@ export class OutgoingCall implements Waiting, Listener {
 
   /** Nobody will ask for the call under its present ID any more. */
   #forget(): void {
-    const { exchange, numbers } = this.#services
+    const { exchange } = this.#services
     for (let sent = this.#sent; sent !== undefined; sent = sent.before) exchange.forget(sent.token)
-    if (this.#init.identity === undefined && this.#identity !== undefined) numbers.settle(this.#identity.id.n)
+    this.#identity?.settle?.()
   }
 
   async #step(): Promise<void> {
@@ -375,7 +375,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(this.#lost > 0 && { lost: this.#lost }),
     }
     if (this.#knownOutage) this.#knownOutage.why = undefined // this peer itself may answer at once that it cannot
-    if (!exchange.send(peerOfBoot(home), frame, isLate)) {
+    if (!exchange.send(home, frame, isLate)) {
       sent.at = Number.NEGATIVE_INFINITY
       return false
     }

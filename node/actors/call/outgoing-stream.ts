@@ -201,7 +201,7 @@ export class OutgoingStream implements Waiting, Listener {
     const floors = { own: 0, all: 0 }
     const about = { actor: target.key, incarnation, epoch, method, args }
     const opened = this.#opened
-    opened.delivered = exchange.send(peerOfBoot(home), {
+    opened.delivered = exchange.send(home, {
       t: 'call',
       series: true,
       token,

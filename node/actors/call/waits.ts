@@ -23,7 +23,8 @@ const LOOK_MOST_MS = 2000
 export class Waits {
   /** The actor whose method runs. */
   readonly actor: ActorKey
-  readonly #run: string
+  readonly #boot: string
+  readonly #run: number
   readonly #clock: Clock
   readonly #look: LookForCycle
   /** Made on demand, because most methods call nobody. */
@@ -33,9 +34,10 @@ export class Waits {
   #timer: { cancel(): void } | undefined
   #pause: Backoff | undefined
 
-  /** `run`: a name that no other run has or had. */
-  constructor(actor: ActorKey, run: string, clock: Clock, look: LookForCycle) {
+  /** `run`: a number that no other run of that boot has or had. */
+  constructor(actor: ActorKey, boot: string, run: number, clock: Clock, look: LookForCycle) {
     this.actor = actor
+    this.#boot = boot
     this.#run = run
     this.#clock = clock
     this.#look = look
@@ -43,7 +45,7 @@ export class Waits {
 
   /** Changes with every call that the run makes, which makes earlier findings invalid. */
   get mark(): string {
-    return `${this.#run}.${this.#made}`
+    return `${this.#boot} ${this.#run}.${this.#made}`
   }
 
   /** Undefined if the run can continue by itself. */

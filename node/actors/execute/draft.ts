@@ -117,7 +117,7 @@ export class Draft implements CallState, LateDraft {
 function checkedBytes(patches: Patches): number {
   let bytes = 0
   for (const { path, value } of patches)
-    if (typeof value !== 'number') bytes += checkUser(value, pathText(path as readonly unknown[]))
+    if (typeof value !== 'number') bytes += checkUser(value, () => pathText(path as readonly unknown[]))
   return bytes
 }
 

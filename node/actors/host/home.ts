@@ -108,7 +108,7 @@ export function makeHome(init: HomeInit): Home {
     trials: new Trials({ mesh, clock, boot }),
     versions: new Versions({ mesh, clock, boot }),
     elsewhere: new Elsewhere({ mesh, clock }),
-    waits: (actor) => new Waits(actor, `${boot} ${++runs}`, clock, init.look),
+    waits: (actor) => new Waits(actor, boot, ++runs, clock, init.look),
     events,
     reportRecovered: ({ key, epoch }: ActorEntry, { sequence, source }) => {
       logger.info({ actor: key, epoch, sequence }, 'actor restored')
