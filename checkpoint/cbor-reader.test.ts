@@ -1,5 +1,7 @@
 // The reader accepts everything that the encoders here write, and nothing that multiplies.
 
+import { getHeapStatistics, setFlagsFromString } from 'node:v8'
+import { runInNewContext } from 'node:vm'
 import { Decoder, Encoder } from 'cbor-x'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
@@ -69,6 +71,34 @@ test('the binary data of a value shares no memory with its bytes, or with anythi
   bytes.fill(0)
   expect(read).toStrictEqual(arrays)
   expect(read.map(({ buffer }) => buffer.byteLength)).toEqual(arrays.map(({ byteLength }) => byteLength))
+})
+
+/** Bytes of memory for each item of a list, once it is read. */
+function memoryOfEach(read: () => unknown): number {
+  setFlagsFromString('--expose-gc')
+  const collect = runInNewContext('gc') as () => void
+  collect()
+  const before = getHeapStatistics().used_heap_size
+  const list = read() as unknown[]
+  collect()
+  return (getHeapStatistics().used_heap_size - before) / list.length
+}
+
+test('objects with many keys take little more memory than their values', () => {
+  // Made as a hash table, so that V8 has no layout for these keys yet.
+  const row = Object.create(null) as Record<string, number>
+  for (let column = 0; column < 50; column++) row[`column ${column}`] = column
+  const bytes = encode(new Array(5000).fill(row))
+  expect(memoryOfEach(() => decode(bytes))).toBeLessThan(50 * 16)
+})
+
+test('an object with a high number as its key takes no room for the lower ones', () => {
+  const list = new Array(5000).fill({ 1000: 0, name: 1, [2 ** 32 - 2]: 2 }).fill({ 1000: 0 }, 1)
+  const [value, message] = [encode(list), plain.encode(list)]
+  for (const read of [() => decode(value), () => readPlain(message)]) {
+    expect(memoryOfEach(read)).toBeLessThan(500)
+    expect((read() as unknown[]).slice(0, 2)).toEqual(list.slice(0, 2))
+  }
 })
 
 test('a key __proto__ does not replace the prototype of its object', () => {
@@ -144,6 +174,7 @@ test('the special forms of lists and objects cannot express impossible ones', ()
     [['keys', ['__proto__']], { a: 1 }],
     [['class', 'Money'], {}],
     ['list', -1],
+    [Object.assign(new Array(10_000), { 0: '-0' }), 0],
   ])
     expect(() => read(note, value)).toThrow()
 })

@@ -35,10 +35,15 @@ import {
 } from './cbor.ts'
 import { nameAt } from './names.ts'
 
-/** 500 levels of a user's value, each of which is at most two tags and two lists, plus the structures around it. */
+/** Far more than the 500 levels of a user's value take, with their special forms. A tag and its list count as one. */
 const MAX_DEPTH = 2100
 /** Texts up to this length are mostly keys, or one of a few words. */
 const NAME_BYTES = 10
+/**
+ * V8 makes an object that gets this many keys one by one a hash table, with several times the memory. It does not if
+ * there is an object with these keys that was made at once.
+ */
+const MANY_KEYS = 16
 /** V8 keeps this many bytes inside an array's object. Asking for their `buffer` costs far more than copying them. */
 export const INLINE_BYTES = 64
 
@@ -67,6 +72,14 @@ export function refuse(why: string): never {
   throw new Error(`bytes that hold no value: ${why}`)
 }
 
+/** The objects of one value that have the same keys. */
+interface Kind {
+  readonly keys: readonly string[]
+  readonly isSparse: boolean
+  /** See {@link MANY_KEYS}. */
+  example: object | undefined
+}
+
 class Reader {
   /** Bytes without a tag get the class of this array. */
   readonly #source: Uint8Array
@@ -77,8 +90,7 @@ class Reader {
   #depth = 0
   /** The items that lists may still announce. Each takes at least one byte. */
   #items: number
-  /** The keys of each kind of object so far. */
-  readonly #kinds: (readonly string[] | undefined)[] = []
+  readonly #kinds: (Kind | undefined)[] = []
 
   constructor(bytes: Uint8Array, ownTag: OwnTag | undefined) {
     this.#source = bytes
@@ -196,26 +208,36 @@ class Reader {
 
   #object(size: number): object {
     const object: Record<string, unknown> = {}
-    for (let left = size; left > 0; left--) object[keyOf(this.#value())] = this.#value()
+    for (let left = size; left > 0; left--) {
+      const key = keyOf(this.#value())
+      if (isFarIndex(key, size)) makeSparse(object)
+      object[key] = this.#value()
+    }
     return object
   }
 
   #record(tag: number): object {
     if (this.#isPlain) refuse(`it has the tag ${tag}`)
     const items = this.#head(LIST)
-    const keys = tag === DEFINITION ? this.#define() : this.#kinds[tag - FIRST_RECORD]
-    if (keys?.length !== (tag === DEFINITION ? items - 2 : items)) refuse('an object does not fit its keys')
+    const kind = tag === DEFINITION ? this.#define() : this.#kinds[tag - FIRST_RECORD]
+    if (kind?.keys.length !== (tag === DEFINITION ? items - 2 : items))
+      refuse('an object does not fit its keys')
+    const { keys } = kind
+    if (keys.length >= MANY_KEYS && tag !== DEFINITION)
+      kind.example ??= Object.fromEntries(keys.map((key) => [key, null]))
     const record: Record<string, unknown> = {}
+    if (kind.isSparse) makeSparse(record)
     for (let index = 0; index < keys.length; index++) record[keys[index]!] = this.#value()
     return record
   }
 
-  #define(): readonly string[] {
-    const kind = this.#head(WHOLE) - FIRST_RECORD
-    if (kind < 0 || kind >= RECORDS) refuse('it defines a tag that is not for objects')
+  #define(): Kind {
+    const number = this.#head(WHOLE) - FIRST_RECORD
+    if (number < 0 || number >= RECORDS) refuse('it defines a tag that is not for objects')
     const keys = this.#list(this.#head(LIST)).map(keyOf)
-    this.#kinds[kind] = keys
-    return keys
+    const kind = { keys, isSparse: keys.some((key) => isFarIndex(key, keys.length)), example: undefined }
+    this.#kinds[number] = kind
+    return kind
   }
 
   #tagged(tag: number): unknown {
@@ -236,6 +258,18 @@ class Reader {
 function keyOf(key: unknown): string {
   if (typeof key === 'object' && key !== null) refuse('a key is an object')
   return key === '__proto__' ? '__proto_' : String(key)
+}
+
+/** For such a key, V8 would make room for all lower indexes: 12 kB for the key 1000. */
+const isFarIndex = (key: string, keys: number): boolean =>
+  key.charCodeAt(0) <= 0x39 && Number(key) > 8 * keys + 16
+
+/** V8 keeps an object's indexes in a hash table for good, once it had one that is this high. */
+function makeSparse(object: Record<string, unknown>): void {
+  const index = 2 ** 32 - 2
+  if (Object.hasOwn(object, index)) return
+  object[index] = undefined
+  delete object[index]
 }
 
 const dateOf = (seconds: unknown): Date =>

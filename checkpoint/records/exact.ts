@@ -65,9 +65,11 @@ export function asKey(key: unknown): string {
 }
 
 /** The value for the result of {@link contentOfSpecial}. Throws for other content. */
-export function ofSpecial([notes, , , plain]: readonly unknown[]): unknown {
-  const note: unknown = Array.isArray(notes) ? notes[0] : undefined
-  return restored(Array.isArray(note) ? note : [], plain)
+export function ofSpecial(content: readonly unknown[]): unknown {
+  const [notes, , , plain] = content
+  const note: unknown = Array.isArray(notes) && content.length === 4 ? notes[0] : undefined
+  // A few bytes can declare thousands of holes.
+  return restored(Array.isArray(note) && holesIn(note) === 0 ? note : [], plain)
 }
 
 function restored([kind, ...rest]: readonly unknown[], plain?: unknown): unknown {

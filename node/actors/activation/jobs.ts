@@ -14,16 +14,10 @@ import { isSend } from './callers.ts'
 import { Mailbox } from './mailbox.ts'
 import type { EndTrial } from './trials.ts'
 
-/** A caller's attempt that waits for the answer. */
-interface Attempt {
-  readonly token: string
-  readonly reply: Reply
-}
-
 export interface Job {
   readonly frame: CallFrame
-  /** Nearly always one. */
-  attempts: readonly Attempt[]
+  /** The callers' attempts that wait for its answer, by token. */
+  readonly replies: Map<string, Reply>
   readonly cancellation: Cancellation
   /** When its caller stops waiting. */
   readonly deadline: number
@@ -42,7 +36,7 @@ export interface Job {
 /** A job for a call that has just arrived. */
 export const jobOf = (frame: CallFrame, reply: Reply, now: number, alarm?: AlarmEntry): Job => ({
   frame,
-  attempts: [{ token: frame.token, reply }],
+  replies: new Map<string, Reply>().set(frame.token, reply),
   cancellation: new Cancellation(),
   deadline: now + frame.leftMs,
   alarm,
@@ -98,11 +92,8 @@ export class Jobs {
   /** True if the same call is here already; then this attempt gets its answer, too (live-actor L3). */
   attach(frame: CallFrame, reply: Reply): boolean {
     const job = this.find(frame.id)
-    if (job === undefined) return false
-    const { token } = frame
-    const known = job.attempts.findIndex((attempt) => attempt.token === token)
-    job.attempts = job.attempts.toSpliced(known < 0 ? job.attempts.length : known, 1, { token, reply })
-    return true
+    job?.replies.set(frame.token, reply)
+    return job !== undefined
   }
 
   add(job: Job): void {
@@ -125,9 +116,7 @@ export class Jobs {
 
   cancel({ id, token }: CancelFrame): void {
     const job = this.find(id)
-    if (!job?.attempts.some((attempt) => attempt.token === token)) return
-    job.attempts = job.attempts.filter((attempt) => attempt.token !== token)
-    if (job.attempts.length > 0) return // live-actor L5
+    if (job?.replies.delete(token) !== true || job.replies.size > 0) return // live-actor L5
     if (this.#queue.remove(id.caller, job)) this.#drop(job)
     else job.cancellation.cancel()
   }
@@ -166,7 +155,7 @@ export class Jobs {
     if (!this.#drop(job)) return
     this.touch()
     job.endTrial?.()
-    for (const { reply } of job.attempts) reply(answer)
+    for (const reply of job.replies.values()) reply(answer)
   }
 
   /** False if the job was not here. */
@@ -206,9 +195,9 @@ export class Jobs {
    */
   abandon(answer: Answer, begun: Answer, isLost: boolean): void {
     this.#isOver = true
-    for (const { runsSince, attempts, endTrial } of this.#jobs?.values() ?? []) {
+    for (const { runsSince, replies, endTrial } of this.#jobs?.values() ?? []) {
       endTrial?.(runsSince !== undefined && isLost)
-      for (const { reply } of attempts) reply(runsSince === undefined ? answer : begun)
+      for (const reply of replies.values()) reply(runsSince === undefined ? answer : begun)
     }
     this.#jobs = undefined
     this.#queue.takeAll()
