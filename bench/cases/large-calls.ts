@@ -18,12 +18,15 @@ export const largeCalls: Case = {
     bench.teardown(() => peers.kill())
     const times = await peers.run('measure', { dataDir, calls: CALLS_PER_ROUND * bench.rounds })
     return [...times].map(
-      ([name, seconds]): FigureRow => ({
+      ([name, { calls, json }]): FigureRow => ({
         kind: 'figure',
         group: '30 MB',
         name,
         unit: 's',
-        value: spread(seconds),
+        value: spread(calls),
+        ...(json.length > 0 && {
+          ratio: { to: 'JSON', median: spread(json.map((floor, n) => calls[n]! / floor)).median },
+        }),
       }),
     )
   },

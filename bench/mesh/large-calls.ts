@@ -12,9 +12,13 @@ class Echo extends Actor {
   }
 }
 
-const VALUES: Readonly<Record<string, () => unknown>> = {
+type Values = Readonly<Record<string, () => unknown>>
+
+const BINARY: Values = {
   'one byte array': () => new Uint8Array(BYTES).fill(7),
   '300 byte arrays': () => Array.from({ length: 300 }, () => new Uint8Array(BYTES / 300).fill(7)),
+}
+const FIT_FOR_JSON: Values = {
   'one text': () => 'seven'.repeat(BYTES / 5),
   '300,000 objects': () =>
     Array.from({ length: 300_000 }, (_, id) => ({
@@ -37,28 +41,39 @@ async function start(dataDir: string): Promise<readonly MeshNode[]> {
 }
 
 /** Seconds. */
-async function processorTime(work: () => Promise<unknown>): Promise<number> {
+async function processorTime(work: () => unknown): Promise<number> {
   const before = process.cpuUsage()
   await work()
   const { user, system } = process.cpuUsage(before)
   return (user + system) / 1e6
 }
 
-/** For each kind of value, the processor time of each call. */
+const throughJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value))
+
+/** Seconds of processor time for each call, and for the same value through JSON and back, which needs no network. */
+export interface Times {
+  readonly calls: number[]
+  readonly json: number[]
+}
+
+/** The times for each kind of value. */
 export async function measure(plan: {
   readonly dataDir: string
   readonly calls: number
-}): Promise<ReadonlyMap<string, readonly number[]>> {
+}): Promise<ReadonlyMap<string, Times>> {
   const nodes = await start(plan.dataDir)
   const echo = nodes.at(-1)!.actor(Echo, 'echo').with({ timeoutMs: 300_000 })
   await echo.echo('here')
   await sleep(3000) // the peers have met and loaded their modules by then
-  const all = new Map<string, readonly number[]>()
-  for (const [what, make] of Object.entries(VALUES)) {
+  const all = new Map<string, Times>()
+  for (const [what, make] of Object.entries({ ...BINARY, ...FIT_FOR_JSON })) {
     const value = make()
     await echo.echo(value)
-    const times: number[] = []
-    for (let call = 0; call < plan.calls; call++) times.push(await processorTime(() => echo.echo(value)))
+    const times: Times = { calls: [], json: [] }
+    for (let call = 0; call < plan.calls; call++) {
+      times.calls.push(await processorTime(() => echo.echo(value)))
+      if (what in FIT_FOR_JSON) times.json.push(await processorTime(() => throughJson(throughJson(value))))
+    }
     all.set(what, times)
   }
   return all
