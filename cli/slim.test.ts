@@ -55,6 +55,12 @@ test('a platform without binaries does not make it remove all', () => {
   expect(readdirSync(prebuilds)).toEqual(PLATFORMS)
 })
 
+test("a file manager's own file is no platform", () => {
+  const { root, prebuilds } = installed('app/node_modules/actor-mesh')
+  writeFileSync(join(prebuilds, '.DS_Store'), '')
+  expect(slim(prebuilds, join(root, 'app'), 'linux-x64').removed).toEqual(['darwin-arm64', 'win32-x64'])
+})
+
 test('in the source, the command is refused with exit code 2', async () => {
   expect(await cli(['slim'])).toMatchObject({ code: 2, err: expect.stringContaining('nothing was removed') })
 })

@@ -1,7 +1,7 @@
 // `mesh slim`: deletes the package's binaries for other platforms. It only ever unlinks files of its own package, so a
 // store that shares them by hard links stays whole.
 
-import { existsSync, readdirSync, realpathSync, rmSync, statSync } from 'node:fs'
+import { accessSync, constants, existsSync, readdirSync, realpathSync, rmSync, statSync } from 'node:fs'
 import { isAbsolute, join, relative, sep } from 'node:path'
 import { PREBUILDS } from '../node/platform/addons.ts'
 import { PLATFORM } from '../node/platform/system.ts'
@@ -44,18 +44,33 @@ export function slim(prebuilds: string, cwd: string, kept: string): Slimmed {
     throw new UsageError(
       `${folder} is not installed in the project at ${cwd}, so other projects may need it, and nothing was removed. Run "mesh slim" in a project with its own copy: not a link, a global installation or a shared store`,
     )
-  const platforms = readdirSync(folder).sort()
+  const platforms = readdirSync(folder)
+    .filter((name) => statSync(join(folder, name)).isDirectory())
+    .sort()
   if (!platforms.includes(kept))
     throw new UsageError(
       `there are no binaries for ${kept}, only for ${platforms.join(', ')}, and nothing was removed. Name one of these with --platform, or install actor-mesh again to get all`,
     )
   const removed = platforms.filter((platform) => platform !== kept)
+  if (removed.length > 0 && !mayChange(folder))
+    throw new UsageError(
+      `this user may not change ${folder}, and nothing was removed. Run "mesh slim" as the user who installed the package, while it can be written`,
+    )
   const files = removed.flatMap((platform) =>
     readdirSync(join(folder, platform)).map((file) => join(folder, platform, file)),
   )
   const removedBytes = files.reduce((sum, file) => sum + statSync(file).size, 0)
   for (const platform of removed) rmSync(join(folder, platform), { recursive: true })
   return { folder, kept, removed, removedBytes }
+}
+
+function mayChange(folder: string): boolean {
+  try {
+    accessSync(folder, constants.W_OK)
+    return true
+  } catch {
+    return false
+  }
 }
 
 /** Whether `cwd` is in the project that has the folder in its node_modules, or where Yarn unpacks binaries. */
