@@ -135,7 +135,7 @@ describe('lifecycle', () => {
     )) as CallTimeoutError
     expect(error).toBeInstanceOf(CallTimeoutError)
     expect(error.executed).toBe('unknown')
-    expect(error.message).toContain('end a method that hangs with `mesh kill Slow/x`')
+    expect(error.message).toContain('`mesh explain Slow/x` or node.explainActor says which')
   })
 
   test('a restored actor whose constructor fails here waits, and does not end', async () => {

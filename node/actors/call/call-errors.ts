@@ -26,7 +26,7 @@ export function timedOut(
 ): CallTimeoutError {
   const more = isForAnother
     ? 'it was made by another call, whose time was over. Give that one more time'
-    : `give it more time with ref.with({ timeoutMs }), or end a method that hangs with \`mesh kill ${key}\``
+    : `a method may hang, or peers with copies of the actor may be lost. \`mesh explain ${key}\` or node.explainActor says which. If the call only needs more time, use ref.with({ timeoutMs })`
   const message = `${key}.${method} did not answer within ${Math.round(timeoutMs)} ms. It may still wait or run: ${more}`
   return new CallTimeoutError(message, { executed })
 }
