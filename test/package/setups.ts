@@ -43,8 +43,11 @@ const managed = (name: string, tools: readonly string[], install: string, exec: 
 const typed = (version: string): Setup => ({
   name: `strict TypeScript ${version.split('.')[0]}`,
   tools: [`typescript@${version}`, '@types/node@22.18.0', '@opentelemetry/api@1.10.0'],
-  files: { 'app.mts': apps.ALL_TYPES, 'app.cts': apps.ALL_TYPES },
-  steps: [`tsc --strict --skipLibCheck false --module nodenext --types node app.mts app.cts`],
+  files: { 'app.mts': apps.ALL_TYPES, 'app.cts': apps.ALL_TYPES, 'old.mts': "import 'actor-mesh/test'" },
+  steps: [
+    `tsc --strict --skipLibCheck false --module nodenext --types node app.mts app.cts`,
+    `tsc --strict --skipLibCheck false --module nodenext --target es2022 --noEmit old.mts`,
+  ],
   app: 'node app.cjs',
   note: '`skipLibCheck: false`, `module: nodenext`; all entries, from ESM and CommonJS',
 })

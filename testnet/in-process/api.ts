@@ -1,5 +1,7 @@
 // The public types of a test mesh.
 
+/// <reference lib="esnext.disposable" preserve="true" />
+
 import type { ActorClasses } from '../../node/api/actor.ts'
 import type { MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import type { ActorStatus } from '../../node/api/status.ts'
@@ -60,7 +62,8 @@ export interface TestMesh extends AsyncDisposable {
 
   /**
    * Lets time pass: milliseconds, or a text such as `'90s'`, `'2 hours'` or `'30 days'`, up to 100 years. Alarms run in
-   * order, each at its time. Resolves when they have ended, with all calls and sends that they made.
+   * order, each at its time. Resolves when they have ended, with all calls and sends that they made. If these have no end, it
+   * resolves after about a second of the mesh's work, or ten seconds with the waits of methods, and the log says so.
    */
   advance(duration: number | string): Promise<void>
   /** Waits for the work that is under way, such as sends. The same as `advance(0)`. */

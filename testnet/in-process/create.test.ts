@@ -103,6 +103,27 @@ test('without a majority a call rejects with the error of a real mesh, and a mon
   expect(await counter.add(0)).toBe(1)
 })
 
+test('a call whose host has lost the other copies points to an explanation that names them', async () => {
+  await using mesh = await createTestMesh({ actors })
+  const counter = mesh.actor(Counter, 'a')
+  await counter.add()
+  const others = mesh.peers.filter((peer) => peer !== mesh.hostOf(counter))
+  await mesh.crash(...others)
+  await expect(counter.add()).rejects.toThrow('node.explainActor says which')
+  const explained = (await mesh.node.explainActor('Counter', 'a')).sentences.join()
+  for (const words of ['a majority of its 3 keepers', ...others.map((peer) => `peer-${peer}`)])
+    expect(explained).toContain(words)
+})
+
+test('an upgraded class has the name of its type, also if the test has used it before', async () => {
+  class NewCounter extends Counter {}
+  await using mesh = await createTestMesh({ actors })
+  await mesh.actor(Counter, 'a').add()
+  mesh.actor(NewCounter, 'a')
+  for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Counter: NewCounter } })
+  expect(await mesh.actor(NewCounter, 'a').add()).toBe(2)
+})
+
 test('a cut that leaves the test with the minority ends, and its references work again', async () => {
   await using mesh = await createTestMesh({ actors })
   const counter = mesh.actor(Counter, 'a')

@@ -15,13 +15,17 @@ import { nameOf, SimMesh, type SimPeer } from './mesh.ts'
 import { checkedOptions, checkPeerOptions, durationOf, type Settings, shown } from './options.ts'
 import { PeerNode } from './peer-node.ts'
 import { isRecovered } from './recovered.ts'
-import { IN_FLIGHT_MS, MeshTime } from './time.ts'
+import { hasFakeTimers, IN_FLIGHT_MS, MeshTime } from './time.ts'
 
 /**
  * Starts a mesh in this process, with the real protocol and the real actor runtime on disks and a network in memory. Its
  * clock moves as far as awaited calls need, and by {@link TestMesh.advance}. Rejects with BAD_INPUT.
  */
 export async function createTestMesh(options: TestMeshOptions = {}): Promise<TestMesh> {
+  if (hasFakeTimers)
+    throw new BadInputError(
+      'fake timers were on when actor-mesh/test was loaded, and a mesh needs the real ones. Import it before they begin, at the top of your file',
+    )
   return InProcessMesh.start(checkedOptions(options))
 }
 
@@ -91,6 +95,11 @@ class InProcessMesh implements TestMesh {
         this.#log({
           actor: work.scope.chain.at(-1),
           msg: `${work.method} has waited ${patienceMs} ms for something outside the mesh, so time passes without it. If it needs longer, give createTestMesh a larger patienceMs`,
+        }),
+      isUnfinished: () => this.#running().some((node) => node.hasUnfinishedWork),
+      gaveUp: () =>
+        this.#log({
+          msg: 'advance or settle has ended before all calls, sends and alarms, because actors may keep each other busy for ever. If their work has an end, call settle() again',
         }),
     })
     this.#sim.network.maxDelayMs = IN_FLIGHT_MS

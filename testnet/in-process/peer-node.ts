@@ -113,6 +113,15 @@ export class PeerNode extends BaseNode implements MeshNode {
     return this.#kv
   }
 
+  /** Whether an actor here has a call, a send or a late alarm that has not ended. */
+  get hasUnfinishedWork(): boolean {
+    const { sends, late } = this.runtime.agenda
+    const calls = [...this.runtime.activity()].some(
+      ([, { waiting, running }]) => waiting + running.length > 0,
+    )
+    return calls || sends + late > 0
+  }
+
   readonly figures = missing('figures')
   readonly invite = missing('invite')
   readonly invites = (): readonly never[] => []

@@ -43,6 +43,12 @@ class Diary extends Actor<{ born: Date; lines: [string, number][]; loads: number
     await outside()
     this.note(text)
   }
+  async tell(other: string) {
+    await this.context.actor(Diary, other).send.wait('sent')
+  }
+  waitAt(when: number) {
+    this.schedule.at(when, this.wait, 'due')
+  }
   async ask(other: string) {
     await outside()
     await this.context.actor(Diary, other).wait('asked')
@@ -52,6 +58,9 @@ class Diary extends Actor<{ born: Date; lines: [string, number][]; loads: number
   }
   bounce() {
     this.schedule.after(20, this.bounce)
+  }
+  async echo() {
+    await this.context.actor(Diary, this.context.name === 'a' ? 'b' : 'a').send.echo()
   }
   failIn(ms: number) {
     this.schedule.after(ms, this.fail)
@@ -120,7 +129,8 @@ test('time V3: years pass without a failover, and with few messages; idle actors
   await diary.at(mesh.now + 3000 * DAY, 'at last')
   const sent = () => mesh.peer(0).status().messages.sent
   const before = sent()
-  await mesh.advance('2999 days')
+  await mesh.advance('8 years')
+  await mesh.advance('79 days')
   expect(events).toEqual(['actor:passivated'])
   expect(sent() - before).toBeLessThan(100)
   await mesh.advance('1 day')
@@ -301,16 +311,60 @@ test('an open stream and a watch continue after a long time', async () => {
   expect(seen).toEqual(['put', 'delete'])
 })
 
-test('an actor that is busy for ever does not keep advance and close from ending', async () => {
-  await using mesh = await createTestMesh({ actors })
-  await mesh.actor(Diary, 'a').bounce()
-  const before = mesh.now
-  await mesh.advance(10)
-  expect(mesh.now - before).toBeLessThan(2000)
+test.each(['sends', 'calls', 'alarms'])(
+  'time V5: the last work of advance may wait for more than a second in all: %s',
+  async (kind) => {
+    const log: string[] = []
+    await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })
+    const diary = mesh.actor(Diary, 'a')
+    let done = 0
+    outside = () => sleep(300).then(() => done++)
+    await diary.note('first')
+    const due = mesh.now + DAY
+    for (let n = 0; n < 5; n++) {
+      if (kind === 'sends') await diary.tell('b')
+      else if (kind === 'calls') void diary.wait('called')
+      else await diary.waitAt(due)
+    }
+    await mesh.advance(kind === 'alarms' ? due - mesh.now : 0)
+    expect({ done, log }).toEqual({ done: 5, log: [] })
+  },
+)
+
+test.each([
+  ['bounce', []],
+  ['echo', [expect.stringContaining('ended before all calls, sends and alarms')]],
+] as const)(
+  'time V5: an actor that is busy for ever does not keep advance and close from ending: %s',
+  async (method, warnings) => {
+    const log: string[] = []
+    await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })
+    await mesh.actor(Diary, 'a')[method]()
+    const before = mesh.now
+    await mesh.advance(10)
+    expect(mesh.now - before).toBeLessThan(2000)
+    expect(log).toEqual(warnings)
+  },
+)
+
+const url = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href)
+
+async function outputOf(program: string): Promise<string> {
+  const args = ['--input-type=module', '-e', program]
+  const options = { env: { ...process.env, NODE_OPTIONS: '' }, timeout: 50_000 }
+  return (await promisify(execFile)(process.execPath, args, options)).stdout
+}
+
+test('fake timers that begin before the import get an error, where the mesh would never start', async () => {
+  const program = `
+    import { mock } from 'node:test'
+    mock.timers.enable()
+    const { createTestMesh } = await import(${url('./index.ts')})
+    await createTestMesh().catch((error) => console.log(error.code, error.message))`
+  expect(await outputOf(program)).toMatch(/^BAD_INPUT fake timers were on .* Import it before they begin/)
 })
 
 test('a program loads neither libp2p nor hypercore, and ends by itself, with or without close', async () => {
-  const url = (path: string) => JSON.stringify(new URL(path, import.meta.url).href)
   const program = `
     import { registerHooks } from 'node:module'
     const heavy = new Set()
@@ -327,7 +381,5 @@ test('a program loads neither libp2p nor hypercore, and ends by itself, with or 
     await meshes[1].close()
     await new Promise(setImmediate).then(() => new Promise(setImmediate))
     console.log([...heavy], process.getActiveResourcesInfo().filter((name) => /Timeout|Immediate/.test(name)))`
-  const args = ['--input-type=module', '-e', program]
-  const options = { env: { ...process.env, NODE_OPTIONS: '' }, timeout: 50_000 }
-  expect((await promisify(execFile)(process.execPath, args, options)).stdout).toBe('[] []\n')
+  expect(await outputOf(program)).toBe('[] []\n')
 })

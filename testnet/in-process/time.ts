@@ -7,6 +7,8 @@
 //  V3 Only the actors' clock leaps. The protocol misses no heartbeat, so a leap makes no peer look lost.
 //  V4 A leap begins when the mesh is quiet, and ends at the next alarm at the latest. Other timers of the actors' clock
 //     fire late, by at most half of the time since an actor last ran: the many that only poll would take too long.
+//  V5 `advance` ends when its time has come and the mesh is quiet. Later alarms may keep the mesh busy for ever, so after
+//     a second it waits only for unfinished work. If that has no end either, it gives up, and says so.
 
 import * as timers from 'node:timers'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
@@ -20,6 +22,10 @@ import { type Run, type Runs, realMs, waitsOutside } from './runs.ts'
 
 /** Taken now, because fake timers may replace them later. */
 const { setImmediate, setTimeout, clearTimeout } = timers
+/** The fakes of `node:test` are bound private methods. Those of Sinon, vitest and jest have a clock. */
+export const hasFakeTimers = [setImmediate, setTimeout].some(
+  (timer) => timer.name.startsWith('bound #') || 'clock' in timer,
+)
 
 /** The longest time that a message or a write takes: enough for a loop of calls to move the clock, too little for a test to see. */
 export const IN_FLIGHT_MS = 0.2
@@ -27,8 +33,12 @@ export const IN_FLIGHT_MS = 0.2
 const BUSY_MS = defaultMeshSettings.tickMs + 5
 /** The clock does not leap for this long after a fault, so that the head can replace keepers and move actors. */
 const AFTER_FAULT_MS = 5000
-/** Actors may keep each other busy for ever. `advance` ends at most this long after its time. */
-const LAST_WORK_MS = 1000
+/** After its time, `advance` waits this long for a quiet mesh (V5). */
+const QUIET_WITHIN_MS = 1000
+/** Unfinished work then gets this much more of the mesh's own time, which is several times as much real time… */
+const LAST_WORK_MS = 250
+/** …and methods may wait for something outside until this long after the time of `advance`. */
+const LAST_WAIT_MS = 10_000
 /** More than the rounding error of the wall clock, so that an alarm at the very end of `advance` comes before that. */
 const ROUNDING_MS = 0.001
 /** A longer stall of this process, as at a breakpoint, does not count as time. */
@@ -53,12 +63,18 @@ export interface TimeInit {
   readonly leapt: () => void
   /** Called once for a method that `advance` does not wait for any more. */
   readonly leftBehind: (run: Run) => void
+  /** Whether a call, a send or a late alarm has not ended. */
+  readonly isUnfinished: () => boolean
+  /** Called when `advance` ends although that is so. */
+  readonly gaveUp: () => void
 }
 
 interface Advance {
   /** On the actors' clock. */
   readonly end: number
   readonly resolve: () => void
+  /** How much of {@link LAST_WORK_MS} it has used. */
+  workedMs: number
 }
 
 type Pump =
@@ -130,7 +146,7 @@ export class MeshTime implements Runs {
   advance(ms: number): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>()
     this.#actors.set(ms + ROUNDING_MS, () => {}) // the clock stops there
-    this.#advances.push({ end: this.#actors.now + (ms + ROUNDING_MS), resolve })
+    this.#advances.push({ end: this.#actors.now + (ms + ROUNDING_MS), resolve, workedMs: 0 })
     this.#advances.sort((a, b) => a.end - b.end)
     return this.during('patient', promise)
   }
@@ -172,7 +188,7 @@ export class MeshTime implements Runs {
     this.#creditMs = isSlow ? this.#creditMs - inMs : 1
     setImmediate(this.#turn) // comes first, because the event may throw
     acts(this)
-    if (isSlow || !this.#hurry(isBusy)) this.#step(inMs)
+    if (isSlow || !this.#hurry(isBusy, inMs)) this.#step(inMs)
   }
 
   #step(inMs: number): void {
@@ -197,13 +213,18 @@ export class MeshTime implements Runs {
   }
 
   /** Ends the first `advance`, or leaps towards its end. False if neither is possible now. */
-  #hurry(isBusy: boolean): boolean {
+  #hurry(isBusy: boolean, inMs: number): boolean {
     const [advance] = this.#advances
     if (advance === undefined) return false
     const leftMs = advance.end - this.#actors.now
-    if (leftMs <= (isBusy ? -LAST_WORK_MS : 0)) {
+    if (leftMs <= 0) {
+      if (isBusy && -leftMs < QUIET_WITHIN_MS) return false
+      advance.workedMs += inMs
+      const isUnfinished = isBusy && (this.#needs.call > 0 || this.#init.isUnfinished()) // V5
+      if (isUnfinished && advance.workedMs < LAST_WORK_MS && -leftMs < LAST_WAIT_MS) return false
       this.#advances.shift()
       advance.resolve()
+      if (isUnfinished) this.#init.gaveUp()
       return true
     }
     if (isBusy || this.#needs.fault > 0 || this.#protocol.now < this.#calmAt) return false

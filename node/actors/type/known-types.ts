@@ -52,7 +52,11 @@ export class ActorTypes {
   /** Also describes an unknown class, because a peer can call actors that it cannot run. */
   find(type: string | ActorClass): TypeInfo | undefined {
     if (typeof type === 'string') return this.#types.get(type)
-    const info = this.#classes.get(type) ?? describeType(type, this.#inTest?.nameOf(type))
+    const known = this.#classes.get(type)
+    if (known !== undefined) return known
+    // A restart in a test may give the class another name at any time.
+    if (this.#inTest !== undefined) return describeType(type, this.#inTest.nameOf(type))
+    const info = describeType(type)
     this.#classes.set(type, info)
     return info
   }
