@@ -2,6 +2,7 @@
 // survive). Requests carry an ID and get one answer. Events and load reports need no request.
 
 import type { Report } from '../mesh/registry/types.ts'
+import { BadInputError, type Executed } from '../node/api/errors.ts'
 import type { MemberStatus, NodeEvents, NodeOptions, NodeStatus } from '../node/api/node.ts'
 import type { ActorStatus } from '../node/api/status.ts'
 import type { WireError } from '../node/control/wire.ts'
@@ -111,3 +112,10 @@ export type PeerMessage =
   | { readonly kind: 'event'; readonly event: PeerEvent }
   | { readonly kind: 'load'; readonly report: LoadReport }
   | { readonly kind: 'operation'; readonly event: OperationEvent }
+
+/** The error for a value that the channel cannot copy. */
+export const notForIpc = (what: string, executed: Executed, cause: unknown): Error =>
+  new BadInputError(
+    `${what} cannot pass between a test and a peer's process. Use plain data, and the name of an actor in place of a reference to it`,
+    { executed, cause },
+  )

@@ -12,14 +12,15 @@ import { shareCompiledCode } from '../node/platform/code-cache.ts'
 import { Clients } from './chaos/clients.ts'
 import { surviveFullDisk } from './disk/full.ts'
 import { slowDisk } from './disk/slow.ts'
-import type {
-  PeerEvent,
-  PeerMessage,
-  PeerOptions,
-  PeerRequest,
-  PeerRequestKind,
-  PeerRequests,
-  PeerSnapshot,
+import {
+  notForIpc,
+  type PeerEvent,
+  type PeerMessage,
+  type PeerOptions,
+  type PeerRequest,
+  type PeerRequestKind,
+  type PeerRequests,
+  type PeerSnapshot,
 } from './ipc.ts'
 import { redirect } from './links/redirect.ts'
 import { Load } from './load.ts'
@@ -156,10 +157,12 @@ process.on('message', (request: PeerRequest) => {
   const handle = handlers[request.kind] as (body: unknown) => unknown
   Promise.resolve()
     .then(() => handle(request.body))
-    .then(
-      (value) => send({ kind: 'answer', id: request.id, value }),
-      (error: unknown) => send({ kind: 'failure', id: request.id, error: errorToWire(error) }),
+    .then((value) =>
+      send({ kind: 'answer', id: request.id, value }).catch((cause: unknown) => {
+        throw notForIpc('the result', 'unknown', cause)
+      }),
     )
+    .catch((error: unknown) => send({ kind: 'failure', id: request.id, error: errorToWire(error) }))
 })
 // Node.js does this only when a process ends by itself. Peers are killed, and the next ones are about to load the same code.
 flushCompileCache()

@@ -6,17 +6,20 @@ import { closeSync, copyFileSync, existsSync, mkdirSync, openSync, readFileSync,
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { UnsupportedPlatformError } from '../node/api/errors.ts'
 import { ControlError } from '../node/control/wire.ts'
 import { entryUrl } from '../node/entries.ts'
+import { IN_A_BUNDLE } from '../node/platform/system.ts'
 import type { OperationEvent } from './chaos/workload.ts'
-import type {
-  LoadReport,
-  PeerEvent,
-  PeerMessage,
-  PeerOptions,
-  PeerRequestKind,
-  PeerRequests,
-  PeerSnapshot,
+import {
+  type LoadReport,
+  notForIpc,
+  type PeerEvent,
+  type PeerMessage,
+  type PeerOptions,
+  type PeerRequestKind,
+  type PeerRequests,
+  type PeerSnapshot,
 } from './ipc.ts'
 import { guardChild } from './orphans.ts'
 
@@ -87,6 +90,7 @@ export class Peer {
     command: readonly string[] = [],
   ): Promise<PeerSnapshot> {
     if (this.#state.kind !== 'stopped') throw new Error(`peer ${this.index} is running already`)
+    if (!existsSync(PROGRAM)) throw new UnsupportedPlatformError(IN_A_BUNDLE)
     mkdirSync(this.dir, { recursive: true, mode: 0o700 }) // synchronous: nothing may come between the check above and the child
     const log = openSync(this.logFile, 'a')
     const [execPath, ...execArgv] = [...command, process.execPath] // without the arguments of a test runner
@@ -176,9 +180,13 @@ export class Peer {
         )
       }, timeoutMs)
       this.#waiting.set(id, { resolve: resolve as (value: never) => void, reject, timer })
-      state.child.send({ id, kind, body }, (error) => {
-        if (error !== null) this.#settle(id)?.reject(error)
-      })
+      try {
+        state.child.send({ id, kind, body }, (error) => {
+          if (error !== null) this.#settle(id)?.reject(error)
+        })
+      } catch (cause) {
+        this.#settle(id)?.reject(notForIpc('an argument', 'no', cause))
+      }
     })
   }
 
@@ -202,7 +210,9 @@ export class Peer {
         this.#settle(message.id)?.resolve(message.value as never)
         break
       case 'failure':
-        this.#settle(message.id)?.reject(new ControlError(message.error))
+        this.#settle(message.id)?.reject(
+          Object.assign(new ControlError(message.error), { executed: message.error.executed }),
+        )
         break
       case 'event':
         this.onEvent(message.event)

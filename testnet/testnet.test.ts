@@ -5,6 +5,7 @@ import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
+import { Introducer } from './test-support/introducer.ts'
 import { createTestnet } from './testnet.ts'
 
 const isAlive = (pid: number): boolean => {
@@ -28,6 +29,16 @@ test('an unfulfilled condition shows the views of all peers, even of dead and fr
   expect(failure).toMatch(/^peer 1 \(\w{6}\): SIGKILL$/m)
   expect(failure).toMatch(/^peer 2 \(\w{6}\): frozen$/m)
   expect(failure).toContain('--- log of peer 2')
+})
+
+test('a reference as an argument or a result is refused, and the peer goes on', async () => {
+  const actors = new URL('./test-support/introducer.ts', import.meta.url).href
+  const net = await createTestnet(1, { actors, teardown: onTestFinished })
+  const introducer = net.actor(0, Introducer, 'a')
+  const refused = { code: 'BAD_INPUT', message: expect.stringContaining('the name of an actor') }
+  await expect(introducer.introduce(introducer)).rejects.toMatchObject({ ...refused, executed: 'no' })
+  await expect(introducer.introduce('b')).rejects.toMatchObject({ ...refused, executed: 'unknown' })
+  expect((await net.status(0)).status.admitted).toBe(true)
 })
 
 test('a peer keeps its port and its identity over a restart, and loses only its identity with its disk', async () => {
