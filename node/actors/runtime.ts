@@ -26,6 +26,7 @@ import { sleep } from '../timing.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { Activity } from './activation/activity.ts'
 import { decodeInit } from './activation/system-calls.ts'
+import type { HoldAlarm } from './agenda/services.ts'
 import { SettledClock } from './agenda/settled-clock.ts'
 import { Backups } from './backup.ts'
 import { CallNumbers } from './call/call-numbers.ts'
@@ -67,6 +68,7 @@ export interface Harness {
   readonly invoke: (invoke: Invoke) => Invoke
   /** The type of a class that only other peers have. */
   readonly nameOf: (type: ActorClass) => string | undefined
+  readonly holdAlarm: HoldAlarm
 }
 
 export interface RuntimeInit {
@@ -96,6 +98,7 @@ export class Runtime {
   readonly #events: RuntimeEvents
   readonly #limits: RuntimeLimits
   readonly #cipher: Keyring | undefined
+  readonly #holdAlarm: HoldAlarm | undefined
   readonly #indexes: JournalIndexes
   readonly #reader: JournalReader
   readonly #refs: Refs
@@ -225,6 +228,7 @@ export class Runtime {
       startThread: init.startThread ?? startWorkers(clock),
       executor: init.harness?.executor,
     })
+    this.#holdAlarm = init.harness?.holdAlarm
     this.#home = this.#makeHome()
     this.#follow(store)
   }
@@ -248,6 +252,10 @@ export class Runtime {
   /** Number of unanswered calls from here. */
   get pending(): number {
     return this.#client.pending
+  }
+  /** Number of sends that are being delivered from here. */
+  get delivering(): number {
+    return this.#client.delivering
   }
   /** Number of waiting sends and alarms of the actors here. */
   get agenda(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
@@ -480,6 +488,7 @@ export class Runtime {
       events: this.#events,
       target: (key, bytes) => ({ ...this.#target(typeOfActor(key), nameOfActor(key), []), init: bytes }),
       deliver: (call, over) => this.#client.deliver(call, over),
+      holdAlarm: this.#holdAlarm,
       makeRef: this.#makeRef,
       cipher: this.#cipher,
       openExecutor: this.#openExecutor,

@@ -62,8 +62,9 @@ export interface TestMesh extends AsyncDisposable {
 
   /**
    * Lets time pass: milliseconds, or a text such as `'90s'`, `'2 hours'` or `'30 days'`, up to 100 years. Alarms run in
-   * order, each at its time. Resolves when they have ended, with all calls and sends that they made. If these have no end, it
-   * resolves after about a second of the mesh's work, or ten seconds with the waits of methods, and the log says so.
+   * order, each at its time. Resolves when they have ended, with all calls and sends that they made. These get a second
+   * of the mesh's own time, and ten seconds with the real waits of methods, or `patienceMs` if that is longer. If actors
+   * still run then, the log says so.
    */
   advance(duration: number | string): Promise<void>
   /** Waits for the work that is under way, such as sends. The same as `advance(0)`. */

@@ -1,7 +1,8 @@
 // One start of a peer of a test mesh: the real actor runtime on a simulated peer, as a MeshNode.
 
-import type { ActorKey } from '../../mesh/ids.ts'
+import { type ActorKey, typeOfActor } from '../../mesh/ids.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
+import { isReserved } from '../../node/actors/type/reserved.ts'
 import type { ActorClass, ActorClasses, DeactivateReason } from '../../node/api/actor.ts'
 import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
 import type { KeyValueStore } from '../../node/api/kv.ts'
@@ -71,6 +72,7 @@ export class PeerNode extends BaseNode implements MeshNode {
         watchRun: (work, returned) => watchRun(time, work, returned),
         invoke: (invoke) => driven(wait, invoke),
         nameOf,
+        holdAlarm: (at) => time.holdAlarm(at),
       },
     })
     driver.onRegistry((state) => events.registry(state))
@@ -113,13 +115,12 @@ export class PeerNode extends BaseNode implements MeshNode {
     return this.#kv
   }
 
-  /** Whether an actor here has a call, a send or a late alarm that has not ended. */
+  /** Whether an actor here has a call or a send that has not ended. The mesh's own actors keep calls open for watches. */
   get hasUnfinishedWork(): boolean {
-    const { sends, late } = this.runtime.agenda
     const calls = [...this.runtime.activity()].some(
-      ([, { waiting, running }]) => waiting + running.length > 0,
+      ([key, { waiting, running }]) => !isReserved(typeOfActor(key)) && waiting + running.length > 0,
     )
-    return calls || sends + late > 0
+    return calls || this.runtime.delivering > 0
   }
 
   readonly figures = missing('figures')

@@ -6,7 +6,7 @@ import { mock } from 'node:test'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { promisify } from 'node:util'
 import { afterEach, expect, test, vi } from 'vitest'
-import { Actor } from '../../node/api/actor.ts'
+import { Actor, type ActorRef } from '../../node/api/actor.ts'
 import { createTestMesh } from './index.ts'
 
 const HOUR = 3600_000
@@ -61,6 +61,15 @@ class Diary extends Actor<{ born: Date; lines: [string, number][]; loads: number
   }
   async echo() {
     await this.context.actor(Diary, this.context.name === 'a' ? 'b' : 'a').send.echo()
+  }
+  tellEvery(ms: number, other: string) {
+    this.schedule.every(ms, this.tell, other)
+  }
+  waitEvery(ms: number) {
+    this.schedule.every(ms, this.wait, 'again')
+  }
+  async *tail() {
+    for (;;) yield await outside()
   }
   failIn(ms: number) {
     this.schedule.after(ms, this.fail)
@@ -346,6 +355,54 @@ test.each([
     expect(log).toEqual(warnings)
   },
 )
+
+test.each([
+  ['send', 40, (diary: ActorRef<Diary>, n: number) => diary.tellEvery(1000, `sink ${n}`)],
+  ['wait for most of their interval', 3, (diary: ActorRef<Diary>) => diary.waitEvery(1000)],
+])('time V5: repeating alarms that %s leave no quiet moment, and need none', async (what, count, begin) => {
+  const log: string[] = []
+  await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })
+  mesh.kv
+    .watch('key')
+    [Symbol.asyncIterator]()
+    .next()
+    .catch(() => {}) // ends with the mesh
+  const start = mesh.now
+  for (let n = 0; n < count; n++) {
+    await mesh.advance(Math.max(0, start + (n * 1000) / count - mesh.now))
+    await begin(mesh.actor(Diary, `${n}`), n)
+  }
+  if (what !== 'send') outside = () => sleep(500)
+  await mesh.advance('1s')
+  expect(log).toEqual([])
+})
+
+test('time V5: settle ends beside a stream that never does', async () => {
+  const log: string[] = []
+  await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })
+  outside = () => sleep(20)
+  let isOver = false
+  const reading = (async () => {
+    for await (const _ of mesh.actor(Diary, 'a').tail()) if (isOver) return
+  })()
+  await mesh.settle()
+  isOver = true
+  await reading
+  expect(log).toEqual([])
+})
+
+test('time V5: settle waits for work that waits for a timer of the mesh, such as a cycle of calls', async () => {
+  await using mesh = await createTestMesh({ actors })
+  const [a, b] = [mesh.actor(Diary, 'a'), mesh.actor(Diary, 'b')]
+  await Promise.all([a.note('first'), b.note('first')])
+  outside = () => sleep(5)
+  let results: string[] = []
+  void Promise.allSettled([a.ask('b'), b.ask('a')]).then((all) => {
+    results = all.map(({ status }) => status).sort()
+  })
+  await mesh.settle()
+  expect(results).toEqual(['fulfilled', 'rejected'])
+})
 
 const url = (path: string): string => JSON.stringify(new URL(path, import.meta.url).href)
 

@@ -7,8 +7,8 @@
 //  V3 Only the actors' clock leaps. The protocol misses no heartbeat, so a leap makes no peer look lost.
 //  V4 A leap begins when the mesh is quiet, and ends at the next alarm at the latest. Other timers of the actors' clock
 //     fire late, by at most half of the time since an actor last ran: the many that only poll would take too long.
-//  V5 `advance` ends when its time has come and the mesh is quiet. Later alarms may keep the mesh busy for ever, so after
-//     a second it waits only for unfinished work. If that has no end either, it gives up, and says so.
+//  V5 `advance` ends when its time has come and the work is done. Later alarms could keep the mesh busy for ever, so they
+//     wait for that. If the work has no end, `advance` gives up. It says so unless the work only waits, as for a lost peer.
 
 import * as timers from 'node:timers'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
@@ -33,12 +33,14 @@ export const IN_FLIGHT_MS = 0.2
 const BUSY_MS = defaultMeshSettings.tickMs + 5
 /** The clock does not leap for this long after a fault, so that the head can replace keepers and move actors. */
 const AFTER_FAULT_MS = 5000
-/** After its time, `advance` waits this long for a quiet mesh (V5). */
-const QUIET_WITHIN_MS = 1000
-/** Unfinished work then gets this much more of the mesh's own time, which is several times as much real time… */
-const LAST_WORK_MS = 250
-/** …and methods may wait for something outside until this long after the time of `advance`. */
+/** Whatever happens this soon after the time of `advance` still belongs to it (V5). */
+const MARGIN_MS = 500
+/** After its time, `advance` allows this much of the mesh's own time… */
+const LAST_WORK_MS = 1000
+/** …and this much together with the real time for which methods wait, unless `patienceMs` is longer. */
 const LAST_WAIT_MS = 10_000
+/** If no actor has run for this long, their work only waits. */
+const STUCK_MS = 250
 /** More than the rounding error of the wall clock, so that an alarm at the very end of `advance` comes before that. */
 const ROUNDING_MS = 0.001
 /** A longer stall of this process, as at a breakpoint, does not count as time. */
@@ -63,18 +65,29 @@ export interface TimeInit {
   readonly leapt: () => void
   /** Called once for a method that `advance` does not wait for any more. */
   readonly leftBehind: (run: Run) => void
-  /** Whether a call, a send or a late alarm has not ended. */
+  /** Whether a call or a send has not ended. */
   readonly isUnfinished: () => boolean
-  /** Called when `advance` ends although that is so. */
+  /** Called when `advance` ends although actors are at work. */
   readonly gaveUp: () => void
 }
 
 interface Advance {
   /** On the actors' clock. */
   readonly end: number
-  readonly resolve: () => void
+  readonly ended: PromiseWithResolvers<void>
   /** How much of {@link LAST_WORK_MS} it has used. */
   workedMs: number
+}
+
+/** The state of the mesh before its next event. */
+interface Turn {
+  /** The time until that event. */
+  readonly inMs: number
+  /** A message or a write is on its way. */
+  readonly isInFlight: boolean
+  readonly isBusy: boolean
+  /** V2 */
+  readonly isSlow: boolean
 }
 
 type Pump =
@@ -144,11 +157,17 @@ export class MeshTime implements Runs {
   }
 
   advance(ms: number): Promise<void> {
-    const { promise, resolve } = Promise.withResolvers<void>()
+    const ended = Promise.withResolvers<void>()
     this.#actors.set(ms + ROUNDING_MS, () => {}) // the clock stops there
-    this.#advances.push({ end: this.#actors.now + (ms + ROUNDING_MS), resolve, workedMs: 0 })
+    this.#advances.push({ end: this.#actors.now + (ms + ROUNDING_MS), ended, workedMs: 0 })
     this.#advances.sort((a, b) => a.end - b.end)
-    return this.during('patient', promise)
+    return this.during('patient', ended.promise)
+  }
+
+  /** Resolves when an alarm that is due at this time of the wall clock may ask again. Undefined if it may run now (V5). */
+  holdAlarm(at: number): Promise<void> | undefined {
+    const [advance] = this.#advances
+    return advance && at > this.#init.startAt + advance.end + MARGIN_MS ? advance.ended.promise : undefined
   }
 
   /** Resolves when nobody waits for the mesh any more, and no real timer is left. */
@@ -188,7 +207,8 @@ export class MeshTime implements Runs {
     this.#creditMs = isSlow ? this.#creditMs - inMs : 1
     setImmediate(this.#turn) // comes first, because the event may throw
     acts(this)
-    if (isSlow || !this.#hurry(isBusy, inMs)) this.#step(inMs)
+    if (this.#endsAdvance({ inMs, isInFlight, isBusy, isSlow })) return
+    if (isSlow || isBusy || !this.#leaps()) this.#step(inMs)
   }
 
   #step(inMs: number): void {
@@ -212,22 +232,27 @@ export class MeshTime implements Runs {
     return this.#init.nextAlarmAt() - this.clock.wall()
   }
 
-  /** Ends the first `advance`, or leaps towards its end. False if neither is possible now. */
-  #hurry(isBusy: boolean, inMs: number): boolean {
+  /** V5. False if the first `advance` goes on. */
+  #endsAdvance({ inMs, isInFlight, isBusy, isSlow }: Turn): boolean {
     const [advance] = this.#advances
-    if (advance === undefined) return false
-    const leftMs = advance.end - this.#actors.now
-    if (leftMs <= 0) {
-      if (isBusy && -leftMs < QUIET_WITHIN_MS) return false
-      advance.workedMs += inMs
-      const isUnfinished = isBusy && (this.#needs.call > 0 || this.#init.isUnfinished()) // V5
-      if (isUnfinished && advance.workedMs < LAST_WORK_MS && -leftMs < LAST_WAIT_MS) return false
-      this.#advances.shift()
-      advance.resolve()
-      if (isUnfinished) this.#init.gaveUp()
-      return true
-    }
-    if (isBusy || this.#needs.fault > 0 || this.#protocol.now < this.#calmAt) return false
+    if (advance === undefined || this.#actors.now < advance.end) return false
+    const overMs = this.#actors.now - advance.end
+    // Streams stay open for as long as the test likes, so they count only at first.
+    const isActive = overMs < MARGIN_MS && (isBusy || isSlow)
+    const hasWork = isInFlight || isActive || this.#init.isUnfinished()
+    if (!isSlow) advance.workedMs += inMs
+    const hasTime = advance.workedMs < LAST_WORK_MS && overMs < Math.max(LAST_WAIT_MS, this.#init.patienceMs)
+    if (hasWork && hasTime) return false
+    this.#advances.shift()
+    advance.ended.resolve()
+    if (hasWork && (isSlow || this.#actors.now - this.#ranAt < STUCK_MS)) this.#init.gaveUp()
+    return true
+  }
+
+  /** Leaps towards the end of the first `advance`. False if that is not possible now. */
+  #leaps(): boolean {
+    const leftMs = (this.#advances[0]?.end ?? 0) - this.#actors.now
+    if (leftMs <= 0 || this.#needs.fault > 0 || this.#protocol.now < this.#calmAt) return false
     // The host of a generator has to hear from its caller again and again.
     const mostMs = this.streams.size > 0 ? STREAM_SILENT_MS / 3 : leftMs
     const strideMs = Math.min(leftMs, mostMs, this.#alarmInMs, (this.#actors.now - this.#ranAt) / 2) // V4

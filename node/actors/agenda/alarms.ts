@@ -64,7 +64,9 @@ export class Alarms {
     this.#ringing = true
     try {
       for (let due = this.#due(); due !== undefined && !this.#stopped; due = this.#due()) {
-        if (!(await this.#runOne(due))) break
+        const held = this.#init.services.holdAlarm?.(due.at)
+        if (held !== undefined) await held
+        else if (!(await this.#runOne(due))) break
       }
     } catch {
       // The actor has ended here.

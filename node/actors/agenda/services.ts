@@ -8,6 +8,9 @@ import type { Delivered } from '../call/client.ts'
 import type { OutgoingCallInit } from '../call/outgoing-call.ts'
 import type { Target } from '../call/target.ts'
 
+/** Lets a test mesh hold back an alarm that is due at this time of the wall clock. Undefined: it may run now. */
+export type HoldAlarm = (at: number) => Promise<void> | undefined
+
 export interface AgendaServices {
   readonly clock: Clock
   /** Makes references in arguments and errors usable. */
@@ -24,6 +27,7 @@ export interface AgendaServices {
   readonly deliver: (call: OutgoingCallInit, over: () => boolean) => Promise<Delivered>
   /** Sets when the actor's next alarm is due, in wall-clock milliseconds; undefined: it has none. */
   readonly wakeAt: (actor: ActorKey, at: number | undefined) => void
+  readonly holdAlarm?: HoldAlarm | undefined
   readonly sendFailed: (event: SendFailed) => void
   readonly alarmFailed: (event: AlarmFailed) => void
 }

@@ -60,6 +60,11 @@ export class Client {
     return this.#calls.size
   }
 
+  /** Number of sends that are being delivered from here. */
+  get delivering(): number {
+    return this.#deliveries.size
+  }
+
   /** Call it when the node closes or has a new boot. */
   look(): void {
     if (this.#services.closed()) {

@@ -43,6 +43,7 @@ export interface HomeInit {
   /** A target by its key, with encoded arguments for its first start. */
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   readonly deliver: AgendaServices['deliver']
+  readonly holdAlarm: AgendaServices['holdAlarm']
   readonly makeRef: MakeRef
   readonly cipher: Keyring | undefined
   readonly openExecutor: OpenExecutor
@@ -119,7 +120,7 @@ export function makeHome(init: HomeInit): Home {
 }
 
 function agendaServices(
-  { mesh, clock, logger, events, makeRef, target, deliver }: HomeInit,
+  { mesh, clock, logger, events, makeRef, target, deliver, holdAlarm }: HomeInit,
   wakeUps: WakeUps,
 ): AgendaServices {
   return {
@@ -129,6 +130,7 @@ function agendaServices(
     lifeOf: ({ key }) => lifeOf(mesh.registry, key),
     target,
     deliver,
+    holdAlarm,
     wakeAt: (actor, at) => wakeUps.set(actor, at),
     sendFailed: (event) => {
       logger.warn({ ...event, err: event.error }, 'a send failed')
