@@ -18,6 +18,8 @@ export async function bundle(dir: string, note: (file: string) => void): Promise
     input: ENTRIES,
     platform: 'node',
     external: [...INSTALLED],
+    // For Node.js, mutative has CommonJS, whose unused parts would stay.
+    resolve: { alias: { mutative$: 'mutative/dist/mutative.esm.mjs' } },
     // mutative has a second build for production. Users get only the one that we test.
     transform: { define: { 'process.env.NODE_ENV': '"development"' } },
     preserveEntrySignatures: 'strict',

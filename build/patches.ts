@@ -11,7 +11,10 @@ const LOCALE_COMPARE = /return (\S+)\.localeCompare\((\S+)\);/g
 const BY_CODE_UNITS = 'return $1 < $2 ? -1 : Number($1 > $2);'
 const UNUSED_SODIUM =
   /^exports\.(?!crypto_(?:generichash|sign|box|scalarmult |stream_xor |aead_chacha)|randombytes_buf |sodium_free )(\w+) = (?:async )?function .*?^\}$/gms
+const GOSSIPSUB = '@libp2p/gossipsub/dist/src/gossipsub.js'
 const MIGRATION = 'hypercore-storage/migrations/0/index.js'
+/** Makes the imported name a class that does nothing. */
+const EMPTY_CLASS = 'class $1 {}'
 
 const PATCHES: readonly Patch[] = [
   // libsodium and Node.js do the work of this WebAssembly and JavaScript (node/transport/links/noise.ts).
@@ -23,7 +26,8 @@ const PATCHES: readonly Patch[] = [
   // Tables of 256 characters for an encoding that nothing uses.
   ['multiformats/dist/src/basics.js', /, \.\.\.base256emoji|^import \* as base256emoji.*/gm],
   // gossipsub gets no register for metrics.
-  ['@libp2p/gossipsub/dist/src/gossipsub.js', /(?<=^import .*)getMetrics, /gm],
+  [GOSSIPSUB, /(?<=^import .*)getMetrics, |^import \{ computeAllPeersScoreWeights .*/gm],
+  [GOSSIPSUB, /^ {4}onScrapeMetrics\(.*?^ {4}\}$/gms],
   // Any order will do for these lists in memory, and the first `localeCompare` sets up a collator.
   ['@libp2p/peer-store/dist/src/utils/dedupe-addresses.js', LOCALE_COMPARE, BY_CODE_UNITS],
   ['@libp2p/peer-store/dist/src/utils/to-peer-pb.js', LOCALE_COMPARE, BY_CODE_UNITS],
@@ -33,15 +37,43 @@ const PATCHES: readonly Patch[] = [
   ),
   // The locks of the peer store are not shared with other threads and processes.
   ['mortice/dist/src/mortice.js', /^import impl .*/gm, 'const impl = () => new EventTarget();'],
-  // libp2p's connection monitor, redialler and dialler are not used (node/transport/libp2p-node.ts).
+  // libp2p's connection monitor, routing, redialler and dialler are not used (node/transport/libp2p-node.ts).
   ['libp2p/dist/src/libp2p.js', /^import \{ ConnectionMonitor .*/gm],
-  ['libp2p/dist/src/connection-manager/reconnect-queue.js', /^import pRetry .*/gm],
+  ['libp2p/dist/src/libp2p.js', /^import \{ (\w+Routing|RandomWalk) .*/gm, EMPTY_CLASS],
+  ['libp2p/dist/src/connection-manager/index.js', /^import \{ (DialQueue|ReconnectQueue) .*/gm, EMPTY_CLASS],
   ['libp2p/dist/src/connection-manager/resolvers/dnsaddr.js', /^import .*'@multiformats\/dns'.*/gm],
   // Only the service identify would read a peer's own protocols from the peer store.
   ['libp2p/dist/src/registrar.js', /^ +await this\.components\.peerStore\.(merge|patch)\(.*?\);$/gms],
+  // It would also bring signed records of peers. So would gossipsub's exchange of peers, which is off.
+  ['@libp2p/peer-store/dist/src/index.js', /^import \{ RecordEnvelope.*/gm],
+  // libp2p's debug log would open stderr to choose its colours, even while it is off. DEBUG_COLORS still switches them on.
+  ['weald/dist/src/node.js', /^import (tty|supportsColor) .*/gm, 'const $1 = false;'],
+  ['weald/dist/src/node.js', /tty\.isatty\(process\.stderr\.fd\)/g, 'false'],
+  // cbor-x only writes (docs/adr/0032). Its encoder inherits nothing from the decoder but its options.
+  ['cbor-x/index.js', /.+/gs, "export { Encoder } from './encode.js'"],
+  [
+    'cbor-x/encode.js',
+    /^import \{ Decoder.*/gm,
+    'class Decoder { constructor(options) { Object.assign(this, options) } }; class Tag {}',
+  ],
+  ['cbor-x/encode.js', /^(import|export) \{ FLOAT32_OPTIONS.*|^export const .*FLOAT32_OPTIONS/gm],
   // Blocks travel in our messages, not in hypercore's own streams.
   ['hypercore/index.js', /^const (NoiseSecretStream|Protomux) = .*/gm],
   ['hypercore/lib/replicator.js', /^class Peer \{.*?^\}$|^ {2}static Peer = [^\n]*/gms],
+  [
+    'hypercore/lib/replicator.js',
+    /^const (ReceiverQueue|w|.*RemoteWants .) = .*|^(class (Roundtrip|Proof)|function onwire)[\s\S]*?^\}$/gm,
+  ],
+  ['hypercore/lib/messages.js', /^const wire = .*?(?=^const uintArray)/gms],
+  // The store only opens, appends, reads and removes logs (checkpoint/store/hypercore-logs.ts).
+  [
+    'hypercore/index.js',
+    /^const .*\/lib\/(wants|mark-bitfield|info|download|default-encryption|streams|fully-remote-proof)'\)|static DefaultEncryption .*/gm,
+  ],
+  ['hypercore/lib/core.js', /^const (audit|copyPrologue) = .*/gm],
+  // The addon for bitfields is always there. It leaves only three functions to JavaScript.
+  ['quickbit-universal/index.js', /\} catch \{[^}]*\}/g, '} finally {}'],
+  ['quickbit-universal/fallback.js', /^const simdle = [^\n]*|^exports\.clear = .*/gms],
   // No store is in the format of hypercore 10. What remains of its migration begins a new store.
   [
     MIGRATION,

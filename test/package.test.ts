@@ -165,7 +165,8 @@ test('a node loads no module of Node.js that only unused parts of its libraries 
     console.log(JSON.stringify(process.moduleLoadList.map((line) => line.split(' ').at(-1))))
     await node.close()`)
   expect(loaded).toContain('net')
-  for (const name of ['assert', 'internal/crypto/webcrypto']) expect(loaded).not.toContain(name)
+  for (const name of ['assert', 'internal/crypto/webcrypto', 'worker_threads'])
+    expect(loaded).not.toContain(name)
 })
 
 test('the scripts are ASCII, because they are read as Latin-1', () => {

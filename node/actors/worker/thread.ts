@@ -1,7 +1,6 @@
 // Starts, watches and ends the worker thread behind a worker executor.
 
 import { inspect } from 'node:util'
-import { Worker } from 'node:worker_threads'
 import { isError } from '../../../checkpoint/realms.ts'
 import { entryUrl } from '../../entries.ts'
 import type { Clock } from '../../ports.ts'
@@ -55,6 +54,7 @@ export const startWorkers =
       line: line.port2,
       questions,
     }
+    const { Worker } = process.getBuiltinModule('node:worker_threads') // on demand: most peers start no thread
     const worker = new Worker(MAIN, {
       workerData,
       transferList: [line.port2, asked.port2],
