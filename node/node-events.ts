@@ -119,7 +119,9 @@ export class NodeEventSource {
 
   #recovered({ id, actors }: Report): void {
     const bad: string[] = []
+    const hasListener = this.#emitter.listenerCount('actor:recovered') > 0
     for (const { actor, outcome, detail: raw } of actors) {
+      if (outcome === 'recovered' && !hasListener) continue // Its callers would wait for a text that nobody reads.
       const detail = withNames(raw, (peer) => this.#describe(peerId(peer)).name)
       const event = { type: typeOfActor(actor), name: nameOfActor(actor), outcome, detail }
       const isHeard = this.emit('actor:recovered', event)

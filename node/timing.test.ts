@@ -2,8 +2,14 @@ import { expect, test } from 'vitest'
 import type { Clock } from './ports.ts'
 import { Pace, Sweep } from './timing.ts'
 
-test('a sweep waits 29 times as long as its last run took, and runs once for all requests meanwhile', () => {
-  let [now, takesMs] = [0, 0]
+test.each([
+  ['its least delay after a short run', 0.25, 0, 10],
+  ['29 times as long as a long run took', 30, 0, 870],
+  ['only for what is left of its rest', 30, 800, 70],
+  ['its least delay once it has rested', 30, 60_000, 10],
+  ['five seconds at most, if its process was frozen during a run', 60_000, 0, 5000],
+])('a sweep waits %s, and runs once for all requests meanwhile', (_what, takesMs, idleMs, waitsMs) => {
+  let now = 0
   const timers: [ms: number, run: () => void][] = []
   const clock: Clock = {
     now: () => now,
@@ -16,12 +22,12 @@ test('a sweep waits 29 times as long as its last run took, and runs once for all
   const sweep = new Sweep(clock, 10, () => {
     now += takesMs
   })
-  for (takesMs of [0.25, 30, 0, 0]) {
-    sweep.ask()
-    sweep.ask()
-    timers.at(-1)![1]()
-  }
-  expect(timers.map(([ms]) => ms)).toEqual([10, 10, 870, 10])
+  sweep.ask()
+  timers[0]![1]()
+  now += idleMs
+  sweep.ask()
+  sweep.ask()
+  expect(timers.map(([ms]) => ms)).toEqual([10, waitsMs])
 })
 
 test('a pace lets a crowd go on in order, some in each turn, and no more after a late timer', () => {

@@ -72,25 +72,31 @@ export class Debounce {
   }
 }
 
-/** A sweep rests this many times as long as it worked. */
+/** A sweep rests this many times as long as it worked… */
 const SWEEP_REST = 29
+/** …but no longer than this. The process may have been frozen in the middle of the work. */
+const SWEEP_MOST_REST_MS = 5000
 
-/** A {@link Debounce} for work on a whole table. It takes at most a thirtieth of the time, however large the table is. */
+/** A {@link Debounce} for work on a whole table. It rests after each run, so that a large table leaves time for calls. */
 export class Sweep {
+  readonly #clock: Clock
+  readonly #leastDelayMs: number
   readonly #debounce: Debounce
-  #delayMs: number
+  #restsUntil = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock, leastDelayMs: number, work: () => void) {
-    this.#delayMs = leastDelayMs
+    this.#clock = clock
+    this.#leastDelayMs = leastDelayMs
     this.#debounce = new Debounce(clock, leastDelayMs, () => {
       const since = clock.now()
       work()
-      this.#delayMs = Math.max(leastDelayMs, (clock.now() - since) * SWEEP_REST)
+      const now = clock.now()
+      this.#restsUntil = now + Math.min((now - since) * SWEEP_REST, SWEEP_MOST_REST_MS)
     })
   }
 
   ask(): void {
-    this.#debounce.ask(this.#delayMs)
+    this.#debounce.ask(Math.max(this.#leastDelayMs, this.#restsUntil - this.#clock.now()))
   }
 
   stop(): void {
