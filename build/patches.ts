@@ -7,14 +7,16 @@ import type { Plugin } from 'rolldown'
 /** A file in node_modules, what to remove from it, and a text to put there. */
 type Patch = readonly [file: string, pattern: RegExp, text?: string]
 
-const LOCALE_COMPARE = /return (\S+)\.localeCompare\((\S+)\);/g
-const BY_CODE_UNITS = 'return $1 < $2 ? -1 : Number($1 > $2);'
 const UNUSED_SODIUM =
   /^exports\.(?!crypto_(?:generichash|sign|box|scalarmult |stream_xor |aead_chacha)|randombytes_buf |sodium_free )(\w+) = (?:async )?function .*?^\}$/gms
 const GOSSIPSUB = '@libp2p/gossipsub/dist/src/gossipsub.js'
 const MIGRATION = 'hypercore-storage/migrations/0/index.js'
 /** Makes the imported name a class that does nothing. */
 const EMPTY_CLASS = 'class $1 {}'
+const EMPTY_PEER_STORE = `import { NotFoundError } from '@libp2p/interface';
+const persistentPeerStore = () => ({
+  async get() { throw new NotFoundError() }, async merge() {}, async patch() {}, async delete() {},
+});`
 
 const PATCHES: readonly Patch[] = [
   // libsodium and Node.js do the work of this WebAssembly and JavaScript (node/transport/links/noise.ts).
@@ -28,24 +30,16 @@ const PATCHES: readonly Patch[] = [
   // gossipsub gets no register for metrics.
   [GOSSIPSUB, /(?<=^import .*)getMetrics, |^import \{ computeAllPeersScoreWeights .*/gm],
   [GOSSIPSUB, /^ {4}onScrapeMetrics\(.*?^ {4}\}$/gms],
-  // Any order will do for these lists in memory, and the first `localeCompare` sets up a collator.
-  ['@libp2p/peer-store/dist/src/utils/dedupe-addresses.js', LOCALE_COMPARE, BY_CODE_UNITS],
-  ['@libp2p/peer-store/dist/src/utils/to-peer-pb.js', LOCALE_COMPARE, BY_CODE_UNITS],
   // Each protobuf message has a second decoder, for streams.
-  ...['gossipsub/dist/src/message/rpc', 'peer-store/dist/src/pb/peer'].map(
-    (file): Patch => [`@libp2p/${file}.js`, /^( +\}), function\* \(reader, .*?^\1\);$/gms, '$1);'],
-  ),
-  // The locks of the peer store are not shared with other threads and processes.
-  ['mortice/dist/src/mortice.js', /^import impl .*/gm, 'const impl = () => new EventTarget();'],
+  ['@libp2p/gossipsub/dist/src/message/rpc.js', /^( +\}), function\* \(reader, .*?^\1\);$/gms, '$1);'],
   // libp2p's connection monitor, routing, redialler and dialler are not used (node/transport/libp2p-node.ts).
   ['libp2p/dist/src/libp2p.js', /^import \{ ConnectionMonitor .*/gm],
   ['libp2p/dist/src/libp2p.js', /^import \{ (\w+Routing|RandomWalk) .*/gm, EMPTY_CLASS],
   ['libp2p/dist/src/connection-manager/index.js', /^import \{ (DialQueue|ReconnectQueue) .*/gm, EMPTY_CLASS],
   ['libp2p/dist/src/connection-manager/resolvers/dnsaddr.js', /^import .*'@multiformats\/dns'.*/gm],
-  // Only the service identify would read a peer's own protocols from the peer store.
-  ['libp2p/dist/src/registrar.js', /^ +await this\.components\.peerStore\.(merge|patch)\(.*?\);$/gms],
-  // It would also bring signed records of peers. So would gossipsub's exchange of peers, which is off.
-  ['@libp2p/peer-store/dist/src/index.js', /^import \{ RecordEnvelope.*/gm],
+  // Only they and the service identify would need the peer store. It is written at each new stream.
+  ['libp2p/dist/src/libp2p.js', /^import \{ persistentPeerStore .*/gm, EMPTY_PEER_STORE],
+  ['libp2p/dist/src/libp2p.js', /^import \{ (MemoryDatastore) .*/gm, EMPTY_CLASS],
   // libp2p's debug log would open stderr to choose its colours, even while it is off. DEBUG_COLORS still switches them on.
   ['weald/dist/src/node.js', /^import (tty|supportsColor) .*/gm, 'const $1 = false;'],
   ['weald/dist/src/node.js', /tty\.isatty\(process\.stderr\.fd\)/g, 'false'],
