@@ -37,7 +37,7 @@ const PATCHES: readonly Patch[] = [
   ['libp2p/dist/src/libp2p.js', /^import \{ (\w+Routing|RandomWalk) .*/gm, EMPTY_CLASS],
   ['libp2p/dist/src/connection-manager/index.js', /^import \{ (DialQueue|ReconnectQueue) .*/gm, EMPTY_CLASS],
   ['libp2p/dist/src/connection-manager/resolvers/dnsaddr.js', /^import .*'@multiformats\/dns'.*/gm],
-  // Only they and the service identify would need the peer store. It is written at each new stream.
+  // libp2p writes to its peer store at each new stream, but only those parts and the service identify need it.
   ['libp2p/dist/src/libp2p.js', /^import \{ persistentPeerStore .*/gm, EMPTY_PEER_STORE],
   ['libp2p/dist/src/libp2p.js', /^import \{ (MemoryDatastore) .*/gm, EMPTY_CLASS],
   // libp2p's debug log would open stderr to choose its colours, even while it is off. DEBUG_COLORS still switches them on.
