@@ -73,13 +73,15 @@ test('process.exit in an actor fails its call, or ends its object, but never the
   await startedAgain('exits later')
 })
 
-/** Runs a program with an error outside of actors. With `watched`, it could have actors. */
-function run(program: string, isWatched: boolean): Promise<readonly unknown[]> {
+/** Runs a program, and returns its exit code and output. With `isWatched`, it could have actors. */
+function run(program: string, isWatched: boolean, ...flags: string[]): Promise<readonly unknown[]> {
   const watching = isWatched ? new URL('./actors/execute/stray-errors.ts', import.meta.url).href : 'node:os'
   const text = `(await import(process.argv[1])).watchStrayErrors?.(); ${program}`
   return new Promise((resolve) =>
-    execFile(process.execPath, ['--input-type=module', '-e', text, watching], (error, stdout, stderr) =>
-      resolve([error?.code ?? 0, stdout, stderr]),
+    execFile(
+      process.execPath,
+      [...flags, '--input-type=module', '-e', text, watching],
+      (error, stdout, stderr) => resolve([error?.code ?? 0, stdout, stderr]),
     ),
   )
 }
@@ -88,6 +90,7 @@ test.each([
   `setTimeout(() => { throw new Error('mine') })`,
   `Promise.reject(new Error('mine'))`,
   `Promise.reject('no error')`,
+  `queueMicrotask(() => { throw new Error('mine') })`,
   `process.on('uncaughtException', (error, origin) => console.log(error.message, origin)); setTimeout(() => { throw new Error('mine') })`,
   `process.on('unhandledRejection', (error, promise) => console.log(error.message, promise instanceof Promise)); Promise.reject(new Error('mine'))`,
   `process.on('exit', (code) => console.log('ends with', code)); Promise.reject(new Error('mine'))`,
@@ -96,4 +99,11 @@ test.each([
 ])('stray-errors X1: errors and exits of the app have their usual effect: %s', async (program) => {
   const [there, without] = await Promise.all([run(program, true), run(program, false)])
   expect(there).toEqual(without)
+})
+
+test('an error in a microtask is its actor’s, also with the contexts of Node.js 22', async () => {
+  const program = `const { besideCalls } = await import('${new URL('./actors/call/scope.ts', import.meta.url)}')
+    besideCalls(() => queueMicrotask(() => { throw 'strayed' }), console.log)`
+  const flags = ['--no-async-context-frame'].filter((flag) => process.allowedNodeEnvironmentFlags.has(flag))
+  expect(await run(program, true, ...flags)).toEqual([0, 'strayed\n', ''])
 })

@@ -44,6 +44,27 @@ function watch(): void {
       `process.exit(${code.join()}) was called by an actor, and would end all actors of its peer. Throw an error instead, or close the node first`,
     )
   } as typeof exit
+  watchMicrotasks()
+}
+
+/**
+ * Node.js 22 leaves the context of a microtask before it reports an error, and so do later versions with
+ * `--no-async-context-frame`. A tick keeps its context.
+ */
+function watchMicrotasks(): void {
+  const { queueMicrotask: queue } = globalThis
+  globalThis.queueMicrotask = (task) => {
+    if (currentStrayed() === undefined || typeof task !== 'function') return queue(task) // X1
+    queue(() => {
+      try {
+        task()
+      } catch (error) {
+        process.nextTick(() => {
+          throw error
+        })
+      }
+    })
+  }
 }
 
 /** Stops an interval, which would otherwise throw again and again, long after its object has ended. */

@@ -19,6 +19,9 @@ export const leftovers: Readonly<Record<string, (text: string) => void>> = {
   'an immediate': (text) => {
     setImmediate(() => fail(text))
   },
+  'a microtask': (text) => {
+    setImmediate(() => queueMicrotask(() => fail(text)))
+  },
   'a promise': (text) => {
     void sleep(5).then(() => fail(text))
   },
