@@ -33,6 +33,15 @@ test('events about sends and alarms reach the app in its own terms', () => {
   expect(unheard).toEqual([])
 })
 
+test.each(['peer:left', 'error', 'toString'])(
+  'a listener for %s, which would never run, is refused',
+  (event) => {
+    expect(() => source().events.on(event as never, () => {})).toThrow(
+      /^there is no event .*The events are .*peer:lost/,
+    )
+  },
+)
+
 test('a listener that fails, at once or later, appears in the log and affects nothing else', async () => {
   const { events, unheard } = source()
   const told: unknown[] = []

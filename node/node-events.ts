@@ -8,6 +8,7 @@ import { type ActorKey, nameOfActor, type PeerId, peerId, peerOfBoot, typeOfActo
 import { withNames } from '../mesh/peer-names.ts'
 import type { RegistryState, Report } from '../mesh/registry/types.ts'
 import { peerRecovered } from './api/channels.ts'
+import { BadInputError } from './api/errors.ts'
 import type { ActorHere, NodeEvents } from './api/node.ts'
 import { outside } from './api/running-call.ts'
 import type { ActorName, PeerRef } from './api/status.ts'
@@ -21,6 +22,20 @@ export const FENCED_TEXT =
 
 /** At most this many actors are named in one line of the log. */
 const MAX_LISTED = 5
+
+const EVENTS: Readonly<Record<keyof NodeEvents, true>> = {
+  'actor:passivated': true,
+  'actor:recovered': true,
+  'actor:started': true,
+  'actor:stopped': true,
+  'alarm:failed': true,
+  fenced: true,
+  'head:changed': true,
+  'peer:joined': true,
+  'peer:lost': true,
+  'send:failed': true,
+  warning: true,
+}
 
 export class NodeEventSource {
   readonly #emitter = new EventEmitter()
@@ -46,6 +61,10 @@ export class NodeEventSource {
 
   /** Runs the listener outside of the call or the protocol step that emits the event, and catches its errors. */
   on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void {
+    if (!Object.hasOwn(EVENTS, event))
+      throw new BadInputError(
+        `there is no event ${String(event)}. The events are ${Object.keys(EVENTS).join(', ')}`,
+      )
     const failed = (err: unknown): void => this.#unheard({ err }, `a listener of ${event} failed`)
     const hear = (detail: NodeEvents[E]): void => {
       outside(async () => listener(detail)).catch(failed)

@@ -466,6 +466,6 @@ export interface MeshNode {
    * returns with its disk.
    */
   close(): Promise<void>
-  /** Subscribes to an event. Returns the function that ends the subscription. */
+  /** Subscribes to an event. Returns the function that ends the subscription. Throws BadInputError for an unknown event. */
   on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void
 }
