@@ -4,9 +4,6 @@ import type { Case, FigureRow } from '../harness/case.ts'
 import { spread } from '../harness/statistics.ts'
 import { Worker } from '../harness/worker.ts'
 
-/** Garbage collections fall on some calls, and spare others. */
-const CALLS_PER_ROUND = 3
-
 export const largeCalls: Case = {
   name: 'large-calls',
   about: 'processor time of a call with 30 MB there and back, all peers in one process',
@@ -16,7 +13,7 @@ export const largeCalls: Case = {
       new URL('../mesh/large-calls.ts', import.meta.url),
     )
     bench.teardown(() => peers.kill())
-    const times = await peers.run('measure', { dataDir, calls: CALLS_PER_ROUND * bench.rounds })
+    const times = await peers.run('measure', { dataDir, rounds: bench.rounds })
     return [...times].map(
       ([name, { calls, json }]): FigureRow => ({
         kind: 'figure',

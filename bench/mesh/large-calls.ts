@@ -40,17 +40,23 @@ async function start(dataDir: string): Promise<readonly MeshNode[]> {
   return nodes
 }
 
-/** Seconds. */
+/** Garbage collections fall on some calls, and spare others. */
+const CALLS_PER_ROUND = 3
+
+/** The mean of a round, in seconds. A first run does not count, because it collects the garbage of other work. */
 async function processorTime(work: () => unknown): Promise<number> {
+  // An awaited result would stay in memory during the next run.
+  const run = async (): Promise<void> => void (await work())
+  await run()
   const before = process.cpuUsage()
-  await work()
+  for (let call = 0; call < CALLS_PER_ROUND; call++) await run()
   const { user, system } = process.cpuUsage(before)
-  return (user + system) / 1e6
+  return (user + system) / 1e6 / CALLS_PER_ROUND
 }
 
 const throughJson = (value: unknown): unknown => JSON.parse(JSON.stringify(value))
 
-/** Seconds of processor time for each call, and for the same value through JSON and back, which needs no network. */
+/** Seconds of processor time for a call in each round, and for the same value through JSON and back, which needs no network. */
 export interface Times {
   readonly calls: number[]
   readonly json: number[]
@@ -59,7 +65,7 @@ export interface Times {
 /** The times for each kind of value. */
 export async function measure(plan: {
   readonly dataDir: string
-  readonly calls: number
+  readonly rounds: number
 }): Promise<ReadonlyMap<string, Times>> {
   const nodes = await start(plan.dataDir)
   const echo = nodes.at(-1)!.actor(Echo, 'echo').with({ timeoutMs: 300_000 })
@@ -68,9 +74,8 @@ export async function measure(plan: {
   const all = new Map<string, Times>()
   for (const [what, make] of Object.entries({ ...BINARY, ...FIT_FOR_JSON })) {
     const value = make()
-    await echo.echo(value)
     const times: Times = { calls: [], json: [] }
-    for (let call = 0; call < plan.calls; call++) {
+    for (let round = 0; round < plan.rounds; round++) {
       times.calls.push(await processorTime(() => echo.echo(value)))
       if (what in FIT_FOR_JSON) times.json.push(await processorTime(() => throughJson(throughJson(value))))
     }
