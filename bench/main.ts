@@ -21,7 +21,7 @@ import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { CASES } from './cases.ts'
 import { chooseBuild } from './harness/built.ts'
-import { type Case, type Row, runCase } from './harness/case.ts'
+import { type Case, exitOnSignals, type Row, runCase } from './harness/case.ts'
 import { tables } from './harness/table.ts'
 import { targetsTable } from './targets.ts'
 
@@ -121,6 +121,7 @@ async function main(): Promise<void> {
   process.exitCode = results.every(({ error }) => error === undefined) ? 0 : 1
 }
 
+exitOnSignals()
 await main().catch((error: Error) => {
   say(error.message)
   process.exitCode = 2

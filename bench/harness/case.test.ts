@@ -1,4 +1,7 @@
+import { fork } from 'node:child_process'
+import { once } from 'node:events'
 import { existsSync } from 'node:fs'
+import { connect } from 'node:net'
 import { expect, test } from 'vitest'
 import { runCase } from './case.ts'
 import { program } from './program.ts'
@@ -27,6 +30,19 @@ test.each([true, false])(
     if (fails) await expect(running).rejects.toThrow('no luck')
     else expect(await running).toEqual([{ kind: 'note', text: 'done' }])
     expect(ended).toEqual(['second', 'first'])
+    expect(existsSync(directory)).toBe(false)
+  },
+)
+
+test.each(['SIGINT', 'SIGTERM', 'SIGHUP'] as const)(
+  '%s leaves no server and no directory behind',
+  async (signal) => {
+    const bench = fork(new URL('./test-support/endless-case.ts', import.meta.url), { execArgv: [] })
+    const [{ port, directory }] = await once(bench, 'message')
+    const socket = connect(port, '127.0.0.1')
+    await once(socket, 'data')
+    bench.kill(signal)
+    await Promise.all([once(bench, 'exit'), once(socket, 'close')])
     expect(existsSync(directory)).toBe(false)
   },
 )

@@ -2,7 +2,7 @@
 // `teardown`.
 
 import { mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { constants, tmpdir } from 'node:os'
 import { join } from 'node:path'
 import type { Stalls } from './stalls.ts'
 import type { Spread } from './statistics.ts'
@@ -71,7 +71,7 @@ export interface Bench {
   readonly beside?: string | undefined
   /** Reports progress to people. */
   say(line: string): void
-  /** Registers a function for the end of the case. The last one runs first. */
+  /** Registers a function for the end of the case. The last one runs first. If the process exits, nobody awaits it. */
   teardown(end: () => unknown): void
   /** Creates an empty directory, which is removed at the end of the case. */
   directory(): string
@@ -92,9 +92,20 @@ export async function runCase(
       return directory
     },
   }
+  const endAtOnce = (): void => {
+    while (ends.length > 0) ends.pop()!()
+  }
+  process.once('exit', endAtOnce)
   try {
     return await it.run(bench)
   } finally {
-    for (const end of ends.reverse()) await end()
+    while (ends.length > 0) await ends.pop()!()
+    process.off('exit', endAtOnce)
   }
+}
+
+/** By default, these signals end a process without its event `exit`, so nothing would clean up. */
+export function exitOnSignals(): void {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const)
+    process.on(signal, () => process.exit(128 + constants.signals[signal]))
 }

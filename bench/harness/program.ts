@@ -13,7 +13,8 @@ export const program = (name: string, about: string, args: readonly string[]): C
   run: (bench) =>
     new Promise((resolve, reject) => {
       bench.say(`node ${args.join(' ')}`)
-      const child = execFile(process.execPath, [...args], { cwd: ROOT }, (error, stdout, stderr) => {
+      const env = { ...process.env, TMPDIR: bench.directory() }
+      const child = execFile(process.execPath, [...args], { cwd: ROOT, env }, (error, stdout, stderr) => {
         if (error !== null) reject(new Error(`node ${args.join(' ')} failed: ${error.message}\n${stderr}`))
         else resolve(lines(stdout).map((text) => ({ kind: 'note', text })))
       })

@@ -74,10 +74,10 @@ export class Foreign {
     child.on('error', () => {})
     const foreign = new Foreign(child)
     const end = () => foreign.kill()
-    process.once('exit', end)
-    bench.teardown(() => {
+    process.prependOnceListener('exit', end) // before its directory is removed
+    bench.teardown(async () => {
+      await foreign.end()
       process.off('exit', end)
-      return foreign.end()
     })
     return foreign
   }
