@@ -202,8 +202,8 @@ export class Leadership {
   }
 
   /** The registry or the view has changed, so the head looks for work. */
-  touch(): void {
-    this.#steward.touch()
+  touch(how?: { readonly peerDied: boolean }): void {
+    this.#steward.touch(how)
   }
 
   reconnected(peer: PeerId): void {

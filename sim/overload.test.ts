@@ -67,6 +67,23 @@ describe('outgoing-call C7: 1,000 calls wait for one host', () => {
   })
 })
 
+test('a head with many actors rests between its checks, but seals the journal of a dead peer at once', async () => {
+  const at = await meshOf(5)
+  const [host] = at.others(at.head) as [PeerId]
+  await at.place('busy', host, 'first')
+  // The rest depends only on this number.
+  Object.defineProperty(at.registry().actors, 'size', { value: 25_000 })
+  const { driver } = at.mesh.peers.get(at.head)!
+  let seals = 0
+  at.mesh.network.fate = (_from, _to, { kind }) => {
+    if (kind === 'seal') seals++
+    return 0
+  }
+  at.mesh.kill(host)
+  await at.mesh.until('the head knows', () => driver.members().some(({ liveness }) => liveness === 'dead'))
+  expect(seals).toBeGreaterThan(0)
+})
+
 describe('outgoing-call C7', () => {
   async function placed() {
     const at = await meshOf(4)

@@ -64,6 +64,7 @@ export class Steward {
   /** When a term was last begun with each boot as a keeper, unless it has become one. */
   readonly #tried = new Map<BootId | undefined, number>()
   #dirty = true
+  #peerDied = false
   #checkedAt = Number.NEGATIVE_INFINITY
 
   constructor(parts: StewardParts) {
@@ -72,9 +73,10 @@ export class Steward {
     this.#cutOff = new CutOffHosts(parts)
   }
 
-  /** The registry or the view has changed, so the next step checks everything again. */
-  touch(): void {
+  /** The registry or the view has changed, so everything is checked again after a rest. A recovery does not wait for that. */
+  touch({ peerDied = false } = {}): void {
     this.#dirty = true
+    this.#peerDied ||= peerDied
   }
 
   reset(): void {
@@ -215,9 +217,16 @@ export class Steward {
     // Some work becomes due only because time passes, so check from time to time.
     const state = follower.state
     const restMs = this.#dirty ? REST_MS * Math.floor(state.actors.size / 1000) : env.settings.heartbeatMs
-    if (env.now - this.#checkedAt < Math.min(restMs, env.settings.heartbeatMs)) return
+    const isDue = env.now - this.#checkedAt >= Math.min(restMs, env.settings.heartbeatMs)
+    const peerDied = this.#peerDied
+    this.#peerDied = false
+    if (isDue) this.#check(state)
+    else if (peerDied) this.#recoverLostBoots(state)
+  }
+
+  #check(state: RegistryState): void {
     this.#dirty = false
-    this.#checkedAt = env.now
+    this.#checkedAt = this.#parts.env.now
     this.#recoverLostBoots(state)
     this.#assignHomeless(state)
     this.#moveMisplaced(state)
