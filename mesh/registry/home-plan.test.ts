@@ -70,12 +70,23 @@ function recover(change: (n: number) => Partial<ActorEntry>, extras: Partial<Hos
 describe('many actors are placed in batches', () => {
   test('which takes few choices, and spreads and counts them evenly', () => {
     const { plan, choices, homes } = recover((n) => ({ key: actorKey(n % 2 ? 'Cell' : 'Cart', `${n}`) }), {})
-    expect(choices).toBeLessThan(ACTORS / 10)
+    expect(choices).toBeLessThan(ACTORS / 5)
     for (const peer of [lost, a, b, odd]) {
       const { length } = homes.filter((home) => home === peer)
       expect(plan.places.at(boot(peer))?.occupancy.load).toBe(length)
       if (peer !== lost) expect(Math.abs(length - ACTORS / 3)).toBeLessThan(ACTORS / 200)
     }
+  })
+
+  test('a type with few actors is still spread', () => {
+    const { homes } = recover((n) => (n < 3 ? { key: actorKey('Cart', `${n}`) } : {}), {})
+    expect(new Set(homes.slice(0, 3)).size).toBe(3)
+  })
+
+  test('a type that another one avoids gets its share of the peers', () => {
+    const apart = { ...options, placement: { apartFrom: ['Cell'] } }
+    const { homes } = recover((n) => (n % 2 ? { key: actorKey('Cart', `${n}`), options: apart } : {}), {})
+    expect(new Set(homes.filter((_, n) => n % 2 === 0)).size).toBe(2)
   })
 
   const isRare = (n: number): boolean => n % 101 === 50

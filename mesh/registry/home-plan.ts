@@ -17,25 +17,26 @@ export const hostActorOf = (actor: ActorEntry): HostActor => ({
   ...(actor.unfit && { unfit: actor.unfit }),
 })
 
-/** A choice compares all peers, while callers wait. Beyond this many actors, those with the same needs share a choice. */
+/** A choice compares all peers, while callers wait. Beyond this many actors of a type, those with the same needs share one. */
 const CHOICES = 256
 
-/** Groups actors that can go to one home together. A batch is small enough to keep the load even. */
+/** Groups actors that can go to one home together. A batch is small enough to keep each type evenly spread. */
 function batchesOf(actors: readonly ActorEntry[]): readonly (readonly ActorEntry[])[] {
-  const size = Math.ceil(actors.length / CHOICES)
-  const batches: ActorEntry[][] = []
-  const lastOfType = new Map<string, ActorEntry[]>()
-  for (const actor of actors) {
-    const type = typeOfActor(actor.key)
-    const last = lastOfType.get(type)
-    if (last && last.length < size && haveSameNeeds(last[0]!, actor)) last.push(actor)
-    else {
-      const batch = [actor]
-      batches.push(batch)
-      lastOfType.set(type, batch)
-    }
+  const ofType = Map.groupBy(actors, ({ key }) => typeOfActor(key))
+  // The actors that avoid such a type would take all other peers before its second batch.
+  const shunned = new Set(actors.flatMap(({ options }) => options.placement?.apartFrom ?? []))
+  const byFirst = new Map<ActorEntry, ActorEntry[]>()
+  for (const [type, all] of ofType) {
+    const size = shunned.has(type) ? 1 : Math.ceil(all.length / CHOICES)
+    let batch: ActorEntry[] | undefined
+    for (const actor of all)
+      if (batch && batch.length < size && haveSameNeeds(batch[0]!, actor)) batch.push(actor)
+      else {
+        batch = [actor]
+        byFirst.set(actor, batch)
+      }
   }
-  return batches
+  return actors.map((actor) => byFirst.get(actor)).filter((batch) => batch !== undefined)
 }
 
 const needsOwnChoice = ({ options, status, unfit }: ActorEntry): boolean =>
