@@ -350,7 +350,7 @@ export class MeshCore {
       if (effect.type === 'send') env.send(effect.to, effect.message)
       else if (effect.type === 'publish' || effect.type === 'relink') env.emit(effect)
       else {
-        this.#leadership.touch({ peerDied: effect.after === 'dead' })
+        this.#leadership.touch({ viewChanged: true })
         const boot = this.#parts.membership.get(effect.peer)?.boot
         if (boot && effect.before !== effect.after)
           env.event({ kind: 'peer', peer: effect.peer, boot, before: effect.before, after: effect.after })

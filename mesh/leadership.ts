@@ -202,7 +202,7 @@ export class Leadership {
   }
 
   /** The registry or the view has changed, so the head looks for work. */
-  touch(how?: { readonly peerDied: boolean }): void {
+  touch(how?: { readonly viewChanged: boolean }): void {
     this.#steward.touch(how)
   }
 

@@ -67,7 +67,7 @@ describe('outgoing-call C7: 1,000 calls wait for one host', () => {
   })
 })
 
-test('a head with many actors rests between its checks, but seals the journal of a dead peer at once', async () => {
+test.each(['dead', 'restarted'])('a head with many actors recovers a %s peer without a rest', async (how) => {
   const at = await meshOf(5)
   const [host] = at.others(at.head) as [PeerId]
   await at.place('busy', host, 'first')
@@ -79,8 +79,12 @@ test('a head with many actors rests between its checks, but seals the journal of
     if (kind === 'seal') seals++
     return 0
   }
+  const lost = at.boot(host)
   at.mesh.kill(host)
-  await at.mesh.until('the head knows', () => driver.members().some(({ liveness }) => liveness === 'dead'))
+  if (how === 'restarted') void at.mesh.start(host)
+  await at.mesh.until('the head knows', () =>
+    driver.members().every(({ boot, liveness }) => boot !== lost || liveness === 'dead'),
+  )
   expect(seals).toBeGreaterThan(0)
 })
 

@@ -64,7 +64,7 @@ export class Steward {
   /** When a term was last begun with each boot as a keeper, unless it has become one. */
   readonly #tried = new Map<BootId | undefined, number>()
   #dirty = true
-  #peerDied = false
+  #viewChanged = false
   #checkedAt = Number.NEGATIVE_INFINITY
 
   constructor(parts: StewardParts) {
@@ -73,10 +73,10 @@ export class Steward {
     this.#cutOff = new CutOffHosts(parts)
   }
 
-  /** The registry or the view has changed, so everything is checked again after a rest. A recovery does not wait for that. */
-  touch({ peerDied = false } = {}): void {
+  /** The registry or the view has changed, so everything is checked after a rest. A new view may begin a recovery at once. */
+  touch({ viewChanged = false } = {}): void {
     this.#dirty = true
-    this.#peerDied ||= peerDied
+    this.#viewChanged ||= viewChanged
   }
 
   reset(): void {
@@ -218,10 +218,10 @@ export class Steward {
     const state = follower.state
     const restMs = this.#dirty ? REST_MS * Math.floor(state.actors.size / 1000) : env.settings.heartbeatMs
     const isDue = env.now - this.#checkedAt >= Math.min(restMs, env.settings.heartbeatMs)
-    const peerDied = this.#peerDied
-    this.#peerDied = false
+    const viewChanged = this.#viewChanged
+    this.#viewChanged = false
     if (isDue) this.#check(state)
-    else if (peerDied) this.#recoverLostBoots(state)
+    else if (viewChanged) this.#recoverLostBoots(state)
   }
 
   #check(state: RegistryState): void {
