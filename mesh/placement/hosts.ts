@@ -103,12 +103,12 @@ export class Places {
     this.#byBoot.get(home)?.occupancy.count(actor, { load: 1, room: 0 })
     this.#byBoot.get(to)?.occupancy.count(actor, GONE)
   }
-  /** So many actors of this kind have left that home. */
-  withdraw(actor: Occupant, home: BootId, count = 1): void {
-    this.settle(actor, home, -count)
+  /** The actor has left that home. */
+  withdraw(actor: Occupant, home: BootId): void {
+    this.#byBoot.get(home)?.occupancy.count(actor, GONE)
   }
-  settle(actor: Occupant, home: BootId, count = 1): void {
-    this.#byBoot.get(home)?.occupancy.count(actor, { load: count, room: count })
+  settle(actor: Occupant, home: BootId): void {
+    this.#byBoot.get(home)?.occupancy.count(actor, WHOLE)
   }
 
   /** Whether the boot fulfils the actor's demands (fit P3), present or not. */

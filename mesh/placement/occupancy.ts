@@ -72,7 +72,7 @@ export class Occupancy {
     return Object.fromEntries([...this.#used].map(([name, amount]) => [name, fromThousandths(amount)]))
   }
 
-  /** For `load` and `room` separately: how many such actors to add. A negative number removes them. */
+  /** For `load` and `room` separately: 1 adds the actor, -1 removes it, 0 changes nothing. */
   count(occupant: Occupant, { load, room }: { readonly load: number; readonly room: number }): void {
     const { type, placement } = occupant
     this.#load += load

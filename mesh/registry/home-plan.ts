@@ -1,10 +1,8 @@
 // Plans homes for the actors of one registry. Each placed actor counts before the next one is placed.
 
-import { type ActorKey, type BootId, type PeerId, typeOfActor } from '../ids.ts'
-import { hasLabels } from '../placement/candidates.ts'
+import type { ActorKey, BootId, PeerId } from '../ids.ts'
 import { type HostActor, type HostCandidate, Places } from '../placement/keepers.ts'
 import { occupantOf } from './actor-table.ts'
-import { sameClass } from './class.ts'
 import { neededVersion } from './homes.ts'
 import type { ActorEntry, RegistryState } from './types.ts'
 
@@ -16,43 +14,6 @@ export const hostActorOf = (actor: ActorEntry): HostActor => ({
   version: neededVersion(actor),
   ...(actor.unfit && { unfit: actor.unfit }),
 })
-
-/** A choice compares all peers, while callers wait. Beyond this many actors of a type, those with the same needs share one. */
-const CHOICES = 256
-
-/** Groups actors that can go to one home together. A batch is small enough to keep each type evenly spread. */
-function batchesOf(actors: readonly ActorEntry[]): readonly (readonly ActorEntry[])[] {
-  const ofType = Map.groupBy(actors, ({ key }) => typeOfActor(key))
-  // The actors that avoid such a type would take all other peers before its second batch.
-  const shunned = new Set(actors.flatMap(({ options }) => options.placement?.apartFrom ?? []))
-  const byFirst = new Map<ActorEntry, ActorEntry[]>()
-  for (const [type, all] of ofType) {
-    const size = shunned.has(type) ? 1 : Math.ceil(all.length / CHOICES)
-    let batch: ActorEntry[] | undefined
-    for (const actor of all)
-      if (batch && batch.length < size && haveSameNeeds(batch[0]!, actor)) batch.push(actor)
-      else {
-        batch = [actor]
-        byFirst.set(actor, batch)
-      }
-  }
-  return actors.map((actor) => byFirst.get(actor)).filter((batch) => batch !== undefined)
-}
-
-const needsOwnChoice = ({ options, status, unfit }: ActorEntry): boolean =>
-  options.placement !== undefined || unfit !== undefined || status.kind !== 'running'
-
-/** For actors of one type. Home, class and newest source decide which peers have an actor's journal. */
-const haveSameNeeds = (a: ActorEntry, b: ActorEntry): boolean =>
-  !needsOwnChoice(a) &&
-  !needsOwnChoice(b) &&
-  a.version === b.version &&
-  a.options.keyId === b.options.keyId &&
-  hasLabels(a.options.labels, b.options.labels) &&
-  hasLabels(b.options.labels, a.options.labels) &&
-  a.home === b.home &&
-  sameClass(a.options.class, b.options.class) &&
-  a.sources[0]?.journal === b.sources[0]?.journal
 
 export class HomePlan {
   readonly #state: RegistryState
@@ -85,9 +46,9 @@ export class HomePlan {
   /** New homes, also for actors that are about to lose theirs. Actors that nobody can run are missing. */
   place(actors: readonly ActorEntry[]): ReadonlyMap<ActorKey, BootId> {
     const homes = new Map<ActorKey, BootId>()
-    for (const batch of batchesOf(actors)) {
-      const home = this.#placeBatch(batch[0]!, batch.length)
-      if (home !== undefined) for (const { key } of batch) homes.set(key, home)
+    for (const actor of actors) {
+      const home = this.#placeOne(actor)
+      if (home !== undefined) homes.set(actor.key, home)
     }
     return homes
   }
@@ -104,18 +65,17 @@ export class HomePlan {
     return found?.candidate.peer
   }
 
-  /** One home for `count` actors like this one. */
-  #placeBatch(actor: ActorEntry, count: number): BootId | undefined {
+  #placeOne(actor: ActorEntry): BootId | undefined {
     const { places } = this
     const asked = hostActorOf(actor)
     const to = this.#target(actor)
     if (actor.home !== null && to) places.callBack(asked, actor.home, to)
-    if (actor.home !== null) places.withdraw(asked, actor.home, count)
+    if (actor.home !== null) places.withdraw(asked, actor.home)
     // The target of its move, unless the actor cannot live there.
     const chosen = (of: HostActor) => places.choose(of, this.#holders(actor))?.candidate.boot
     // A peer on which it could not start before is better than no home: it is tried there again.
     const home = to && places.allows(asked, to) ? to : (chosen(asked) ?? chosen({ ...asked, unfit: [] }))
-    if (home !== undefined) places.settle(asked, home, count)
+    if (home !== undefined) places.settle(asked, home)
     return home
   }
 
