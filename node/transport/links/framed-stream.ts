@@ -20,6 +20,7 @@ import {
 } from '../limits.ts'
 import { renewWindowLate } from './fewer-writes.ts'
 import { FrameQueue } from './frame-queue.ts'
+import { MOST_PACKET_BYTES } from './noise.ts'
 import { Shortcut } from './shortcut.ts'
 
 export type FrameHandler = (lane: Lane, payload: Uint8Array) => void
@@ -29,6 +30,9 @@ export interface StreamEnd {
   readonly kind: 'local' | 'remote' | 'garbage' | 'stalled'
   readonly detail: string
 }
+
+/** All streams assemble their small batches here. libp2p gets a copy, because it may keep the bytes for later. */
+const scratch = Buffer.allocUnsafeSlow(MOST_PACKET_BYTES)
 
 export class FramedStream {
   readonly #stream: Stream
@@ -188,10 +192,11 @@ export class FramedStream {
           this.#schedule()
           return
         }
-        const batch = this.#queue.take(BATCH_BYTES)
+        const batch = this.#queue.take(BATCH_BYTES, scratch)
         if (batch === undefined) return
         written += batch.length
-        if (!this.#shortcut?.write(batch) && !this.#stream.send(batch)) return
+        if (this.#shortcut?.write(batch)) continue
+        if (!this.#stream.send(batch.buffer === scratch.buffer ? Buffer.from(batch) : batch)) return
       }
     } catch (error) {
       this.close({ kind: 'remote', detail: messageOf(error) })

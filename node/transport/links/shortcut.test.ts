@@ -4,6 +4,7 @@ import { afterEach, expect, it, vi } from 'vitest'
 import { confirm, factOf, Peers, type TestPeer, until } from '../test-peers.ts'
 import { ESTABLISHED } from './fewer-writes.ts'
 import { FramedStream } from './framed-stream.ts'
+import { TAG_BYTES } from './noise.ts'
 import { Shortcut } from './shortcut.ts'
 
 const peers = new Peers()
@@ -72,6 +73,7 @@ it('S2 small frames wait for the window of a peer that does not read', async () 
   socket.pause()
   const bodies = await sendAll(a, b, Array(20).fill(30_000))
   expect(a.network.queued(b.id)).toBeGreaterThan(1_000_000)
+  await sendAll(b, a, [60_000]) // Other streams write meanwhile.
   socket.resume()
   await expectArrival(b, bodies)
 })
@@ -106,7 +108,7 @@ function idleLayers() {
   const ways: string[] = []
   const idle = { writeStatus: 'writable', writeBufferLength: 0, readStatus: 'readable', readBufferLength: 0 }
   const decoding = () => ({ decoder: { buffer: { byteLength: 0 } } })
-  const socket = { writableHighWaterMark: 1000, writableLength: 0, write: () => true }
+  const socket = { writableHighWaterMark: 1000, writableLength: 0, write: (_packet: Uint8Array) => true }
   const tcp = { ...idle, socket, onData: (_bytes: Uint8Array) => {} }
   const handshake = { encrypt: () => {}, decrypt: (_packet: Uint8Array, text: Uint8Array) => text }
   const noise = { ...idle, ...decoding(), stream: tcp, handshake, onData: () => ways.push('libp2p') }
@@ -128,6 +130,18 @@ it.each(['tcp', 'noise', 'stream'] as const)(
     expect(layers.shortcut.write(Uint8Array.of(1))).toBe(false)
   },
 )
+
+it('S4 packets share a buffer, until a socket keeps one of them', () => {
+  const [fast, slow] = [idleLayers(), idleLayers()]
+  const sent = vi.spyOn(fast.tcp.socket, 'write').mock.calls
+  const kept = vi
+    .spyOn(slow.tcp.socket, 'write')
+    .mockImplementation(() => ++slow.tcp.socket.writableLength > 0).mock.calls
+  for (const [byte, { shortcut }] of [slow, fast, slow, fast].entries()) shortcut.write(Uint8Array.of(byte))
+  expect(kept.map(([packet]) => packet.at(-1 - TAG_BYTES))).toEqual([0, 2])
+  expect(new Set(sent.map(([packet]) => packet.byteOffset))).toEqual(new Set([0]))
+  expect(new Set(sent.map(([packet]) => packet.buffer)).size).toBe(1)
+})
 
 it('S1 S2 libp2p gets frames with flags, and all parts of a frame that is longer than its packet', () => {
   const { muxer, ways, arrive } = idleLayers()

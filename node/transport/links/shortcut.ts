@@ -6,6 +6,8 @@
 // S2 An ordinary packet has one yamux frame, with data of the link's stream and without flags. It fits into the stream's
 //    window, and counts against it.
 // S3 A write is ordinary only if the socket has room for it. So libp2p alone deals with back-pressure.
+// S4 All links use one buffer for their packets. A socket that cannot pass its packet to the kernel at once keeps that
+//    buffer for itself.
 
 import type { Connection, MessageStream, Stream } from '@libp2p/interface'
 import { ESTABLISHED, type Windowed } from './fewer-writes.ts'
@@ -16,6 +18,9 @@ import type { TcpConnection } from './strangers.ts'
 const HEADER_BYTES = 12
 const STREAM_AT = 4
 const LENGTH_AT = 8
+
+/** S4. New buffers would make V8 collect the whole heap more often (docs/adr/0031). */
+let spare = Buffer.allocUnsafeSlow(LENGTH_BYTES + MOST_PACKET_BYTES)
 
 /** The members below are not part of libp2p's interfaces. A test fails if a new version lacks one. */
 interface Decoding {
@@ -60,7 +65,7 @@ export class Shortcut {
     }
   }
 
-  /** Writes bytes of the stream to the socket. False if they have to go through libp2p; then nothing was written. */
+  /** Writes a copy of the stream's bytes to the socket. False if they have to go through libp2p; then nothing was written. */
   write(bytes: Uint8Array): boolean {
     const stream = this.#stream
     const { socket } = this.#tcp
@@ -70,7 +75,9 @@ export class Shortcut {
     if (stream.state !== ESTABLISHED || length >= stream.sendWindowCapacity) return false // S2
     const room = socket.writableHighWaterMark - socket.writableLength - LENGTH_BYTES
     if (sealedBytes >= Math.min(room, MOST_PACKET_BYTES)) return false // S3
-    const packet = Buffer.allocUnsafe(LENGTH_BYTES + sealedBytes)
+    const isIdle = socket.writableLength === 0
+    const packetBytes = LENGTH_BYTES + sealedBytes
+    const packet = isIdle ? spare.subarray(0, packetBytes) : Buffer.allocUnsafe(packetBytes)
     packet.writeUInt16BE(sealedBytes, 0)
     packet.writeUInt32BE(0, LENGTH_BYTES)
     packet.writeUInt32BE(stream.streamId, LENGTH_BYTES + STREAM_AT)
@@ -79,6 +86,7 @@ export class Shortcut {
     seal(this.#noise.handshake, packet.subarray(LENGTH_BYTES))
     stream.sendWindowCapacity -= length
     socket.write(packet)
+    if (isIdle && socket.writableLength > 0) spare = Buffer.allocUnsafeSlow(spare.length) // S4
     return true
   }
 
