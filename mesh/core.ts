@@ -145,9 +145,7 @@ export class MeshCore {
   get registrySafe(): boolean {
     const state = this.#parts.follower.state
     const keepers = this.#parts.pointers.current?.keepers
-    return (
-      state !== undefined && !!keepers && this.#parts.plan.registryNeedsChange(state, keepers, 0) === false
-    )
+    return state !== undefined && !!keepers && this.#parts.plan.isRegistrySafe(state, keepers)
   }
   members(): readonly Member[] {
     return this.#parts.membership.members()

@@ -19,6 +19,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { JournalReader } from './actors/journal/journal-reader.ts'
 import type { MeshNode, NodeOptions } from './api/node.ts'
 import { Actor, createNode, MeshError } from './index.ts'
+import { SPREAD_MS } from './joining.ts'
 import { decodeInvite } from './transport/index.ts'
 import { LibP2pNetwork } from './transport/network.ts'
 
@@ -114,6 +115,25 @@ test('options and settings that are undefined are left out', async () => {
   const node = await start({ listen: nothing, name: nothing, settings } as object)
   expect(await node.actor(Counter, 'x').increment(2)).toBe(2)
   await node.leave()
+})
+
+test('the founder may end as soon as a third peer has started: its actors have their copies by then', async ({
+  skip,
+}) => {
+  const founder = await start()
+  const names = Array.from({ length: 5 }, (_, n) => `c${n}`)
+  const incrementAll = (node: MeshNode) =>
+    Promise.all(names.map((name) => node.actor(Counter, name).increment()))
+  await incrementAll(founder)
+  const invite = await founder.invite({ uses: 2 })
+  await start({ invite })
+  // A term that is this old ends at once, so the registry has its copies before the actors do.
+  await vi.waitFor(() => expect(founder.status().uptimeMs).toBeGreaterThan(500))
+  const since = performance.now()
+  const third = await start({ invite })
+  skip(performance.now() - since >= SPREAD_MS, 'this machine needs longer for the copies than a joiner waits')
+  await founder.close()
+  expect(await incrementAll(third)).toEqual(names.map(() => 2))
 })
 
 test('joining by address needs the secret too, and works with it', async () => {

@@ -10,7 +10,7 @@ import { BadInputError, MeshUnavailableError, NotNeededError } from './api/error
 import type { RecoverOutcome, RescueOutcome } from './api/node.ts'
 import type { MeshDriver } from './driver/driver.ts'
 import { Fenced } from './driver/mesh-handle.ts'
-import { missingRegistryKeepers } from './measure/mesh-troubles.ts'
+import { missingRegistryKeepers } from './driver/presence.ts'
 import { peerRef } from './node-status.ts'
 import { until } from './real-world.ts'
 

@@ -3,6 +3,8 @@
 
 import { existsSync } from 'node:fs'
 import { isError } from '../checkpoint/realms.ts'
+import { mayKeep } from '../mesh/placement/keepers.ts'
+import { tolerance } from '../mesh/quorum.ts'
 import { isHeard } from '../mesh/registry/access.ts'
 import { BadInputError, DataDirectoryError, JoinFailedError, WrongSecretError } from './api/errors.ts'
 import type { Logger } from './api/logger.ts'
@@ -33,10 +35,10 @@ const REPORT_AFTER_MS = 3_000
 /** …and repeats it after this time. */
 const REPORT_EVERY_MS = 60_000
 /**
- * A mesh that has grown copies its registry to more peers at once. A joiner waits for that, so that the loss of any one
- * peer is survived.
+ * A mesh that has grown copies its registry and its actors to more peers at once. A joiner waits this long for that, so
+ * that the loss of any one peer is survived.
  */
-const SPREAD_MS = 2_000
+export const SPREAD_MS = 2_000
 
 /** Also gives the credentials the secret or the invite of the options. */
 export function planJoining(
@@ -133,7 +135,21 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
   if (refusal !== undefined) throw refusal
   if (!hasJoined())
     throw new JoinFailedError(whyNotYet(driver, network) || 'no member has sent the secret. Try again')
-  await until(() => driver.registrySafe, SPREAD_MS)
+  await until(() => driver.registrySafe && !isCopyingActors(driver), SPREAD_MS)
+}
+
+/** The mesh has peers enough to survive a loss, but some actors are still in journals from before that. */
+function isCopyingActors({ registry, pointer }: MeshDriver): boolean {
+  if (!registry || !pointer || tolerance(pointer.keepers.length) === 0) return false
+  const peers = [...registry.peers.values()]
+  return [...registry.journals.values()].some(({ boot, keepers, class: wanted }) => {
+    const possible = Math.min(wanted.keepers, peers.filter((peer) => mayKeep(peer, wanted)).length)
+    return (
+      registry.boots.get(boot)?.status === 'live' &&
+      tolerance(keepers.length) === 0 &&
+      tolerance(possible) > 0
+    )
+  })
 }
 
 const isStop = (error: Error): boolean => error instanceof TransportError && error.code === 'STOPPED'

@@ -26,14 +26,17 @@ const isSame = (candidate: KeeperCandidate, keeper: Keeper): boolean =>
   candidate.peer === keeper.peer && candidate.store === keeper.store
 
 /** Whether the journal's class allows it. */
-const fits = (candidate: KeeperCandidate, spec: JournalClass): boolean =>
+export const mayKeep = (
+  candidate: Pick<KeeperCandidate, 'peer' | 'name' | 'labels' | 'canKeep'>,
+  spec: JournalClass,
+): boolean =>
   candidate.canKeep &&
   hasLabels(candidate.labels, spec.labels) &&
   (spec.peers === undefined || spec.peers.includes(candidate.peer) || spec.peers.includes(candidate.name))
 
 /** Whether it can become a keeper of this journal now. */
 const isEligible = (candidate: KeeperCandidate, spec: JournalClass): boolean =>
-  canKeepNow(candidate) && fits(candidate, spec)
+  canKeepNow(candidate) && mayKeep(candidate, spec)
 
 const peersIn = (candidates: readonly KeeperCandidate[]): number =>
   new Set(candidates.map(({ peer }) => peer)).size
@@ -103,7 +106,8 @@ export function keepersNeedChange(
     if (candidate === undefined) return `the store of keeper ${keeper.peer} is gone`
     if (candidate.leaving) return `keeper ${keeper.peer} is leaving`
     if (!candidate.live && spares.length > 0) return `keeper ${keeper.peer} is lost`
-    if (!fits(candidate, spec) && spares.length > 0) return `keeper ${keeper.peer} may not keep it any more`
+    if (!mayKeep(candidate, spec) && spares.length > 0)
+      return `keeper ${keeper.peer} may not keep it any more`
   }
   const wanted = wantedKeepers(question, peersIn(able))
   if (keepers.length < wanted && spares.length > 0) {

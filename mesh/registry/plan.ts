@@ -106,8 +106,7 @@ export class Plan {
   }
 
   /** Slow links count only for the registry (candidate C8). A journal would wait for them at every write. */
-  #registryCandidates(state: RegistryState, patienceMs: number): readonly KeeperCandidate[] {
-    const candidates = this.#keeperCandidates(state, patienceMs)
+  #usable(candidates: readonly KeeperCandidate[]): readonly KeeperCandidate[] {
     return this.#reachedBy(this.#env.self, candidates, (peer) => this.canUseLink(peer))
   }
 
@@ -158,22 +157,42 @@ export class Plan {
     current: readonly Keeper[],
     avoid: ReadonlySet<string>,
   ): readonly Keeper[] {
-    const candidates = this.#registryCandidates(state, 0).map((candidate) =>
+    const candidates = this.#usable(this.#keeperCandidates(state, 0)).map((candidate) =>
       avoid.has(candidate.store) ? { ...candidate, live: false } : candidate,
     )
     return chooseRegistryKeepers(candidates, current, this.#env.self)
   }
 
-  /** A keeper that is away counts as present for `graceMs`, because it may return before a new copy is made. */
+  /** A keeper that is away counts as present for a while, because it may return before a new copy is made. */
   registryNeedsChange(
     state: RegistryState,
     current: readonly Keeper[],
-    graceMs = this.#env.settings.keeperLostAfterMs,
     isIgnored = (_keeper: Keeper): boolean => false,
   ): false | string {
+    const all = this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
     // A peer that would not be chosen for the new term is no reason to begin one.
-    const candidates = this.#registryCandidates(state, graceMs).filter((each) => !isIgnored(each))
-    // Nor is one that would only add to three keepers over slow links: a lossy peer looks slow now and then (candidate C9).
+    const candidates = this.#usable(all).filter((each) => !isIgnored(each))
+    return this.#needsChange(candidates, current)
+  }
+
+  /**
+   * No other keepers would let the registry survive more losses. A peer without a link may have just ended, or may not
+   * have met this one yet. The answer holds in both cases.
+   */
+  isRegistrySafe(state: RegistryState, current: readonly Keeper[]): boolean {
+    const linked = this.#keeperCandidates(state, 0)
+    const admitted = linked.map((each) => ({ ...each, live: this.#mayBeRunning(state, each.peer) }))
+    return [linked, admitted].every((candidates) => !this.#needsChange(this.#usable(candidates), current))
+  }
+
+  #mayBeRunning(state: RegistryState, peer: PeerId): boolean {
+    const { boot } = state.peers.get(peer)!
+    const isGone = this.#membership.isGone(peer) && this.#isPresentBoot(peer, boot)
+    return state.boots.get(boot)?.status === 'live' && !isGone
+  }
+
+  #needsChange(candidates: readonly KeeperCandidate[], current: readonly Keeper[]): false | string {
+    // Three keepers get no more over slow links: a lossy peer looks slow now and then (candidate C9).
     const kept = candidates.filter(({ store }) => current.some((keeper) => keeper.store === store))
     const areEnough = this.#membership.lacksLinks && kept.filter(({ live }) => live).length >= 3
     return registryKeepersNeedChange(areEnough ? kept : candidates, current)

@@ -443,7 +443,7 @@ export class Steward {
     for (const [boot, at] of this.#tried)
       if (keeping.includes(boot) || env.now - at >= TRY_AGAIN_MS) this.#tried.delete(boot)
     const hasFailed = (keeper: Keeper): boolean => this.#tried.has(bootOf(keeper)) // candidate C10
-    const needsKeepers = plan.registryNeedsChange(state, head.keepers, undefined, hasFailed)
+    const needsKeepers = plan.registryNeedsChange(state, head.keepers, hasFailed)
     const isDue = this.#hasGrown() || this.#keepsOldKey() || needsKeepers
     if (!(isDue && plan.isTermPossible(state, head.keepers))) return
     for (const keeper of plan.registryKeepers(state, head.keepers, new Set()))

@@ -2,7 +2,7 @@
 // calls. The driver (driver.ts) implements them.
 
 import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
-import type { JournalClass } from '../../mesh/log-types.ts'
+import type { JournalClass, Pointer } from '../../mesh/log-types.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import type { ServiceFrame } from '../ports.ts'
@@ -53,6 +53,8 @@ export interface MeshHandle {
    * each change.
    */
   readonly registry: RegistryState | undefined
+  /** The newest log of the registry that this peer knows, with its keepers. */
+  readonly pointer: Pointer | undefined
   /** True once this boot is admitted in the registry. */
   readonly admitted: boolean
   members(): readonly Member[]

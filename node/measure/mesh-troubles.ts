@@ -2,21 +2,16 @@
 
 import { FEATURES } from '../../mesh/features.ts'
 import { peerOfBoot } from '../../mesh/ids.ts'
-import type { Keeper } from '../../mesh/log-types.ts'
-import type { Member } from '../../mesh/membership/types.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
-import { majority } from '../../mesh/quorum.ts'
 import { isSetAside } from '../../mesh/registry/trials.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import { setAside } from '../actors/activation/trials.ts'
 import type { MeshDriver } from '../driver/driver.ts'
+import { live, missingRegistryKeepers } from '../driver/presence.ts'
 import type { Trouble } from './lasting-troubles.ts'
 
 export const isHomeless = ({ status, home }: ActorEntry): boolean =>
   status.kind === 'running' && home === null
-
-export const live = (driver: MeshDriver): readonly Member[] =>
-  driver.members().filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect')
 
 /** The first peer that returns has to reach the others. After this long it shows which ones are missing. */
 const REACHING_MS = 5000
@@ -123,13 +118,4 @@ function whyItWaits(actor: ActorEntry, driver: MeshDriver): string {
   const aside = trials.find(isSetAside)
   if (aside !== undefined) return setAside(actor, aside)
   return failures?.cause ? `${key} does not start: ${failures.cause}` : ''
-}
-
-/** The missing keepers of the registry, if the others are no majority; else none. */
-export function missingRegistryKeepers(driver: MeshDriver): readonly Keeper[] {
-  const { pointer } = driver
-  if (!pointer) return []
-  const here = new Set(live(driver).map(({ description }) => description.store))
-  const missing = pointer.keepers.filter(({ store }) => !here.has(store))
-  return pointer.keepers.length - missing.length < majority(pointer.keepers.length) ? missing : []
 }

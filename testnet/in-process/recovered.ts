@@ -1,6 +1,6 @@
 // Whether a test mesh has done all that it can after a fault.
 
-import { live } from '../../node/measure/mesh-troubles.ts'
+import { live } from '../../node/driver/presence.ts'
 import { copiesOf } from '../view.ts'
 import type { PeerNode } from './peer-node.ts'
 

@@ -5,6 +5,7 @@ import { knownNames } from '../../../mesh/peer-names.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { ActorDiedError, type Executed } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { missingRegistryKeepers } from '../../driver/presence.ts'
 import { diedError } from './call-errors.ts'
 
 export type Located =
@@ -17,8 +18,11 @@ export type Located =
 
 export const NOT_HEARD = 'it was just created, and this peer does not know it yet'
 
-export const notConnected = (mesh: MeshHandle, home: BootId): string =>
-  `its host ${knownNames(mesh)(peerOfBoot(home))} is not connected`
+export function notConnected(mesh: MeshHandle, home: BootId): string {
+  const why = `its host ${knownNames(mesh)(peerOfBoot(home))} is not connected`
+  if (missingRegistryKeepers(mesh).length === 0) return why
+  return `${why}, and the registry has no majority to recover it; "mesh status" says which peers to start`
+}
 
 export function locate(mesh: MeshHandle, key: ActorKey): Located {
   const { registry } = mesh

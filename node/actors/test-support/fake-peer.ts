@@ -40,6 +40,9 @@ export class FakePeer implements MeshHandle {
     this.store = store
   }
 
+  get pointer(): undefined {
+    return undefined
+  }
   get admitted(): boolean {
     return this.registry?.boots.get(this.boot)?.status === 'live'
   }
