@@ -81,10 +81,11 @@ function handleRejections(refused: unknown): void {
 
 class Check {
   readonly #root: Root
-  /** The containers around the present value… */
+  /** The containers around the present value, up to `#depth`… */
   readonly #above: object[] = []
   /** …and the place of the next one in each: a key or an index. In a Map, keys and values are counted in turn. */
   readonly #steps: (string | number)[] = []
+  #depth = 0
   bytes = 0
   #containers = 0
   /** Those after the first {@link MAX_REPEATED}: few values have as many, and only theirs are worth remembering. */
@@ -104,8 +105,10 @@ class Check {
   }
 
   #object(value: object): void {
-    if (this.#above.includes(value)) this.#refuse('a reference to an object that contains it')
-    if (isTooDeep(this.#above.length)) this.#refuse(TOO_DEEP)
+    const depth = this.#depth
+    for (let level = 0; level < depth; level++)
+      if (this.#above[level] === value) this.#refuse('a reference to an object that contains it')
+    if (isTooDeep(depth)) this.#refuse(TOO_DEEP)
     const type = classHere(typeOf(value))
     this.bytes += HEAD_BYTES
     if (type === Reference) return
@@ -119,7 +122,7 @@ class Check {
       if (this.#containers - this.#seen.size > 2 * MAX_REPEATED)
         this.#refuse('one of too many uses of the same objects, which are written out wherever they are used')
     }
-    this.#above.push(value)
+    this.#above[depth] = value
     if (type === Object || type === undefined) this.#record(value)
     else if (type === Array && Array.isArray(value)) this.#list(value)
     else if (type === Map && isMap(value)) this.#map(value)
@@ -127,7 +130,6 @@ class Check {
     else if (isPlainDate(value, type)) this.#bare(value, 'a Date')
     else if (types.isPromise(value)) this.#refuse('a promise that was not awaited')
     else this.#refuse(`an instance of ${nameOf(type)}`)
-    this.#above.pop()
   }
 
   #leaf(value: unknown): void {
@@ -137,31 +139,42 @@ class Check {
   #below(step: string | number, value: unknown): void {
     if (typeof value !== 'object' && typeof value !== 'symbol' && typeof value !== 'function')
       return this.#leaf(value)
-    this.#steps.push(step)
+    this.#steps[this.#depth++] = step
     this.value(value)
-    this.#steps.pop()
+    this.#depth--
   }
 
   #record(value: object): void {
-    const keys = Object.keys(value)
-    // Together these take a third of the time of Reflect.ownKeys.
+    // Together these take a third of the time of Reflect.ownKeys. They come first, because a getter may add a property.
     const names = Object.getOwnPropertyNames(value).length
-    if (names !== keys.length || Object.getOwnPropertySymbols(value).length > 0)
-      this.#refuse(`an object with ${hiddenIn(value)}`)
-    for (const key of keys) {
+    const symbols = Object.getOwnPropertySymbols(value).length
+    let keys = 0
+    // V8 turns this form of a loop into plain reads of the fields, without a list of the keys.
+    for (const key in value) {
+      // biome-ignore lint/suspicious/noPrototypeBuiltins: V8 knows the answer only in this form.
+      if (!Object.prototype.hasOwnProperty.call(value, key)) continue
       if (key === '__proto__') this.#refuse('an object with a key __proto__')
       this.#below(key, (value as Readonly<Record<string, unknown>>)[key])
+      keys++
     }
+    if (keys !== names || symbols > 0) this.#refuse(`an object with ${hiddenIn(value)}`)
   }
 
   #list(value: readonly unknown[]): void {
+    const { length } = value
+    // Without holes, a property is one value too many. Keys would cost a string for each item.
+    if (Object.values(value).length !== length || Array.prototype.includes.call(value, undefined))
+      return this.#unusualList(value)
+    for (let index = 0; index < length; index++) this.#below(index, value[index])
+  }
+
+  #unusualList(value: readonly unknown[]): void {
     const there = Object.keys(value)
     const last = there.at(-1)
     if (last !== undefined && !isIndex(last)) this.#refuse(`a list with a property ${last}`)
     const holes = value.length - there.length
     if (holes > MAX_HOLES) this.#refuse(`a list with ${holes} holes`)
-    if (holes === 0) for (let index = 0; index < value.length; index++) this.#below(index, value[index])
-    else for (const index of there) this.#below(Number(index), value[Number(index)])
+    for (const index of there) this.#below(Number(index), value[Number(index)])
   }
 
   #map(value: ReadonlyMap<unknown, unknown>): void {
@@ -187,10 +200,12 @@ class Check {
   }
 
   #refuse(what: string): never {
-    const path = this.#steps.reduce<string>(
-      (to, step, depth) => pathIn(this.#above[depth]!, to, step),
-      typeof this.#root === 'string' ? this.#root : this.#root(),
-    )
+    const path = this.#steps
+      .slice(0, this.#depth)
+      .reduce<string>(
+        (to, step, depth) => pathIn(this.#above[depth]!, to, step),
+        typeof this.#root === 'string' ? this.#root : this.#root(),
+      )
     throw new UnserialisableValue(path, what)
   }
 }

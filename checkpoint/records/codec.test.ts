@@ -135,6 +135,12 @@ describe('codec', () => {
     ['a cycle', cycle, 'state.self.again', 'contains it'],
     ['a list with a property', { found: 'ab'.match(/b/) }, 'state.found', 'a property groups'],
     [
+      'a list with as many properties as holes',
+      { list: Object.assign(new Array(1), { includes: 1 }) },
+      'state.list',
+      'a property includes',
+    ],
+    [
       'a Date with a property',
       { at: Object.assign(new Date(0), { zone: 'UTC' }) },
       'state.at',
@@ -218,4 +224,14 @@ test('the special forms of earlier builds are still read', () => {
   const holes = Object.assign([], { 0: 1, 2: 3 })
   const values = [-0, 'a\ud83d', 2n ** 70n, -(2n ** 70n), holes, { '\ud83d': 1, b: -0 }]
   expect(decode(Buffer.from(written, 'hex'))).toStrictEqual(values)
+})
+
+test('a getter may remember its result in its object', () => {
+  const value = {
+    get total() {
+      Object.defineProperty(this, 'remembered', { value: 3 })
+      return 3
+    },
+  }
+  expect(decode(encodeUser(value, 'result'))).toEqual({ total: 3 })
 })

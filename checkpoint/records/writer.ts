@@ -42,10 +42,6 @@ const ARRAY_TAGS = new Map<unknown, number>(Array.from(TYPED_ARRAYS, ([tag, type
 const SHORT_TEXT = 23
 const { charCodeAt } = String.prototype
 
-/** Turns a number into its bytes, the lowest first, as in the typed arrays here. */
-const float = new Float64Array(1)
-const floatBytes = new Uint8Array(float.buffer)
-
 /** Small values share buffers of this length. A larger one gets its own, which no small one keeps in memory. */
 const SHARED_BYTES = 8192
 
@@ -63,6 +59,7 @@ export function write(value: unknown, about: number): Uint8Array {
 
 class Writer {
   #bytes = Buffer.allocUnsafeSlow(SHARED_BYTES)
+  #view = new DataView(this.#bytes.buffer)
   /** The beginning of the present value, and its end so far. */
   #start = 0
   #at = 0
@@ -175,9 +172,10 @@ class Writer {
     const { length } = text
     // With less room, a character of several bytes could be left out, and the count would be right by chance.
     this.#room(2 + 3 * length)
-    if (this.#bytes.write(text, this.#at + 2) !== length) return false
-    this.#head(TEXT, length)
-    this.#at += length
+    const at = this.#at
+    if (this.#bytes.write(text, at + 2) !== length) return false
+    this.#view.setUint16(at, (((TEXT << 5) | IN_1) << 8) | length)
+    this.#at = at + 2 + length
     return true
   }
 
@@ -221,8 +219,8 @@ class Writer {
 
   #float(value: number): void {
     this.#byte(FLOAT_64)
-    float[0] = value
-    for (let left = 8; left > 0; ) this.#bytes[this.#at++] = floatBytes[--left]!
+    this.#view.setFloat64(this.#at, value)
+    this.#at += 8
   }
 
   #date(seconds: number): void {
@@ -244,11 +242,13 @@ class Writer {
   }
 
   #head(major: number, count: number): void {
-    const short = count < IN_1 ? count : count < 0x100 ? IN_1 : count < 0x10000 ? IN_2 : IN_4
+    if (count < IN_1) return this.#byte((major << 5) | count)
+    const short = count < 0x100 ? IN_1 : count < 0x10000 ? IN_2 : IN_4
+    const length = 1 << (short - IN_1)
     this.#byte((major << 5) | short)
-    if (short < IN_1) return
-    for (let left = 1 << (short - IN_1); left > 0; left--)
-      this.#bytes[this.#at++] = count >>> (8 * (left - 1))
+    // The next item overwrites the bytes that are too many.
+    this.#view.setUint32(this.#at, count << (32 - 8 * length))
+    this.#at += length
   }
 
   /** The first byte of an item. Makes room for the number that may follow it. */
@@ -269,6 +269,7 @@ class Writer {
     const bytes = Buffer.allocUnsafeSlow(length)
     this.#bytes.copy(bytes, 0, this.#start, this.#at)
     this.#bytes = bytes
+    this.#view = new DataView(bytes.buffer)
     this.#start = 0
     this.#at = written
   }
