@@ -3,6 +3,7 @@
 
 import { existsSync } from 'node:fs'
 import { isError } from '../checkpoint/realms.ts'
+import type { BootId } from '../mesh/ids.ts'
 import { mayKeep } from '../mesh/placement/keepers.ts'
 import { tolerance } from '../mesh/quorum.ts'
 import { isHeard } from '../mesh/registry/access.ts'
@@ -141,14 +142,11 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
 /** The mesh has peers enough to survive a loss, but some actors are still in journals from before that. */
 function isCopyingActors({ registry, pointer }: MeshDriver): boolean {
   if (!registry || !pointer || tolerance(pointer.keepers.length) === 0) return false
-  const peers = [...registry.peers.values()]
+  const isLive = (boot: BootId): boolean => registry.boots.get(boot)?.status === 'live'
+  const peers = [...registry.peers.values()].filter(({ boot, leaving }) => isLive(boot) && !leaving)
   return [...registry.journals.values()].some(({ boot, keepers, class: wanted }) => {
     const possible = Math.min(wanted.keepers, peers.filter((peer) => mayKeep(peer, wanted)).length)
-    return (
-      registry.boots.get(boot)?.status === 'live' &&
-      tolerance(keepers.length) === 0 &&
-      tolerance(possible) > 0
-    )
+    return isLive(boot) && tolerance(keepers.length) === 0 && tolerance(possible) > 0
   })
 }
 
