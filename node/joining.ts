@@ -136,17 +136,19 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
   if (refusal !== undefined) throw refusal
   if (!hasJoined())
     throw new JoinFailedError(whyNotYet(driver, network) || 'no member has sent the secret. Try again')
-  await until(() => driver.registrySafe && !isCopyingActors(driver), SPREAD_MS)
+  await until(() => hasCopies(driver), SPREAD_MS)
 }
 
-/** The mesh has peers enough to survive a loss, but some actors are still in journals from before that. */
-function isCopyingActors({ registry, pointer }: MeshDriver): boolean {
-  if (!registry || !pointer || tolerance(pointer.keepers.length) === 0) return false
+/** The registry and the actors would survive the loss of any one peer, as far as the mesh has the peers for that. */
+function hasCopies({ registry, pointer, registrySafe }: MeshDriver): boolean {
+  if (!registry || !pointer) return false
   const isLive = (boot: BootId): boolean => registry.boots.get(boot)?.status === 'live'
   const peers = [...registry.peers.values()].filter(({ boot, leaving }) => isLive(boot) && !leaving)
-  return [...registry.journals.values()].some(({ boot, keepers, class: wanted }) => {
+  const present = pointer.keepers.filter(({ store }) => peers.some((peer) => peer.store === store))
+  if (tolerance(pointer.keepers.length, present.length) < 1) return registrySafe
+  return [...registry.journals.values()].every(({ boot, keepers, class: wanted }) => {
     const possible = Math.min(wanted.keepers, peers.filter((peer) => mayKeep(peer, wanted)).length)
-    return isLive(boot) && tolerance(keepers.length) === 0 && tolerance(possible) > 0
+    return !isLive(boot) || tolerance(keepers.length) >= 1 || tolerance(possible) < 1
   })
 }
 
