@@ -33,7 +33,7 @@ import {
   UNDEFINED,
   WHOLE,
 } from './cbor.ts'
-import { nameAt } from './names.ts'
+import { nameAt, textAt } from './names.ts'
 
 /** Far more than the 500 levels of a user's value take, with their special forms. A tag and its list count as one. */
 const MAX_DEPTH = 2100
@@ -169,7 +169,7 @@ class Reader {
   #text(length: number): string {
     const from = this.#take(length)
     if (length <= NAME_BYTES) return nameAt(this.#bytes, from, this.#at)
-    return this.#bytes.toString(undefined, from, this.#at)
+    return textAt(this.#bytes, from, this.#at)
   }
 
   #untagged(length: number): Uint8Array {
@@ -225,7 +225,7 @@ class Reader {
     const { keys } = kind
     if (keys.length >= MANY_KEYS && tag !== DEFINITION)
       kind.example ??= Object.fromEntries(keys.map((key) => [key, null]))
-    const record: Record<string, unknown> = {}
+    const record = objectFor(keys.length)
     if (kind.isSparse) makeSparse(record)
     for (let index = 0; index < keys.length; index++) record[keys[index]!] = this.#value()
     return record
@@ -253,6 +253,17 @@ class Reader {
     return this.#ownTag(tag, this.#list(this.#head(LIST)))
   }
 }
+
+/** `{}` has room for so many fields. V8 keeps further ones in a second piece of memory. */
+const LITERAL_FIELDS = 4
+/** Constructors of plain objects, for each number of fields. V8 fits their objects to that number, up to ten. */
+const SIZED = Array.from({ length: 11 }, () => {
+  function Plain() {}
+  Plain.prototype = Object.prototype
+  return Plain as unknown as new () => Record<string, unknown>
+})
+const objectFor = (fields: number): Record<string, unknown> =>
+  fields > LITERAL_FIELDS && fields < SIZED.length ? new SIZED[fields]!() : {}
 
 /** A key `__proto__` would replace the prototype of its object, so it gets the name that earlier releases gave it. */
 function keyOf(key: unknown): string {

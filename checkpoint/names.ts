@@ -17,15 +17,31 @@ const { charCodeAt } = String.prototype
 /** Same as `bytes.toString('utf8', from, to)`, for a range within the bytes. */
 export function nameAt(bytes: Buffer, from: number, to: number): string {
   const length = to - from
+  if (length === 1 && bytes[from]! < 0x80) return String.fromCharCode(bytes[from]!) // V8 has these already
   let hash = length
   for (let at = Math.max(from, to - HASHED_BYTES); at < to; at++)
     hash = (Math.imul(hash, 31) + bytes[at]!) | 0
   const place = hash & (PLACES - 1)
   const name = known[place]!
   if (name.length === length && spells(name, bytes, from)) return name
-  const text = bytes.toString('utf8', from, to)
+  const text = textAt(bytes, from, to)
   if (text.length === length && length <= MOST_BYTES) known[place] = text
   return text
+}
+
+/** A list of character codes for each length up to which a loop reads a text faster than a call of Node.js. */
+const CODES = Array.from({ length: 21 }, (_, length) => [...new Uint8Array(length)])
+
+/** The same for a text that is not expected again. */
+export function textAt(bytes: Buffer, from: number, to: number): string {
+  const length = to - from
+  if (length < CODES.length) {
+    const codes = CODES[length]!
+    let at = 0
+    for (; at < length && bytes[from + at]! < 0x80; at++) codes[at] = bytes[from + at]!
+    if (at === length) return String.fromCharCode.apply(undefined, codes)
+  }
+  return bytes.toString(undefined, from, to)
 }
 
 function spells(name: string, bytes: Buffer, from: number): boolean {

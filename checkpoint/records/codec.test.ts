@@ -235,3 +235,23 @@ test('a getter may remember its result in its object', () => {
   }
   expect(decode(encodeUser(value, 'result'))).toEqual({ total: 3 })
 })
+
+test('objects of any size come back as plain objects', () => {
+  for (let size = 0; size < 20; size++) {
+    const object = Object.fromEntries(Array.from({ length: size }, (_, n) => [`key ${n}`, n]))
+    const many = Array.from({ length: 20 }, () => object)
+    expect(isDeepStrictEqual(decode(encode(many)), many)).toBe(true)
+  }
+})
+
+test('values stay with their keys if a getter deletes a property', () => {
+  const shrinking = {
+    get a() {
+      return Reflect.deleteProperty(this, 'b')
+    },
+    b: 2,
+    c: 3,
+  }
+  const usual = { a: true, b: 2, c: 3 }
+  expect(decode(encode([usual, shrinking]))).toStrictEqual([usual, { ...usual, b: undefined }])
+})

@@ -42,6 +42,9 @@ const ARRAY_TAGS = new Map<unknown, number>(Array.from(TYPED_ARRAYS, ([tag, type
 const SHORT_TEXT = 23
 const { charCodeAt } = String.prototype
 
+/** An object with more keys, or without a prototype, is often a hash table in V8. */
+const FEW_KEYS = 16
+
 /** Small values share buffers of this length. A larger one gets its own, which no small one keeps in memory. */
 const SHARED_BYTES = 8192
 
@@ -95,7 +98,7 @@ class Writer {
     if (Array.isArray(value)) return this.#list(value)
     const type = typeOf(value)
     if (type === Buffer) this.#byteString(value as Buffer)
-    else if (type === Object) this.#record(value)
+    else if (type === Object) this.#record(value, true)
     else this.#instance(asOfHere(value))
   }
 
@@ -125,17 +128,30 @@ class Writer {
   }
 
   /** The first object with these keys defines a tag for them. Later ones have that tag, and only their values. */
-  #record(record: object): void {
+  #record(record: object, isOrdinary = false): void {
     const keys = Object.keys(record)
     const kinds = this.#kinds
+    let written = 0
     let kind = 0
     while (kind < kinds.length && !areSame(kinds[kind]!, keys)) kind++
     if (kind < kinds.length) {
       this.#head(TAG, FIRST_RECORD + kind)
       this.#head(LIST, keys.length)
+      if (isOrdinary && keys.length <= FEW_KEYS) written = this.#fields(record, keys)
     } else if (keys.some(isTaken)) return this.#special(specialRecord(record))
     else this.#define(keys)
-    for (const key of keys) this.#value((record as Readonly<Record<string, unknown>>)[key])
+    while (written < keys.length) this.#value(record[keys[written++] as keyof object])
+  }
+
+  /** V8 reads fields in this form of a loop without a search. Returns how many it wrote: all, unless a getter deleted one. */
+  #fields(record: object, keys: readonly string[]): number {
+    let written = 0
+    for (const key in record) {
+      if (key !== keys[written]) break
+      this.#value(record[key as keyof object])
+      written++
+    }
+    return written
   }
 
   #define(keys: readonly string[]): void {
