@@ -195,8 +195,10 @@ export class FramedStream {
         const batch = this.#queue.take(BATCH_BYTES, scratch)
         if (batch === undefined) return
         written += batch.length
-        if (this.#shortcut?.write(batch)) continue
-        if (!this.#stream.send(batch.buffer === scratch.buffer ? Buffer.from(batch) : batch)) return
+        const taken = this.#shortcut?.write(batch) ?? 0
+        if (taken === batch.length) continue
+        const rest = batch.subarray(taken)
+        if (!this.#stream.send(rest.buffer === scratch.buffer ? Buffer.from(rest) : rest)) return
       }
     } catch (error) {
       this.close({ kind: 'remote', detail: messageOf(error) })

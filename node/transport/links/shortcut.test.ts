@@ -125,11 +125,25 @@ it.each(['tcp', 'noise', 'stream'] as const)(
   'S1 a write does not overtake bytes that wait in the %s',
   (layer) => {
     const layers = idleLayers()
-    expect(layers.shortcut.write(Uint8Array.of(1))).toBe(true)
+    expect(layers.shortcut.write(Uint8Array.of(1))).toBe(1)
     layers[layer].writeBufferLength = 1
-    expect(layers.shortcut.write(Uint8Array.of(1))).toBe(false)
+    expect(layers.shortcut.write(Uint8Array.of(1))).toBe(0)
   },
 )
+
+it('S2 S3 large data leaves in full packets, until the window or the socket is full', () => {
+  const { shortcut, stream, tcp } = idleLayers()
+  const write = vi.spyOn(tcp.socket, 'write')
+  const [data, piece] = [new Uint8Array(150_000), 65_505]
+  tcp.socket.writableHighWaterMark = 65_536
+  stream.sendWindowCapacity = 290_000
+  expect(shortcut.write(data)).toBe(data.length)
+  expect(write.mock.calls.map(([packet]) => packet.length)).toEqual([65_535, 65_535, 19_020])
+  expect(shortcut.write(data)).toBe(2 * piece)
+  stream.sendWindowCapacity = 290_000
+  write.mockImplementation(() => ++tcp.socket.writableLength > 0)
+  expect(shortcut.write(data)).toBe(piece)
+})
 
 it('S4 packets share a buffer, until a socket keeps one of them', () => {
   const [fast, slow] = [idleLayers(), idleLayers()]

@@ -18,6 +18,8 @@ import type { TcpConnection } from './strangers.ts'
 const HEADER_BYTES = 12
 const STREAM_AT = 4
 const LENGTH_AT = 8
+/** The most data in one packet, which then fits into the room of an idle socket (S3). */
+const PIECE_BYTES = MOST_PACKET_BYTES - LENGTH_BYTES - HEADER_BYTES - TAG_BYTES
 
 /** S4. New buffers would make V8 collect the whole heap more often (docs/adr/0031). */
 let spare = Buffer.allocUnsafeSlow(LENGTH_BYTES + MOST_PACKET_BYTES)
@@ -65,8 +67,15 @@ export class Shortcut {
     }
   }
 
-  /** Writes a copy of the stream's bytes to the socket. False if they have to go through libp2p; then nothing was written. */
-  write(bytes: Uint8Array): boolean {
+  /** Writes a copy of the stream's bytes to the socket. Returns how many it has written; the rest has to go through libp2p. */
+  write(bytes: Uint8Array): number {
+    if (bytes.length <= PIECE_BYTES) return this.#writePacket(bytes) ? bytes.length : 0
+    let at = 0
+    while (at < bytes.length && this.#writePacket(bytes.subarray(at, at + PIECE_BYTES))) at += PIECE_BYTES
+    return Math.min(at, bytes.length)
+  }
+
+  #writePacket(bytes: Uint8Array): boolean {
     const stream = this.#stream
     const { socket } = this.#tcp
     const { length } = bytes
@@ -74,7 +83,7 @@ export class Shortcut {
     if (!isFreeToWrite(stream) || !isFreeToWrite(this.#noise) || !isFreeToWrite(this.#tcp)) return false // S1
     if (stream.state !== ESTABLISHED || length >= stream.sendWindowCapacity) return false // S2
     const room = socket.writableHighWaterMark - socket.writableLength - LENGTH_BYTES
-    if (sealedBytes >= Math.min(room, MOST_PACKET_BYTES)) return false // S3
+    if (sealedBytes >= room) return false // S3
     const isIdle = socket.writableLength === 0
     const packetBytes = LENGTH_BYTES + sealedBytes
     const packet = isIdle ? spare.subarray(0, packetBytes) : Buffer.allocUnsafe(packetBytes)
