@@ -10,7 +10,8 @@ const peers = ['head', 'near', 'far'].map(peerId) as [PeerId, PeerId, PeerId]
 const [head, near, far] = peers
 const boot = (peer: PeerId) => bootId(peer, '1')
 
-test('an actor gets no home without a working link to the head, although the connection still looks open', () => {
+/** The head's plan for three admitted peers. `link`: the boot at the other end of its link to the far one. */
+function planWith({ unreached = [] as readonly PeerId[], link = boot(far) }) {
   const table = emptyRegistry(logKey('log-0'))
   for (const [index, peer] of peers.entries()) {
     const entry = {
@@ -31,10 +32,16 @@ test('an actor gets no home without a working link to the head, although the con
     peer,
     boot: boot(peer),
     liveness: 'alive',
-    ...(peer === far && { unreached: [head] }),
+    description: { store: storeId(peer) },
+    ...(peer === far && { unreached }),
   })) as unknown as Member[]
   const plan = new Plan(
-    { self: head, boot: boot(head), connected: new Map(peers.map((peer) => [peer, boot(peer)])) } as never,
+    {
+      self: head,
+      boot: boot(head),
+      connected: new Map(peers.map((peer) => [peer, peer === far ? link : boot(peer)])),
+      store: storeId(head),
+    } as never,
     {
       get: (id: PeerId) => members.find(({ peer }) => peer === id),
       reach: () => new Reach(members),
@@ -42,6 +49,18 @@ test('an actor gets no home without a working link to the head, although the con
     } as never,
     { head } as never,
   )
+  return { table, plan }
+}
+
+test('a store keeps nothing new while the link to its peer is that of an unknown boot', () => {
+  const keepers = ({ table, plan }: ReturnType<typeof planWith>) =>
+    plan.journalKeepers(table, boot(head), { level: 'synced', keepers: 3 }, 'seed').map(({ peer }) => peer)
+  expect(keepers(planWith({}))).toContain(far)
+  expect(keepers(planWith({ link: bootId(far, '2') }))).toEqual([head, near])
+})
+
+test('an actor gets no home without a working link to the head, although the connection still looks open', () => {
+  const { table, plan } = planWith({ unreached: [head] })
   const actors = Array.from({ length: 12 }, (_, n) => ({
     key: actorKey('Counter', `${n}`),
     options: { maxRestarts: -1, class: { level: 'replicated', keepers: 3 }, labels: {} } as const,

@@ -58,8 +58,9 @@ export class Plan {
     if (peer === this.#env.self) return true
     const member = this.#membership.get(peer)
     if (!member) return false
+    // A link to another boot proves nothing about this one, or about its disk.
     if (member.liveness === 'alive' || member.liveness === 'suspect')
-      return this.#env.connected.has(peer) || patienceMs > 0
+      return this.#env.connected.get(peer) === member.boot || patienceMs > 0
     return member.liveness === 'dead' && this.#env.now - member.since < patienceMs
   }
 

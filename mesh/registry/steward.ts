@@ -471,7 +471,7 @@ export class Steward {
           liveness === 'alive' &&
           entry?.boot === boot &&
           !entry.leaving &&
-          env.connected.has(peer) &&
+          env.connected.get(peer) === boot &&
           !reach.isCutOff(peer)
         )
       })
