@@ -32,7 +32,7 @@ export function nameAt(bytes: Buffer, from: number, to: number): string {
 /** A list of character codes for each length up to which a loop reads a text faster than a call of Node.js. */
 const CODES = Array.from({ length: 21 }, (_, length) => [...new Uint8Array(length)])
 
-/** The same for a text that is not expected again. */
+/** Like {@link nameAt}, but does not remember the text. */
 export function textAt(bytes: Buffer, from: number, to: number): string {
   const length = to - from
   if (length < CODES.length) {

@@ -262,7 +262,7 @@ class Writer {
     const short = count < 0x100 ? IN_1 : count < 0x10000 ? IN_2 : IN_4
     const length = 1 << (short - IN_1)
     this.#byte((major << 5) | short)
-    // The next item overwrites the bytes that are too many.
+    // This always writes four bytes. The next item overwrites the unused ones.
     this.#view.setUint32(this.#at, count << (32 - 8 * length))
     this.#at += length
   }
