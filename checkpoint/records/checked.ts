@@ -157,15 +157,14 @@ class Check {
       this.#below(key, (value as Readonly<Record<string, unknown>>)[key])
       keys++
     }
-    if (keys !== names || symbols > 0) this.#refuse(`an object with ${hiddenIn(value)}`)
+    if (keys === names && symbols === 0) return
+    const hidden = hiddenIn(value)
+    if (hidden !== undefined) this.#refuse(`an object with ${hidden}`)
   }
 
   #list(value: readonly unknown[]): void {
-    const { length } = value
-    // Without holes, a property is one value too many. Keys would cost a string for each item.
-    if (Object.values(value).length !== length || Array.prototype.includes.call(value, undefined))
-      return this.#unusualList(value)
-    for (let index = 0; index < length; index++) this.#below(index, value[index])
+    if (!hasOnlyItems(value)) return this.#unusualList(value)
+    for (let index = 0, { length } = value; index < length; index++) this.#below(index, value[index])
   }
 
   #unusualList(value: readonly unknown[]): void {
@@ -219,10 +218,26 @@ function nameOf(type: unknown): string {
 /** Whether a key is that of a list's item. */
 export const isIndex = (key: string): boolean => String(Number(key) >>> 0) === key
 
-function hiddenIn(value: object): string {
-  const hidden = Reflect.ownKeys(value).find((key) => !Object.prototype.propertyIsEnumerable.call(value, key))
+/** The keys of a list cost a string for each item, so longer lists are judged by their values. */
+const SHORT_LIST = 1000
+
+/** False if a list may have a hole or a property. A property comes last among its keys and its values. */
+function hasOnlyItems(list: readonly unknown[]): boolean {
+  const { length } = list
+  if (length <= SHORT_LIST) {
+    const keys = Object.keys(list)
+    return keys.length === length && (length === 0 || keys[length - 1] === String(length - 1))
+  }
+  const values = Object.values(list)
+  const endsAlike = values.length === length && Object.is(values[length - 1], list[length - 1])
+  return endsAlike && !Array.prototype.includes.call(list, undefined)
+}
+
+function hiddenIn(value: object): string | undefined {
   const [symbol] = Object.getOwnPropertySymbols(value)
-  return symbol === undefined ? `a hidden property ${String(hidden)}` : `the symbol key ${String(symbol)}`
+  if (symbol !== undefined) return `the symbol key ${String(symbol)}`
+  const hidden = Reflect.ownKeys(value).find((key) => !Object.prototype.propertyIsEnumerable.call(value, key))
+  return hidden === undefined ? undefined : `a hidden property ${String(hidden)}`
 }
 
 function pathIn(container: object, path: string, step: string | number): string {

@@ -244,6 +244,25 @@ test('objects of any size come back as plain objects', () => {
   }
 })
 
+test.each([2, 5000])('the property of a list of %i items is refused although an item is hidden', (length) => {
+  const list = () => Object.assign([...Array(length).keys()], { more: 'x' })
+  const hidden = Object.defineProperty(list(), 0, { enumerable: false })
+  const filled = new Proxy(list(), { get: (items, key) => Reflect.get(items, key) ?? 0 })
+  delete filled[0]
+  for (const value of [hidden, filled])
+    expect(() => encodeUser(value, 'result')).toThrow('result is a list with a property more')
+})
+
+test('a property that a getter deletes is not taken for a hidden one', () => {
+  const value = {
+    get a() {
+      return Reflect.deleteProperty(this, 'b')
+    },
+    b: 2,
+  }
+  expect(decode(encodeUser(value, 'result'))).toStrictEqual({ a: true })
+})
+
 test('values stay with their keys if a getter deletes a property', () => {
   const shrinking = {
     get a() {
