@@ -73,11 +73,12 @@ export class Foreign {
     })
     child.on('error', () => {})
     const foreign = new Foreign(child)
-    const end = () => foreign.kill()
-    process.prependOnceListener('exit', end) // before its directory is removed
+    if (started.size === 0) process.prependOnceListener('exit', killAll) // before the directories are removed
+    started.add(foreign)
     bench.teardown(async () => {
       await foreign.end()
-      process.off('exit', end)
+      started.delete(foreign)
+      if (started.size === 0) process.off('exit', killAll)
     })
     return foreign
   }
@@ -119,4 +120,11 @@ export class Foreign {
     clearTimeout(timer)
     this.kill()
   }
+}
+
+/** They share one listener, because Node.js warns of more than ten. */
+const started = new Set<Foreign>()
+
+function killAll(): void {
+  for (const foreign of started) foreign.kill()
 }
