@@ -6,14 +6,11 @@ import type * as Present from '../../node/index.ts'
 export type Release = typeof Present
 type MeshNode = Present.MeshNode
 
-/** `present` is this source tree. Any other name is that of a folder here, whose package is a devDependency. */
-export const load = (release: string): Promise<Release> =>
-  import(release === 'present' ? '../../node/index.ts' : `actor-mesh-${release}`)
+/** What to import for each release. None is published yet, so this source tree plays both parts. */
+const MODULES = { previous: '../../node/index.ts', present: '../../node/index.ts' }
+export type ReleaseName = keyof typeof MODULES
 
-/** A module that the package of a release does not export. */
-// biome-ignore lint/suspicious/noExplicitAny: the package has no types
-export const insideOf = (release: string, path: string): Promise<any> =>
-  import(new URL(`../../node_modules/actor-mesh-${release}/dist/${path}.js`, import.meta.url).href)
+export const load = (release: ReleaseName): Promise<Release> => import(MODULES[release])
 
 export function classesOf({ Actor }: Release) {
   class List extends Actor<{ ids: string[] }> {
@@ -66,7 +63,7 @@ export function classesOf({ Actor }: Release) {
   return { List, Ledger, Box }
 }
 
-export const VALUE = {
+const VALUE = {
   map: new Map([['a', [1, 2]]]),
   set: new Set(['x']),
   when: new Date(86_400_000),

@@ -3,6 +3,7 @@
 import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import type { NodeOptions } from '../../node/index.ts'
+import type { ReleaseName } from './app.ts'
 import type { Peer } from './peer.ts'
 
 interface Answer {
@@ -12,7 +13,7 @@ interface Answer {
 }
 
 export class PeerProcess {
-  readonly release: string
+  readonly release: ReleaseName
   /** Resolves when `createNode` has. Rejects with the output of a process that ends before. */
   readonly started: Promise<unknown>
   readonly #child: ChildProcess
@@ -20,7 +21,7 @@ export class PeerProcess {
   readonly #waiting = new Map<number, PromiseWithResolvers<unknown>>()
   #output = ''
 
-  constructor(release: string, options: NodeOptions) {
+  constructor(release: ReleaseName, options: NodeOptions) {
     this.release = release
     const program = new URL('./peer.ts', import.meta.url)
     this.#child = fork(program, [release, JSON.stringify(options)], { silent: true, execArgv: [] })

@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
 import type { NodeOptions } from '../../node/index.ts'
-import { classesOf, exercise, load } from './app.ts'
+import { classesOf, exercise, load, type ReleaseName } from './app.ts'
 
 export interface Call {
   readonly ledger: string
@@ -18,7 +18,7 @@ export interface Call {
 
 const PAUSE_MS = 250
 
-const release = await load(process.argv[2]!)
+const release = await load(process.argv[2] as ReleaseName)
 const node = await release.createNode({
   ...(JSON.parse(process.argv[3]!) as NodeOptions),
   actors: Object.values(classesOf(release)),

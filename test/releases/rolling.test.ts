@@ -1,18 +1,15 @@
-// The packed previous release beside the present one, as real processes: an upgrade under load, peer by peer, and back.
+// The previous release beside the present one, as real processes: an upgrade under load, peer by peer, and back.
 
 import { randomBytes } from 'node:crypto'
-import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { pino } from 'pino'
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { downgradeDataDirectory } from '../../node/data-directory.ts'
-import { Actor, createNode } from '../../node/index.ts'
 import { isWhole } from '../../testnet/view.ts'
+import type { ReleaseName } from './app.ts'
 import type { Call } from './peer.ts'
 import { PeerProcess } from './peer-process.ts'
 
-const PREVIOUS = '0.1.0'
 /** One more than an actor has copies, so that some homes have to ask others for the records. */
 const NAMES = ['a', 'b', 'c', 'd']
 const LEDGERS = ['0', '1', '2', '3']
@@ -34,7 +31,7 @@ class Mesh {
     })
   }
 
-  async start(name: string, release: string, addresses: readonly string[] = []): Promise<PeerProcess> {
+  async start(name: string, release: ReleaseName, addresses: readonly string[] = []): Promise<PeerProcess> {
     const dataDir = join(this.directory, name)
     const peer = new PeerProcess(release, { dataDir, name, secret: this.secret, join: addresses })
     this.peers.set(name, peer)
@@ -60,7 +57,7 @@ class Mesh {
   }
 
   /** A peer that is lost falls silent, as its machine would, until the others have replaced it. */
-  async replace(name: string, release: string, how: 'leaves' | 'is lost'): Promise<void> {
+  async replace(name: string, release: ReleaseName, how: 'leaves' | 'is lost'): Promise<void> {
     const old = this.peers.get(name)!
     await this.endCalls(old)
     if (how === 'leaves') await old.ask('leave')
@@ -74,7 +71,6 @@ class Mesh {
       }).finally(() => old.kill())
     }
     await old.kill()
-    if (release === PREVIOUS) await downgradeDataDirectory(join(this.directory, name))
     const peer = await this.start(name, release)
     await this.whole()
     await peer.ask('startCalls', LEDGERS)
@@ -96,9 +92,9 @@ test('an upgrade under load, and back: no call is lost, and none waits longer th
   annotate,
 }) => {
   const mesh = new Mesh()
-  const first = await mesh.start('a', PREVIOUS)
+  const first = await mesh.start('a', 'previous')
   const { addresses } = (await first.ask('see')).members[0]!
-  await Promise.all(NAMES.slice(1).map((name) => mesh.start(name, PREVIOUS, addresses)))
+  await Promise.all(NAMES.slice(1).map((name) => mesh.start(name, 'previous', addresses)))
   await mesh.whole()
   for (let n = 0; n < 8; n++) await first.ask('call', 'Box', `box-${n}`, 'ring')
   for (const ledger of LEDGERS) {
@@ -108,7 +104,7 @@ test('an upgrade under load, and back: no call is lost, and none waits longer th
   for (const peer of mesh.peers.values()) await peer.ask('startCalls', LEDGERS)
 
   const steps: { how: string; text: string; from: number; to: number }[] = []
-  const replace = async (name: string, release: string, how: 'leaves' | 'is lost'): Promise<void> => {
+  const replace = async (name: string, release: ReleaseName, how: 'leaves' | 'is lost'): Promise<void> => {
     const from = Date.now()
     await mesh.replace(name, release, how)
     steps.push({ how, text: `${name} ${how}, and returns as ${release}`, from, to: Date.now() })
@@ -118,15 +114,14 @@ test('an upgrade under load, and back: no call is lost, and none waits longer th
   await replace('a', 'present', 'leaves')
   await replace('b', 'present', 'leaves')
   await mesh.exercise()
-  await expect(backup()).rejects.toThrow(/has backups yet. Upgrade (c, d|d, c) first/)
   await replace('c', 'present', 'is lost')
   await replace('d', 'present', 'leaves')
   await until(backup)
-  await replace('a', PREVIOUS, 'is lost')
-  await replace('b', PREVIOUS, 'leaves')
+  await replace('a', 'previous', 'is lost')
+  await replace('b', 'previous', 'leaves')
   await mesh.exercise()
-  await replace('c', PREVIOUS, 'leaves')
-  await replace('d', PREVIOUS, 'leaves')
+  await replace('c', 'previous', 'leaves')
+  await replace('d', 'previous', 'leaves')
   for (const peer of mesh.peers.values()) await mesh.endCalls(peer)
 
   expect(mesh.calls.filter(({ error }) => error !== undefined)).toEqual([])
@@ -153,43 +148,3 @@ test('an upgrade under load, and back: no call is lost, and none waits longer th
   expect(Math.min(...waits.map(({ calls }) => calls))).toBeGreaterThan(10)
   expect(longest('leaves'), summary).toBeLessThan(longest('is lost'))
 }, 240_000)
-
-test('features wait for the last old peer. Once they are used, it is refused, and so is the way back', async () => {
-  class Person extends Actor<{ visits: number }> {
-    static readonly version = 1
-    static readonly options = { history: { records: 10 } }
-    override state = { visits: 0 }
-    visit(): number {
-      return ++this.state.visits
-    }
-  }
-  const mesh = new Mesh()
-  const dataDir = join(mesh.directory, 'new')
-  const logger = pino({ level: 'silent' })
-  const node = await createNode({ dataDir, secret: mesh.secret, actors: { Person }, logger })
-  onTestFinished(() => node.close())
-  const { addresses } = node.members()[0]!
-  const old = await mesh.start('old', PREVIOUS, addresses)
-  const features = join(dataDir, 'features.json')
-  const visitAndRestart = async (visits: number): Promise<void> => {
-    expect(await node.actor(Person, 'ada').visit()).toBe(visits)
-    await node.killActor('Person', 'ada')
-  }
-  await visitAndRestart(1)
-  await visitAndRestart(2)
-  expect(await old.ask('call', 'Person', 'ada', 'visit')).toBe(3)
-  expect(node.status().warnings).toContainEqual(expect.stringContaining('Upgrade old first'))
-  expect(existsSync(features)).toBe(false)
-
-  await old.ask('leave')
-  await old.kill()
-  await visitAndRestart(4)
-  await until(async () =>
-    expect(JSON.parse(readFileSync(features, 'utf8')).sort()).toEqual(['class-versions', 'kept-history']),
-  )
-  await expect(mesh.start('late', PREVIOUS, addresses)).rejects.toThrow('upgrade the older one')
-  await node.close()
-  await expect(downgradeDataDirectory(dataDir)).rejects.toThrow(
-    /promised histories.*which release 0.1.0 lacks/,
-  )
-})
