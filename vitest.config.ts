@@ -1,4 +1,4 @@
-import { availableParallelism, tmpdir } from 'node:os'
+import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
 import { preloadPackages } from './test/bundled-packages.ts'
@@ -39,7 +39,7 @@ export default defineConfig({
     sequence: { sequencer: LongestFirst },
     // For the hundreds of programs and threads that tests start, too: most of a start is loading and compiling.
     env: {
-      NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), // the one of bin/mesh.mjs
+      NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled'),
       NODE_OPTIONS: await preloadPackages(),
     },
     // Real processes and real disks on a shared two-core machine: a hung test ends, a slow one does not fail.

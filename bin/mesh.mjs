@@ -23,10 +23,6 @@ if (tooOld !== '') {
   process.stderr.write(`mesh: ${tooOld}\n`)
   process.exitCode = 9
 } else {
-  // A third of the processor time of a start is compiling, which need not be done each time. The threads of isolated actors
-  // find the cache by the environment.
-  const { directory } = modules.enableCompileCache !== undefined ? modules.enableCompileCache() : {}
-  if (directory !== undefined && !process.env.NODE_COMPILE_CACHE) process.env.NODE_COMPILE_CACHE = directory
   // An installed package has only the build. A clone runs its sources if any of them has changed since its build.
   const isStale = require('fs').existsSync(sources) && !require('./fresh-build.cjs').isFresh()
   import((isStale ? sources : built).href)

@@ -1,7 +1,7 @@
 // The real program in its own process, for behaviour that cannot be seen otherwise.
 
 import { execFile } from 'node:child_process'
-import { writeFileSync } from 'node:fs'
+import { readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -47,6 +47,16 @@ test.each([
       'Error: actor-mesh needs Node 22.18 or newer, this is 20.20.2: get it from',
     ),
   })
+})
+
+test('no compiled code is kept in the temporary directory, where other users could replace it', async () => {
+  const TMPDIR = tempDir()
+  const env = { ...process.env, NODE_COMPILE_CACHE: undefined, TMPDIR }
+  const dir = ['--dir', join(tempDir(), 'net')]
+  const up = await mesh(['testnet', 'up', '--peers', '1', ...dir], { env })
+  await mesh(['testnet', 'down', ...dir], { env })
+  expect(up.code).toBe(0)
+  expect(readdirSync(TMPDIR)).toEqual([])
 })
 
 test('exit codes and output reach the shell', async () => {

@@ -1,7 +1,7 @@
 // Uses a background testnet like a person would, with the real program and real peers.
 
 import { execFile } from 'node:child_process'
-import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
+import { chownSync, existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
@@ -131,6 +131,16 @@ test('the rest of a killed testnet, with its frozen peers, is removed on request
   await expect.poll(() => isAlive(frozen!), { timeout: 10_000 }).toBe(false)
   expect(readdirSync(dir)).toEqual(['notes.txt'])
 }, 60_000)
+
+test.runIf(process.geteuid?.() === 0)('a directory that another user has made is refused', async () => {
+  const planted = tempDir()
+  chownSync(planted, 65_534, 65_534)
+  expect(await testnet(planted, 'up')).toMatchObject({
+    code: 4,
+    err: expect.stringContaining('another user'),
+  })
+  expect(readdirSync(planted)).toEqual([])
+})
 
 test('a directory with other files is refused, and a failed start leaves nothing behind', async () => {
   const taken = tempDir()

@@ -164,7 +164,8 @@ process.on('message', (request: PeerRequest) => {
     )
     .catch((error: unknown) => send({ kind: 'failure', id: request.id, error: errorToWire(error) }))
 })
-// Node.js does this only when a process ends by itself. Peers are killed, and the next ones are about to load the same code.
+// For whoever has set NODE_COMPILE_CACHE. Node.js does this only when a process ends by itself. Peers are killed,
+// and the next ones are about to load the same code.
 flushCompileCache()
 surviveFullDisk()
 process.on('disconnect', () => process.exit(0))

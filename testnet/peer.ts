@@ -3,7 +3,6 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { closeSync, copyFileSync, existsSync, mkdirSync, openSync, readFileSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { UnsupportedPlatformError } from '../node/api/errors.ts'
@@ -97,7 +96,6 @@ export class Peer {
     const child = fork(PROGRAM, [], {
       execPath: execPath!,
       execArgv,
-      env: { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env },
       serialization: 'advanced',
       stdio: ['ignore', log, log, 'ipc'],
     })

@@ -72,7 +72,6 @@ class Subject {
   readonly checkout: string
   readonly #bench: Bench
   readonly #app: string
-  readonly #temporary: string
   /** The folders with compiled code of the package and of the checkout, each with a copy as earlier starts left it. */
   readonly #compiled: ReadonlyMap<string, string>
 
@@ -95,7 +94,6 @@ class Subject {
     this.checkout = checkout
     this.#bench = bench
     this.#app = bench.directory()
-    this.#temporary = bench.directory()
     const roots = [join(this.#app, 'node_modules/actor-mesh'), checkout]
     this.#compiled = new Map(roots.map((root) => [join(root, 'dist/compiled'), bench.directory()]))
   }
@@ -189,15 +187,13 @@ class Subject {
     return { value: seconds }
   }
 
-  /** The compile cache of Node.js, which `mesh` switches on, is in the temporary directory. */
   #start(args: readonly string[], cache: Cache) {
     for (const [folder, copy] of this.#compiled)
       if (cache === 'first') rmSync(folder, { recursive: true, force: true })
       else cpSync(copy, folder, { recursive: true })
-    const TMPDIR = cache === 'first' ? this.#bench.directory() : this.#temporary
     const child = spawn(process.execPath, args, {
       cwd: this.#app,
-      env: { ...process.env, NODE_COMPILE_CACHE: undefined, TMPDIR },
+      env: { ...process.env, NODE_COMPILE_CACHE: undefined, TMPDIR: this.#bench.directory() },
       stdio: ['ignore', 'pipe', 'ignore'],
     })
     this.#bench.teardown(() => child.kill('SIGKILL'))

@@ -2,8 +2,6 @@
 // calls.
 
 import { type ChildProcess, fork } from 'node:child_process'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { guardChild } from '../../testnet/orphans.ts'
 import type { Stalls } from './stalls.ts'
@@ -41,7 +39,6 @@ export class Worker<Jobs extends object> {
   static async start<Jobs extends object>(jobs: URL, flags: readonly string[] = []): Promise<Worker<Jobs>> {
     const child = fork(CHILD, [jobs.href], {
       execArgv: [...flags],
-      env: { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env },
       serialization: 'advanced',
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
     })

@@ -65,7 +65,7 @@ export async function writeBackup(
 ): Promise<number> {
   const file = await replaceable(name)
   const begun = `${file}.${randomBytes(4).toString('hex')}.part`
-  const handle = await openFile(begun, 'w', 0o600)
+  const handle = await openFile(begun, 'wx', 0o600)
   try {
     await handle.write(MAGIC)
     let bytes = MAGIC.length + (await writeFrame(handle, head))

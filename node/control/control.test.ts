@@ -1,5 +1,6 @@
 import { once } from 'node:events'
 import {
+  chownSync,
   copyFileSync,
   existsSync,
   mkdirSync,
@@ -7,6 +8,7 @@ import {
   renameSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { createServer } from 'node:net'
@@ -163,6 +165,23 @@ test('serve S2: with a long path, the private directory of a killed node is remo
   expect(await code(startControlServer(new FakeNode(dir)))).toBe('DATA_DIR_IN_USE')
   expect((await client.status()).name).toBe('shop-1')
 })
+
+test.for(['a link', 'a directory of another user'])(
+  '%s in the place of the private directory of a killed node hears nothing',
+  async (what, { skip }) => {
+    skip(what !== 'a link' && process.geteuid?.() !== 0, 'only root can give a directory away')
+    const [dir, strangers] = [dataDir(), dataDir()]
+    const stranger = await serve(strangers)
+    const place = what === 'a link' ? join(dataDir(), 'planted') : strangers
+    if (what === 'a link') symlinkSync(strangers, place)
+    else chownSync(strangers, 65_534, 65_534)
+    writeLocation(dir, { socket: join(place, 'control.sock'), pid: 1, startedAt: 0 })
+    expect(await code(new ControlClient(dir).leave())).toBe('NOT_RUNNING')
+    await serve(dir)
+    expect(stranger.node.asked).toEqual([])
+    expect(existsSync(stranger.server.socket)).toBe(true)
+  },
+)
 
 test.each(['short', 'long'.repeat(25)])(
   'a copy of a data directory does not lead to the node of the original: %s',

@@ -4,13 +4,14 @@
 //
 // `control.json` counts only in the directory for which it was written. A copy must not lead to the original's node.
 
-import { mkdtempSync, readFileSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { lstatSync, mkdtempSync, readFileSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join, relative, resolve } from 'node:path'
 import { number, object, text } from '../../checkpoint/shapes.ts'
 
 /** The system's buffer has 104 bytes on macOS and 108 on Linux, including a final zero. */
 const MAX_SOCKET_PATH_BYTES = 103
+const SOCKET = 'control.sock'
 
 /** The content of `control.json`. */
 export interface ControlLocation {
@@ -42,9 +43,9 @@ const isInside = (dataDir: string, socket: string): boolean => dirname(socket) =
 
 /** Chooses the path for a new socket, and creates a private directory for it if necessary. */
 export function chooseSocketPath(dataDir: string): string {
-  const inside = resolve(dataDir, 'control.sock')
+  const inside = resolve(dataDir, SOCKET)
   if (Buffer.byteLength(inside) <= MAX_SOCKET_PATH_BYTES) return inside
-  return join(mkdtempSync(join(tmpdir(), 'actor-mesh-')), 'control.sock') // mkdtemp makes it 0700
+  return join(mkdtempSync(join(tmpdir(), 'actor-mesh-')), SOCKET) // mkdtemp makes it 0700
 }
 
 export function writeLocation(dataDir: string, location: ControlLocation): void {
@@ -54,11 +55,23 @@ export function writeLocation(dataDir: string, location: ControlLocation): void 
   writeFileSync(file(dataDir), `${JSON.stringify(written)}\n`, { mode: 0o600 })
 }
 
+/**
+ * The private directory of a killed node is removed sooner or later, and any user can then make one of that name. A
+ * socket in there would hear the commands, and could answer them.
+ */
+function isOfTheNode(dataDir: string, socket: string): boolean {
+  if (isInside(dataDir, socket)) return true
+  const found = lstatSync(dirname(socket), { throwIfNoEntry: false })
+  return found?.isDirectory() === true && found.uid === statSync(file(dataDir)).uid
+}
+
 /** The last location, or undefined if no node ever ran there or the file is unreadable. */
 export function readLocation(dataDir: string): ControlLocation | undefined {
   try {
     const { directory, socket, ...rest } = content(JSON.parse(readFileSync(file(dataDir), 'utf8')))
-    return directory === identityOf(dataDir) ? { ...rest, socket: resolve(dataDir, socket) } : undefined
+    if (directory !== identityOf(dataDir)) return undefined
+    const path = resolve(dataDir, socket)
+    return { ...rest, socket: isOfTheNode(dataDir, path) ? path : resolve(dataDir, SOCKET) }
   } catch {
     return undefined
   }

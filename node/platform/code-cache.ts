@@ -86,12 +86,12 @@ function save({ script, path, checksum }: Compiled): void {
     // The owner could not remove the files of another user, so one start as root would break `npm ci`.
     const owner = statSync(dirname(folder)).uid
     if (owner !== (process.geteuid?.() ?? owner)) return
-    mkdirSync(folder, { recursive: true })
+    mkdirSync(folder, { recursive: true, mode: 0o755 }) // whatever the umask, no other user may write there
     accessSync(folder, constants.W_OK) // fails in a read-only package, before the work
     const bytes = Buffer.concat([Buffer.alloc(CHECKSUM_BYTES), script.createCachedData()])
     bytes.writeUInt32BE(crc32(bytes.subarray(CHECKSUM_BYTES), checksum))
     rmSync(path, { force: true }) // It may be a link.
-    writeFileSync(path, bytes, { flag: 'wx' })
+    writeFileSync(path, bytes, { flag: 'wx', mode: 0o644 })
   } catch {
     // The next start compiles the source again.
   }

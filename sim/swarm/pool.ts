@@ -2,8 +2,6 @@
 // crash, and another process continues.
 
 import { type ChildProcess, fork } from 'node:child_process'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { SeedResult } from './run-seed.ts'
 
@@ -15,7 +13,8 @@ const HUNG_AFTER_MS = 120_000
  */
 export const EXEC_ARGV = ['--max-semi-space-size=64']
 /** Two thirds of a start would be spent on stripping types and compiling. */
-const ENV = { NODE_COMPILE_CACHE: join(tmpdir(), 'node-compile-cache'), ...process.env }
+const COMPILED = fileURLToPath(new URL('../../node_modules/.cache/compiled', import.meta.url))
+const ENV = { NODE_COMPILE_CACHE: COMPILED, ...process.env }
 /**
  * Abandoned calls keep their mesh in memory, some 50 kB for each seed, and a full process is slow. So it is replaced
  * after this many seeds.

@@ -1,7 +1,7 @@
 // Starts a testnet in the background, and sends requests to it.
 
 import { fork } from 'node:child_process'
-import { closeSync, existsSync, mkdirSync, openSync } from 'node:fs'
+import { closeSync, existsSync, mkdirSync, openSync, statSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import { ControlSocket } from '../../node/control/socket.ts'
 import { ControlError } from '../../node/control/wire.ts'
@@ -27,8 +27,8 @@ export interface UpOptions extends UpRequest {
  * Rejects with DATA_DIR_IN_USE if the directory has a testnet or any other file, else with what went wrong.
  */
 export async function upInBackground({ teardown, ...request }: UpOptions): Promise<BackgroundStatus> {
-  await refuseTaken(request.dir)
   mkdirSync(request.dir, { recursive: true, mode: 0o700 })
+  await refuseTaken(request.dir)
   const log = openSync(supervisorLog(request.dir), 'a', 0o600)
   // Detached, so that a Ctrl-C in the terminal does not end it.
   const child = fork(PROGRAM, [], {
@@ -65,6 +65,9 @@ async function refuseTaken(dir: string): Promise<void> {
   const refuse = (message: string): never => {
     throw new ControlError({ code: 'DATA_DIR_IN_USE', message })
   }
+  // In a shared folder, somebody else may have made it first, and could then plant links and keys in it.
+  const { uid } = statSync(dir)
+  if (uid !== (process.geteuid?.() ?? uid)) refuse(`${dir} belongs to another user: name another with --dir`)
   if (readTestnet(dir) !== undefined) {
     if (await new BackgroundTestnet(dir).isUp())
       refuse(
