@@ -52,6 +52,8 @@ export interface LogFacts {
   readonly order: number
   /** Set once the log is sealed, and never changed: the length and tree hash with which the seal was answered. */
   readonly seal?: { readonly length: number; readonly hash: string; readonly tainted: boolean }
+  /** Set once the copy was damaged: it had this many blocks, and may have acknowledged them. It is whole when it has them again. */
+  readonly owed?: number
   readonly promised?: Ballot
   readonly accepted?: { readonly ballot: Ballot; readonly successor: Successor }
   readonly retired?: boolean

@@ -1,5 +1,6 @@
 // The errors of a store, as classes with stable codes. Every message says what to do next.
 
+import type { LogKey } from '../mesh-types.ts'
 import { isError } from '../realms.ts'
 
 export type StoreErrorCode =
@@ -7,6 +8,7 @@ export type StoreErrorCode =
   | 'STORE_FAILED'
   | 'STORE_DAMAGED'
   | 'STORE_COPIED'
+  | 'COPY_DAMAGED'
   | 'NOT_A_STORE'
   | 'DIRECTORY_IN_USE'
   | 'DIRECTORY_UNREADABLE'
@@ -51,6 +53,23 @@ export class StoreDamagedError extends StoreError {
         'otherwise restore a backup with "mesh restore".',
       cause,
     )
+  }
+}
+
+/** One copy of one log has a block that cannot be read. The store and its other blocks still work. */
+export class DamagedCopyError extends StoreError {
+  readonly log: LogKey
+  /** The first block that is known to be unreadable; 0 if the store cannot tell which. */
+  readonly index: number
+
+  constructor(log: LogKey, index: number, cause?: unknown) {
+    super(
+      'COPY_DAMAGED',
+      `Block ${index} of log ${log.slice(0, 8)} is damaged on this disk. "mesh status" says whether another peer has it.`,
+      cause,
+    )
+    this.log = log
+    this.index = index
   }
 }
 

@@ -21,6 +21,7 @@ import {
 import {
   BlockTooLargeError,
   codeOf,
+  DamagedCopyError,
   InvalidProofError,
   NotHeldError,
   NotWritableError,
@@ -138,6 +139,7 @@ class HypercoreStore implements LogStore {
   #pending: FactsPatch[] = []
   #droppedBytes = 0
   #compacting: Promise<void> = Promise.resolve()
+  #damaged: (log: LogKey, index: number) => void = () => {}
   #failure: StoreFailedError | undefined
   #closing: Promise<void> | undefined
 
@@ -266,6 +268,10 @@ class HypercoreStore implements LogStore {
     })
   }
 
+  onDamage(listener: (log: LogKey, index: number) => void): void {
+    this.#damaged = listener
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -314,6 +320,7 @@ class HypercoreStore implements LogStore {
     try {
       return await work()
     } catch (error) {
+      if (error instanceof DamagedCopyError) this.#damaged(error.log, error.index)
       if (error instanceof StoreError) throw error
       this.#failure ??= new StoreFailedError(what, error)
       throw this.#failure

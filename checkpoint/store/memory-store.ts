@@ -6,6 +6,7 @@ import { logKey, storeId } from '../../mesh/ids.ts'
 import type { FactsPatch, LogKey, StoreFacts } from '../mesh-types.ts'
 import {
   BlockTooLargeError,
+  DamagedCopyError,
   DirectoryInUseError,
   InvalidProofError,
   NotHeldError,
@@ -54,6 +55,7 @@ class MemoryStore implements LogStore {
   readonly #persisting = new SharedRun(() => this.#guard(() => this.#persistPending()))
   #pending: FactsPatch[] = []
   #persistingNow: readonly FactsPatch[] = []
+  #damaged: (log: LogKey, index: number) => void = () => {}
   #failure: StoreFailedError | undefined
   #closing: Promise<void> | undefined
   #crashed = false
@@ -190,6 +192,10 @@ class MemoryStore implements LogStore {
     })
   }
 
+  onDamage(listener: (log: LogKey, index: number) => void): void {
+    this.#damaged = listener
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -270,6 +276,7 @@ class MemoryStore implements LogStore {
   #guard<Result>(work: () => Promise<Result>): Promise<Result> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure)
     return work().catch((error: unknown) => {
+      if (error instanceof DamagedCopyError) this.#damaged(error.log, error.index)
       if (error instanceof StoreError) throw error
       this.#failure ??= new StoreFailedError('The disk failed', error)
       throw this.#failure

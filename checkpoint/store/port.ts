@@ -13,6 +13,9 @@
 //  - Writer keys exist in memory only. After `close` or a crash, nobody can append to a log, only `ingest`.
 //  - A new log is not on the disk before its first block. Meanwhile its owner stores facts about it, so the disk never
 //    has a log without facts, whenever the process ends.
+//  - A log that has fewer blocks at the opening than it must have, by these rules, has `owed` in its facts.
+//  - `read`, `prove` and `hash` reject with DamagedCopy if they meet a block that cannot be read. The store goes on, and
+//    deletes nothing: it may have the only copy. After `drop`, the log can be ingested again.
 //  - No bytes from a peer can make a method throw synchronously.
 
 import type { FactsPatch, LogKey, StoreFacts } from '../mesh-types.ts'
@@ -52,6 +55,8 @@ export interface LogStore {
   persist(patch: FactsPatch): Promise<void>
   /** Deletes all blocks of a log here, for good. */
   drop(log: LogKey): Promise<void>
+  /** Sets the one listener that hears of every DamagedCopy error, whoever was reading. */
+  onDamage(listener: (log: LogKey, index: number) => void): void
   close(): Promise<void>
 }
 
