@@ -4,6 +4,8 @@ import type { Clock } from './ports.ts'
 
 /** The longest time that a timer can wait. */
 export const MAX_TIMEOUT_MS = 2 ** 31 - 1
+/** The time of work for which nobody waits. It is finite, because frames and timers carry it: more than three weeks. */
+export const NO_LIMIT_MS = MAX_TIMEOUT_MS
 
 export const sleep = (clock: Clock, ms: number): Promise<void> =>
   new Promise((resolve) => {

@@ -2,14 +2,17 @@
 
 /** Options of one call. */
 export interface CallOptions {
-  /** The call gives up with `CALL_TIMEOUT` after this many milliseconds, including retries. Default 30,000. */
+  /**
+   * The call gives up with `CALL_TIMEOUT` after this many milliseconds, including retries, and is aborted as by `signal`.
+   * Default 30,000. Sends have no time limit, because nobody waits for them.
+   */
   readonly timeoutMs?: number
   /** Retries after a lost host. The call keeps its ID, so it takes effect once. Default -1: until the time-out. */
   readonly retries?: number
   /**
    * Aborting it rejects the call at once with `CALL_CANCELLED`. If the call still waits for its turn, it never runs. If
-   * it is running, its `this.context.signal` is aborted, and so are those of the calls that it made. Durable changes
-   * stay.
+   * it is running, its `this.context.signal` is aborted, and so are those of the calls that it made. If the
+   * method returns within five seconds, its changes are kept. Otherwise the actor goes on without them.
    */
   readonly signal?: AbortSignal
   /**

@@ -128,9 +128,9 @@ export class Activation implements ActivatorOwner {
   receive(frame: CallFrame, reply: Reply): void {
     if (this.#ended !== undefined || !this.isOpen) return reply(MOVING) // H3
     if (this.#live !== undefined) return this.#live.receive(frame, reply)
-    const deadline = this.#init.services.clock.now() + frame.leftMs
+    const arrivedAt = this.#init.services.clock.now()
     const answer = this.#waiting.size === 0 ? expecting(this.entry, this.#init.services, frame, reply) : reply
-    if (this.#waiting.add({ frame, reply: answer, deadline })) void this.activate()
+    if (this.#waiting.add({ frame, reply: answer, arrivedAt })) void this.activate()
   }
 
   cancel(frame: CancelFrame): void {
@@ -174,8 +174,8 @@ export class Activation implements ActivatorOwner {
     services.events.started?.({ actor, epoch, restored: live.restored })
     const recovered = this.log.takeRecovered()
     if (recovered !== undefined) services.reportRecovered(this.entry, recovered)
-    for (const { frame, reply, deadline } of this.#waiting.takeAll()) {
-      const leftMs = deadline - services.clock.now()
+    for (const { frame, reply, arrivedAt } of this.#waiting.takeAll()) {
+      const leftMs = arrivedAt + frame.leftMs - services.clock.now()
       // The results of callers that are over were removed. So the call may have run before, and must not run again.
       if (services.isGone(frame.id.caller)) reply(callerGone(frame, 'unknown'))
       else if (leftMs > 0) live.receive({ ...frame, leftMs }, reply)

@@ -47,17 +47,16 @@ export const IDLE: Activity = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0
 
 interface Arrived {
   readonly frame: CallFrame
-  /** When its caller stops waiting. */
-  readonly deadline: number
+  readonly arrivedAt: number
 }
 
 /** The waiting calls of an actor, in any order. */
 export function waitingOf(calls: Iterable<Arrived>, now: number): Pick<Activity, 'waiting' | 'waitingMs'> {
   const tokens = new Set<string>() // a caller sends its call again while it waits
   let first = now
-  for (const { frame, deadline } of calls) {
+  for (const { frame, arrivedAt } of calls) {
     tokens.add(frame.token)
-    first = Math.min(first, deadline - frame.leftMs)
+    first = Math.min(first, arrivedAt)
   }
   return { waiting: tokens.size, waitingMs: now - first }
 }

@@ -8,6 +8,7 @@ import { type MethodRan, methodRan } from '../../api/channels.ts'
 import { type RunSpan, tracing } from '../../tracing.ts'
 import type { AgendaDraft } from '../agenda/agenda-draft.ts'
 import { isWanted } from '../agenda/alarms.ts'
+import { dropped } from '../call/call-errors.ts'
 import {
   type Done,
   ExecutorLost,
@@ -22,7 +23,7 @@ import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
 import { isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
-import type { Job, Jobs } from './jobs.ts'
+import { GRACE_MS, type Job, type Jobs } from './jobs.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once, type ReadState } from './output-gate.ts'
 import { runSystemCall } from './system-calls.ts'
@@ -212,12 +213,25 @@ export class Execution {
     const scope = { id, floors, chain, deadline, cancellation, gate, goesOn, agenda, waits, span }
     const since = services.clock.now()
     job.runsSince = since
-    const run = (): Outcome | Promise<Outcome> => executor.run({ kind, method, args, base, scope })
+    const run = (): Outcome | Promise<Outcome> => {
+      const returned = executor.run({ kind, method, args, base, scope })
+      return returned instanceof Promise ? this.#unlessDropped(job, returned) : returned
+    }
     const outcome = this.#busy(run, job, kind === 'write')
     if (!methodRan.hasSubscribers && span === undefined) return outcome
     if (outcome instanceof Promise) return this.#measureLater(job, since, span, outcome)
     this.#measure(job, since, span, failureOf(outcome))
     return outcome
+  }
+
+  /** A method that does not heed its signal counts as if it had thrown. Its code may go on, on a draft that nobody takes. */
+  async #unlessDropped(job: Job, returned: Promise<Outcome>): Promise<Outcome> {
+    const { jobs, entry, services } = this.#init
+    const outcome = await jobs.whileWanted(job, returned)
+    if (outcome !== undefined) return outcome
+    const error = dropped(entry.key, job.frame.method, GRACE_MS)
+    services.warn(entry, 'a method did not end when it was aborted', error)
+    return { error: toFrame(error) }
   }
 
   async #measureLater(
@@ -237,7 +251,7 @@ export class Execution {
   }
 
   /** A method has returned: ends its span, and publishes its run. */
-  #measure({ frame, alarm, deadline }: Job, since: number, span?: RunSpan, error?: Failure): void {
+  #measure({ frame, alarm, arrivedAt }: Job, since: number, span?: RunSpan, error?: Failure): void {
     span?.end(error && errorType(error))
     this.#measured ??= measuredOf(this.#init)
     const { peer, type, name, entry, clock } = this.#measured
@@ -247,7 +261,7 @@ export class Execution {
       name,
       method: frame.method,
       by: alarm === undefined ? 'call' : 'alarm',
-      waitedMs: since - (deadline - frame.leftMs),
+      waitedMs: since - arrivedAt,
       durationMs: clock.now() - since,
     }
     publishRun(entry, run, error)

@@ -5,6 +5,7 @@ import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { actorOfCaller, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { MailboxFullError } from '../../api/errors.ts'
 import type { Clock } from '../../ports.ts'
+import { MAX_TIMEOUT_MS } from '../../timing.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
@@ -14,13 +15,19 @@ import { isSend } from './callers.ts'
 import { Mailbox } from './mailbox.ts'
 import type { EndTrial } from './trials.ts'
 
+/** A cancelled method has this long to clean up, or to finish with its effect. Then the actor goes on without it. */
+export const GRACE_MS = 5000
+
 export interface Job {
   readonly frame: CallFrame
   /** The callers' attempts that wait for its answer, by token. */
   readonly replies: Map<string, Reply>
   readonly cancellation: Cancellation
-  /** When its caller stops waiting. */
-  readonly deadline: number
+  readonly arrivedAt: number
+  /** When the last of its callers stops waiting. */
+  deadline: number
+  /** Set while its method waits for something; see {@link Jobs.whileWanted}. */
+  timer?: { cancel(): void } | undefined
   /** Set if it is the run of an alarm, not somebody's call. */
   readonly alarm: AlarmEntry | undefined
   /** When its method began; undefined if it has not begun. */
@@ -38,11 +45,17 @@ export const jobOf = (frame: CallFrame, reply: Reply, now: number, alarm?: Alarm
   frame,
   replies: new Map<string, Reply>().set(frame.token, reply),
   cancellation: new Cancellation(),
+  arrivedAt: now,
   deadline: now + frame.leftMs,
   alarm,
   runsSince: undefined,
   isRecorded: false,
 })
+
+function unwatch(job: Job): void {
+  job.timer?.cancel()
+  job.timer = undefined
+}
 
 const isSameId = (a: CallId, b: CallId): boolean => a.n === b.n && a.caller === b.caller && a.path === b.path
 const idText = (id: CallId): string => `${id.caller} ${id.n} ${id.path}`
@@ -92,8 +105,10 @@ export class Jobs {
   /** True if the same call is here already; then this attempt gets its answer, too (live-actor L3). */
   attach(frame: CallFrame, reply: Reply): boolean {
     const job = this.find(frame.id)
-    job?.replies.set(frame.token, reply)
-    return job !== undefined
+    if (job === undefined) return false
+    job.replies.set(frame.token, reply)
+    job.deadline = Math.max(job.deadline, this.#clock.now() + frame.leftMs)
+    return true
   }
 
   add(job: Job): void {
@@ -119,6 +134,28 @@ export class Jobs {
     if (job?.replies.delete(token) !== true || job.replies.size > 0) return // live-actor L5
     if (this.#queue.remove(id.caller, job)) this.#drop(job)
     else job.cancellation.cancel()
+  }
+
+  /**
+   * Settles like the run of the job's method, which is cancelled at its deadline (live-actor L5). Resolves with
+   * undefined if it is still running {@link GRACE_MS} after a cancellation. The host measures the time itself, because
+   * a caller that has died or is cut off cancels nothing.
+   */
+  whileWanted<T>(job: Job, run: Promise<T>): Promise<T | undefined> {
+    const { promise, resolve, reject } = Promise.withResolvers<T | undefined>()
+    const leftMs = (): number => Math.min(Math.max(0, job.deadline - this.#clock.now()), MAX_TIMEOUT_MS)
+    const look = (): void => {
+      if (leftMs() > 0) job.timer = this.#clock.setTimer(leftMs(), look)
+      else job.cancellation.cancel()
+    }
+    job.timer = this.#clock.setTimer(leftMs(), look)
+    job.cancellation.listen(() => {
+      if (job.timer === undefined) return
+      job.timer.cancel()
+      job.timer = this.#clock.setTimer(GRACE_MS, () => resolve(undefined))
+    })
+    run.finally(() => unwatch(job)).then(resolve, reject)
+    return promise
   }
 
   running(): readonly Job[] {
@@ -154,6 +191,7 @@ export class Jobs {
   answer(job: Job, answer: Answer): void {
     if (!this.#drop(job)) return
     this.touch()
+    unwatch(job)
     job.endTrial?.()
     for (const reply of job.replies.values()) reply(answer)
   }
@@ -195,7 +233,9 @@ export class Jobs {
    */
   abandon(answer: Answer, begun: Answer, isLost: boolean): void {
     this.#isOver = true
-    for (const { runsSince, replies, endTrial } of this.#jobs?.values() ?? []) {
+    for (const job of this.#jobs?.values() ?? []) {
+      const { runsSince, replies, endTrial } = job
+      unwatch(job)
       endTrial?.(runsSince !== undefined && isLost)
       for (const reply of replies.values()) reply(runsSince === undefined ? answer : begun)
     }

@@ -13,8 +13,9 @@
 //  L4 An error, or a result without a change, is remembered until the caller has it. So a copy of the call cannot run
 //     after its caller had an answer. Only a passivated actor has these answers in a record. At a new home the call may
 //     run again, on a state that it did not change.
-//  L5 A call is cancelled when nobody waits for it any more. If it has not started, it never starts. If it runs, it gets
-//     a signal and runs to its end, with its effect if it returns.
+//  L5 A call is cancelled when nobody waits for it any more: its callers have cancelled it, or their time is over. If it
+//     has not started, it never starts. If it runs, it gets a signal, and has its effect if it returns within a grace
+//     period. Otherwise it is dropped, so it cannot block its actor.
 //  L6 Under a relaxed policy a call may be answered before its record is written, as long as only its caller knows of it
 //     (checkpoints.ts). Whatever leaves to others waits as usual, and everything before it is written first.
 //  L7 Whatever fails while a call runs or is answered ends that call only, and the next one runs. The call ends with the

@@ -13,12 +13,13 @@ import { Mailbox } from './mailbox.ts'
 export interface WaitingCall {
   readonly frame: CallFrame
   readonly reply: Reply
-  /** When its caller stops waiting. */
-  readonly deadline: number
+  readonly arrivedAt: number
 }
 
 export class WaitingCalls {
   readonly #waiting = new Mailbox<WaitingCall>()
+  /** A send can wait for days, and is sent again every few seconds. Its copies must not fill the mailbox. */
+  #byToken: Map<string, WaitingCall> | undefined
   readonly #actor: ActorKey
   readonly #limit: number
   #problem = ''
@@ -60,16 +61,31 @@ export class WaitingCalls {
 
   /** False if there was no room. Then the call has been answered. */
   add(call: WaitingCall): boolean {
-    const { caller } = call.frame.id
-    if (this.#waiting.size >= this.#limit) {
-      const giving = this.#waiting.giveWay(caller)
-      this.#refuse(giving ?? call)
-      if (giving === undefined) return false
-    }
-    this.#waiting.push(caller, call)
-    this.#arrived()
+    if (!this.has(call.frame.token) && !this.#push(call)) return false
     if (this.#problem !== '') call.reply({ kind: 'waiting', why: this.#problem })
     return true
+  }
+
+  #push(call: WaitingCall): boolean {
+    const { id, token } = call.frame
+    this.#byToken ??= new Map()
+    if (this.#waiting.size >= this.#limit) {
+      const giving = this.#waiting.giveWay(id.caller)
+      this.#refuse(giving ?? call)
+      if (giving === undefined) return false
+      this.#byToken.delete(giving.frame.token)
+    }
+    this.#waiting.push(id.caller, call)
+    this.#byToken.set(token, call)
+    this.#arrived()
+    return true
+  }
+
+  #remove(token: string): WaitingCall | undefined {
+    const call = this.#byToken?.get(token)
+    this.#byToken?.delete(token)
+    if (call !== undefined) this.#waiting.remove(call.frame.id.caller, call)
+    return call
   }
 
   /** Finds a system call (system-calls.ts). */
@@ -78,28 +94,24 @@ export class WaitingCalls {
     return undefined
   }
 
-  cancel({ id, token }: CancelFrame): void {
-    for (const call of [...this.#waiting])
-      if (call.frame.token === token) this.#waiting.remove(id.caller, call)
+  cancel({ token }: CancelFrame): void {
+    this.#remove(token)
   }
 
   /** False if the call does not wait here. */
-  refuse({ id, token }: Pick<CancelFrame, 'id' | 'token'>, answer: Answer): boolean {
-    for (const call of [...this.#waiting])
-      if (call.frame.token === token && this.#waiting.remove(id.caller, call)) {
-        call.reply(answer)
-        return true
-      }
-    return false
+  refuse({ token }: Pick<CancelFrame, 'token'>, answer: Answer): boolean {
+    const call = this.#remove(token)
+    call?.reply(answer)
+    return call !== undefined
   }
 
   has(token: string): boolean {
-    for (const { frame } of this.#waiting) if (frame.token === token) return true
-    return false
+    return this.#byToken?.has(token) === true
   }
 
   takeAll(): readonly WaitingCall[] {
     this.#arrived()
+    this.#byToken = undefined
     return this.#waiting.takeAll()
   }
 

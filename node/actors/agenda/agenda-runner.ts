@@ -4,12 +4,12 @@ import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { AgendaChange, AlarmEntry } from '../../../checkpoint/records/agenda.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { NO_LIMIT_MS } from '../../timing.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { AgendaDraft, type AgendaDraftInit } from './agenda-draft.ts'
 import { Alarms, afterRun } from './alarms.ts'
-import { EXECUTION_MS } from './limits.ts'
 import { OpenNumbers } from './open-numbers.ts'
 import { Outbox } from './outbox.ts'
 import type { AgendaServices } from './services.ts'
@@ -198,7 +198,7 @@ export class AgendaRunner {
       epoch,
       method,
       args,
-      leftMs: EXECUTION_MS,
+      leftMs: NO_LIMIT_MS,
       ...(trace && { trace }),
     }
   }

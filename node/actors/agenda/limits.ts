@@ -19,11 +19,6 @@ export const MAX_ID_LENGTH = 256
 export const SETTLE_MS = 200
 /** To how many targets one actor's sends are on their way at a time. */
 export const MAX_TARGETS_AT_ONCE = 64
-/**
- * How long a method may make further calls if a send or an alarm called it; nested calls end by then. After that, the
- * sender asks again under the same number.
- */
-export const EXECUTION_MS = 5 * 60_000
 /** The pause between two attempts to deliver a send to an unreachable target. */
 export const DELIVERY_PAUSE_FIRST_MS = 100
 export const DELIVERY_PAUSE_MOST_MS = 10_000

@@ -14,14 +14,8 @@
 import type { AgendaChange, SendEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallFloors } from '../../../checkpoint/records/call-table.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
-import { Backoff, Debounce, sleep } from '../../timing.ts'
-import {
-  DELIVERY_PAUSE_FIRST_MS,
-  DELIVERY_PAUSE_MOST_MS,
-  EXECUTION_MS,
-  MAX_TARGETS_AT_ONCE,
-  SETTLE_MS,
-} from './limits.ts'
+import { Backoff, Debounce, NO_LIMIT_MS, sleep } from '../../timing.ts'
+import { DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS, MAX_TARGETS_AT_ONCE, SETTLE_MS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import type { AgendaServices } from './services.ts'
 
@@ -128,7 +122,7 @@ export class Outbox {
       args,
       chain: [],
       identity: { id: { caller, n, path: '' }, floors }, // S2
-      timeoutMs: EXECUTION_MS,
+      timeoutMs: NO_LIMIT_MS,
       retries: -1,
       signal: undefined,
       lost: n <= deliveredUpTo ? 1 : 0,

@@ -27,7 +27,7 @@ export function timedOut(
   const more = isForAnother
     ? 'it was made by another call, whose time was over. Give that one more time'
     : `a method may hang, or peers with copies of the actor may be lost. \`mesh explain ${key}\` or node.explainActor says which. If the call only needs more time, use ref.with({ timeoutMs })`
-  const message = `${key}.${method} did not answer within ${Math.round(timeoutMs)} ms. It may still wait or run: ${more}`
+  const message = `${key}.${method} did not answer within ${Math.round(timeoutMs)} ms. It is aborted, but may have taken effect: ${more}`
   return new CallTimeoutError(message, { executed })
 }
 
@@ -44,6 +44,13 @@ export function cancelled(
   const message = `${key}.${method} was cancelled ${what}`
   return new CallCancelledError(message, { executed, cause: signal?.reason })
 }
+
+/** Only other attempts of the same call can get this error, because its caller has given up. */
+export const dropped = (actor: ActorKey, method: string, graceMs: number): CallCancelledError =>
+  new CallCancelledError(
+    `${actor}.${method} still ran ${graceMs} ms after its caller had given up, so its changes are discarded. Pass this.context.signal to whatever it waits for. If it only needs more time, use ref.with({ timeoutMs }) or ref.send`,
+    { executed: 'unknown' },
+  )
 
 export function unavailable(
   { key }: Target,

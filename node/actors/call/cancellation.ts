@@ -30,7 +30,7 @@ export async function unlessAborted<T>(
 export class Cancellation {
   #controller: AbortController | undefined
   #cancelled = false
-  #heard: (() => void) | undefined
+  #listeners: (() => void)[] | undefined
 
   get signal(): AbortSignal {
     this.#controller ??= new AbortController()
@@ -39,20 +39,21 @@ export class Cancellation {
   }
 
   cancel(): void {
+    if (this.#cancelled) return
     this.#cancelled = true
     outside(() => this.#controller?.abort(reason()))
-    this.#heard?.()
+    for (const heard of this.#listeners ?? []) heard()
   }
 
-  /** Calls `heard` at a cancellation. Used to inform the thread in which the call runs. */
+  /** Calls `heard` once at the cancellation, or at once if that has happened. */
   listen(heard: () => void): void {
-    this.#heard = heard
     if (this.#cancelled) heard()
+    else this.#listeners = [...(this.#listeners ?? []), heard]
   }
 }
 
 const reason = (): CallCancelledError =>
-  new CallCancelledError('the caller cancelled this call. End the method', {
+  new CallCancelledError('the caller cancelled this call, or its time is over. End the method', {
     executed: 'unknown',
   })
 

@@ -10,7 +10,7 @@ import { BadInputError, TooLargeError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../runtime-limits.ts'
-import { MAX_TIMEOUT_MS, Sweep } from '../../timing.ts'
+import { MAX_TIMEOUT_MS, NO_LIMIT_MS, Sweep } from '../../timing.ts'
 import { tracing } from '../../tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
@@ -226,7 +226,7 @@ export class Client {
 
   /**
    * Makes a one-way call. Inside a method, it becomes part of the actor's agenda, and this resolves when it is there.
-   * Elsewhere it is sent at once, and nobody waits for its answer.
+   * Elsewhere it is sent at once, and nobody waits for its answer. So neither has a time limit.
    */
   async send(target: Target, method: string, args: Arguments, options: CallOptions = {}): Promise<void> {
     const scope = currentScope()
@@ -236,7 +236,10 @@ export class Client {
       return scope.changing('send').send(target, method, this.#encode(target, method, args))
     }
     const { type, name } = target
-    const prepared = this.#prepare(undefined, 'call', target, method, args, options)
+    const prepared = this.#prepare(undefined, 'call', target, method, args, {
+      ...options,
+      timeoutMs: NO_LIMIT_MS,
+    })
     const call = { ...prepared, trace: tracing.tracer?.later() }
     this.#start(undefined, call, nothing, (error) =>
       this.#services.sendFailed({ from: undefined, type, name, method, error: about(target.key, error) }),

@@ -422,6 +422,9 @@ export class OutgoingCall implements Waiting, Listener {
 
   async #take(answer: Answer): Promise<void> {
     if (answer.kind === 'error') {
+      // The host aborts the method when the time is over, and what that throws can be faster than the timer here.
+      if (this.#services.clock.now() >= this.#deadline)
+        throw this.#outage.timedOut(this.#init, this.#executed)
       this.#isFinal = true
       this.#hasThrown = answer.isRefusal !== true
       throw fromFrame(answer.error, this.#services.makeRef)

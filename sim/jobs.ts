@@ -1,0 +1,69 @@
+// An actor whose methods take simulated time, for tests of time limits and of planned stops.
+
+import type { PeerId } from '../mesh/ids.ts'
+import { Actor, type ActorOptionsInput } from '../node/index.ts'
+import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
+import { meshOf } from './actor-stage.ts'
+
+/** `begun`: the names of the jobs whose method has begun, each time. `aborted`: of those that got a signal. */
+export async function meshWithJobs(peers: number, own: ActorOptionsInput = {}, more: ActorMeshOptions = {}) {
+  const begun: string[] = []
+  const aborted: string[] = []
+  const pause = (ms: number): Promise<void> =>
+    new Promise((resolve) => void at.mesh.clock.set(ms, () => resolve()))
+
+  class Jobs extends Actor<{ done: string[] }> {
+    static readonly actorName = 'Ledger'
+    static readonly options: ActorOptionsInput = { readOnly: ['done', 'slowly'], ...own }
+    override state = { done: [] as string[] }
+
+    /** Does not heed its signal. */
+    async work(job: string, ms = 0): Promise<string> {
+      begun.push(job)
+      this.context.signal.addEventListener('abort', () => aborted.push(job))
+      this.state.done.push(job)
+      await pause(ms)
+      return job
+    }
+    async untilAborted(): Promise<never> {
+      const { signal } = this.context
+      return new Promise((_, reject) => signal.addEventListener('abort', () => reject(signal.reason)))
+    }
+    /** Calls another actor at the end of a long time. */
+    async workThenCall(job: string, ms: number, other: string): Promise<void> {
+      await this.work(job, ms)
+      await this.context.actor(Jobs, other).work(job)
+    }
+    async post(to: string, job: string, ms: number, other: string): Promise<void> {
+      await this.context.actor(Jobs, to).send.workThenCall(job, ms, other)
+    }
+    arm(job: string, ms: number, other: string): void {
+      this.schedule.after(100, this.workThenCall, job, ms, other)
+    }
+    async slowly(ms: number): Promise<number> {
+      begun.push('read')
+      await pause(ms)
+      return ms
+    }
+    async *count(to: number): AsyncGenerator<number> {
+      for (let n = 1; n <= to; n++) {
+        await pause(1000)
+        yield n
+      }
+    }
+    done(): readonly string[] {
+      return this.state.done
+    }
+  }
+
+  const at: ActorMesh = await meshOf(peers, { types: [Jobs], ...more })
+  const ref = (from: PeerId, name: string) => at.runtimes.get(from)!.ref(Jobs, name)
+  const done = (from: PeerId, name: string) => at.call<string[]>(from, name, 'done')
+  /** Creates the actor with that home. */
+  const place = async (name: string, home: PeerId): Promise<void> => {
+    await done(home, name)
+    if (at.home(name) !== home) await at.move(name, home)
+    await done(home, name)
+  }
+  return { at, ref, done, place, begun, aborted }
+}
