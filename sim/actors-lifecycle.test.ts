@@ -511,7 +511,7 @@ test('apply A1: delete while the host is cut off: the name is not free before th
 })
 
 test.each([3, 5, 6])(
-  'apply A7, outgoing-call C3: a caller that has not heard of a deletion calls neither what was deleted nor what came after it, seed %i',
+  'apply A7, outgoing-call C3: a caller that has not heard of a deletion reaches the new actor, and never the deleted one, seed %i',
   async (seed) => {
     const at = await meshOf(5, { seed })
     const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
@@ -529,11 +529,74 @@ test.each([3, 5, 6])(
     await at.mesh.clock.run(2000)
     expect(at.entry('a', three)!.incarnation).toBe(1)
     at.mesh.network.fate = undefined
-    expect(await at.mesh.await(Promise.all([early, late, read]))).toEqual(Array(3).fill('ACTOR_DIED'))
-    expect(await at.tokens(two, 'a')).toEqual(['new'])
-    expect(await at.tokens(three, 'a')).toEqual(['new'])
+    expect(await at.mesh.await(Promise.all([early, late, read]))).not.toContain('ACTOR_DIED')
+    expect((await at.tokens(two, 'a')).toSorted()).toEqual(['early', 'late', 'new'])
   },
 )
+
+class Listing extends Ledger {
+  static readonly actorName = 'Ledger'
+  async *each(): AsyncGenerator<string> {
+    yield* this.state.tokens
+  }
+}
+
+/** Ledger `a` was deleted, and the registry of `behind` still has it at `host`. */
+async function deletedUnheard(): Promise<{ at: ActorMesh; host: PeerId; behind: PeerId }> {
+  const at = await meshOf(5, { types: [Listing, SyncedLedger] })
+  const [zero, host, , behind] = at.ids as [PeerId, PeerId, PeerId, PeerId]
+  await at.place('a', host, 'old')
+  await at.place('b', host, 'other')
+  await at.mesh.until('it is known', () => at.entry('b', behind)?.home === at.boot(host))
+  at.mesh.network.fate = (_from, to, { kind }) => (to === behind && kind === 'records' ? 'lost' : 0)
+  await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a'))
+  return { at, host, behind }
+}
+
+test('outgoing-call C9: a call after a deletion creates the actor, also if later calls overtake it and the registry comes first', async () => {
+  const { at, behind } = await deletedUnheard()
+  at.onFrame = ({ frame }) => !(frame.t === 'call' && frame.actor === at.key('a'))
+  const call = at.send(behind, 'a', 'add', ['new'])
+  await at.call(behind, 'b', 'add', 'later')
+  at.mesh.network.fate = undefined
+  await at.mesh.until('it has heard', () => at.entry('a', behind) === undefined)
+  at.onFrame = () => true
+  await at.mesh.await(call)
+  expect(await at.tokens(behind, 'a')).toEqual(['new'])
+})
+
+test('outgoing-call C9: a generator that is called after a deletion reads the new actor', async () => {
+  const { at, behind } = await deletedUnheard()
+  const first = at.runtimes.get(behind)!.iterate('Ledger', 'a', 'each', [])[Symbol.asyncIterator]().next()
+  await at.mesh.clock.run(500)
+  at.mesh.network.fate = undefined
+  expect(await at.mesh.await(first)).toMatchObject({ done: true })
+})
+
+test('outgoing-call C8: a call after a deletion creates the actor if the former host is gone', async () => {
+  const { at, host, behind } = await deletedUnheard()
+  at.mesh.kill(host)
+  await at.mesh.clock.run(200)
+  const call = at.send(behind, 'a', 'add', ['new'])
+  await at.mesh.clock.run(200)
+  at.mesh.network.fate = undefined
+  await at.mesh.await(call)
+  expect(await at.tokens(behind, 'a')).toEqual(['new'])
+})
+
+test('outgoing-call C9: a call that the deleted actor has run is not run by a new one, although its answer was lost', async () => {
+  const at = await meshOf(5)
+  const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
+  await at.place('a', one, 'old')
+  await at.mesh.until('it is known', () => at.entry('a', three)?.home === at.boot(one))
+  at.onFrame = ({ frame }) => !(frame.t === 'answer' && frame.answer.kind === 'result')
+  const call = code(at.send(three, 'a', 'add', ['once']))
+  await at.mesh.clock.run(500)
+  await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a'))
+  at.onFrame = () => true
+  expect(await at.mesh.await(call)).toBe('ACTOR_DIED')
+  expect(at.entry('a')).toBeUndefined()
+})
 
 test('a call that waits for an actor while that is deleted gets an error, and creates nothing', async () => {
   const at = await meshOf(5)

@@ -38,9 +38,10 @@ test('an actor that ends itself, or is ended by one that it called, returns firs
     const own = runtime.ref(Order, `${how} own`)
     await mesh.clock.until(own.add())
     expect(await mesh.clock.until(own.finish(how))).toBe(2)
-    await expect(mesh.clock.until(own.add())).rejects.toBeInstanceOf(ActorDiedError)
+    const next = mesh.clock.until(own.add())
+    if (how === 'stop') await expect(next).rejects.toBeInstanceOf(ActorDiedError)
+    else expect(await next).toBe(1)
     const other = runtime.ref(Order, `${how} other`)
     expect(await mesh.clock.until(other.letOtherFinish(how))).toBe(`${how} other ended`)
   }
-  expect(await mesh.clock.until(runtime.ref(Order, 'delete own').add())).toBe(1)
 })

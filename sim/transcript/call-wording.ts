@@ -49,6 +49,8 @@ function answer(given: Answer): string {
       return `end after ${given.count} items${given.error === undefined ? '' : `: ${given.error.message}`}`
     case 'moved':
       return `not here, epoch ${given.epoch}`
+    case 'missed':
+      return 'it had ended before'
     case 'retry':
     case 'lost':
     case 'waiting':

@@ -18,6 +18,8 @@ export type Located =
 
 export const NOT_HEARD = 'it was just created, and this peer does not know it yet'
 
+export const HAS_ENDED = 'it was stopped or deleted, and this peer waits for news of that'
+
 export function notConnected(mesh: MeshHandle, home: BootId): string {
   const why = `its host ${knownNames(mesh)(peerOfBoot(home))} is not connected`
   if (missingRegistryKeepers(mesh).length === 0) return why

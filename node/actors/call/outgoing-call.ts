@@ -17,10 +17,12 @@
 //     actor whose earlier calls wait there.
 //  C8 An attempt does not count if its only frame never left this peer. The call then uses up no retry, and is no
 //     suspect for the loss of that host.
+//  C9 Nor does an attempt count that reached its host after the actor had ended: this peer's registry was behind. So a
+//     call that begins after a deletion reaches a new actor. Only the host knows that, so the call waits for its word.
 
 import { type ActorKey, type BootId, type CallerId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { nextLife } from '../../../mesh/registry/life-numbers.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { ActorEntry, LifeNumbers } from '../../../mesh/registry/types.ts'
 import type { Durability } from '../../api/call-options.ts'
 import { callEnded } from '../../api/channels.ts'
 import { CallExpiredError, type Executed, MeshUnavailableError } from '../../api/errors.ts'
@@ -35,7 +37,7 @@ import { cancelled, recreated, retriesUsedUp } from './call-errors.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
-import { confirmOver, locate, NOT_HEARD, notConnected } from './locate.ts'
+import { confirmOver, HAS_ENDED, type Located, locate, NOT_HEARD, notConnected } from './locate.ts'
 import { Outage, type Outgoing, PAUSE_MOST_MS } from './outage.ts'
 import type { Waiting } from './waits.ts'
 
@@ -44,6 +46,8 @@ import type { Waiting } from './waits.ts'
  * answer may have been lost with a stream, or on a stream that only looks open.
  */
 const RESEND_MS = 3000
+/** While a call waits for the word of a former host (C9), it asks this often. */
+const ASK_MS = 500
 /** Large arguments get as much time as the slowest link needs for them, because each copy makes its queue longer. */
 const SLOWEST_BYTES_PER_MS = 1024
 
@@ -90,6 +94,8 @@ interface Sent {
   delivered: boolean
   /** Its frames that may have left this peer. */
   frames: number
+  /** Until when the call waits for the word of the host, after the end of the actor (C9). */
+  askUntil?: number
 }
 
 /** A place in the queue of calls that are sent again. */
@@ -251,9 +257,13 @@ export class OutgoingCall implements Waiting, Listener {
 
   /** Nobody will ask for the call under its present ID any more. */
   #forget(): void {
+    this.#stopListening()
+    this.#identity?.settle?.()
+  }
+
+  #stopListening(): void {
     const { exchange } = this.#services
     for (let sent = this.#sent; sent !== undefined; sent = sent.before) exchange.forget(sent.token)
-    this.#identity?.settle?.()
   }
 
   async #step(): Promise<void> {
@@ -266,6 +276,10 @@ export class OutgoingCall implements Waiting, Listener {
     if (this.#services.clock.now() >= this.#deadline) throw this.#outage.timedOut(this.#init, this.#executed)
     if (this.#expired === this.#services.mesh.boot) return this.#awaitBoot()
     const located = locate(this.#services.mesh, this.#init.target.key)
+    if (this.#sent !== undefined && isReplaced(this.#sent, located)) {
+      if (this.#attempts === 0) return this.#withdraw() // C8
+      if (await this.#askFormerHost(this.#sent)) return
+    }
     if (located.kind === 'missing') return this.#create()
     if (located.kind === 'over') return this.#believe(located.entry)
     const { entry } = located
@@ -274,6 +288,26 @@ export class OutgoingCall implements Waiting, Listener {
     this.#seen = entry
     if (located.kind === 'nowhere') return this.#unavailable(located.why, PAUSE_MOST_MS)
     await this.#deliver(located.entry, located.home)
+  }
+
+  /** C9. False if the host cannot clear the call, or has not done so in time. */
+  async #askFormerHost(sent: Sent): Promise<boolean> {
+    const now = this.#services.clock.now()
+    sent.askUntil ??= Math.min(this.#deadline, now + RESEND_MS)
+    if (this.#attempts > 1 || now >= sent.askUntil) return false
+    this.#send(sent, sent.boot, false)
+    if (this.#answer === undefined) await this.#wait(Math.min(ASK_MS, sent.askUntil - now))
+    if (this.#answer !== undefined) sent.askUntil = now
+    return true
+  }
+
+  /** No actor has had the call, so it continues as if it had never been sent. */
+  #withdraw(): void {
+    this.#stopListening()
+    this.#sent = undefined
+    this.#firstHost = undefined
+    this.#hadOthers = false
+    this.#attempts = 0
   }
 
   async #deliver(entry: ActorEntry, home: BootId): Promise<void> {
@@ -332,7 +366,7 @@ export class OutgoingCall implements Waiting, Listener {
     return this.#init.args.length / SLOWEST_BYTES_PER_MS
   }
 
-  #send(entry: ActorEntry, home: BootId, isNew: boolean): boolean {
+  #send(entry: LifeNumbers, home: BootId, isNew: boolean): boolean {
     const { exchange, clock, numbers } = this.#services
     const { target, method, args, chain, system, durability, receipt, trace } = this.#init
     this.#identity ??= this.#init.identity ?? numbers.take(target.key)
@@ -431,9 +465,12 @@ export class OutgoingCall implements Waiting, Listener {
     }
     if (answer.kind === 'expired') return this.#expire(answer.why, answer.executed)
     if (answer.kind === 'lost') this.#tryAgain(answer.why)
+    // A later boot of the host's peer does not know what the host has run.
+    if (answer.kind === 'missed' && answer.boot === this.#sent?.boot && this.#attempts <= 1) this.#withdraw() // C9
     // This attempt was not executed. The next look at the registry sends the call to the present home.
     if (this.#sent !== undefined) this.#sent.at = Number.NEGATIVE_INFINITY
     if (answer.kind === 'moved') this.#outage.note('it is moving to another host')
+    else if (answer.kind === 'missed') this.#outage.note(HAS_ENDED)
     else if (answer.kind === 'retry' || answer.kind === 'lost') this.#outage.note(answer.why)
     await this.#wait(this.#outage.pause.next())
   }
@@ -451,10 +488,8 @@ export class OutgoingCall implements Waiting, Listener {
     }
     this.#expired = this.#identity?.id.caller
     this.#forget()
-    this.#sent = undefined
+    this.#withdraw()
     this.#identity = undefined
-    this.#firstHost = undefined
-    this.#attempts = 0
     this.#outage.pause.reset()
   }
 
@@ -524,6 +559,10 @@ export class OutgoingCall implements Waiting, Listener {
     return recreated(this.#init.target)
   }
 }
+
+/** The actor of that attempt was deleted, or another one has its name. */
+const isReplaced = ({ incarnation }: Sent, located: Located): boolean =>
+  located.kind === 'missing' || (located.entry?.incarnation ?? 0) > incarnation
 
 /** The incarnation that a number stands for. See {@link OutgoingCallInit.incarnation}. */
 const meantLife = (incarnation: number | undefined): number | undefined =>

@@ -3,7 +3,7 @@
 //  I1 The caller gets the items in order, each once, and all of them before the end or the error that follows them.
 //  I2 From its first item on, a stream belongs to one life of the actor. If that ends, the stream fails with the number
 //     of items that the caller got. Before the first item, it starts again at the actor's next home. If the actor was
-//     deleted since the start, the stream does not create it again.
+//     deleted since the start, the stream does not create it again. Its host tells which came first (outgoing-call C9).
 //  I3 The host learns how many items were taken, so that the generator continues; that the caller is still there; and
 //     the end.
 
@@ -23,9 +23,12 @@ import { cancelled, deleted, lostInStream } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { unlessAborted } from './cancellation.ts'
 import type { Listener } from './exchange.ts'
-import { confirmOver, locate, NOT_HEARD, notConnected } from './locate.ts'
+import { confirmOver, HAS_ENDED, locate, NOT_HEARD, notConnected } from './locate.ts'
 import { Outage, type Outgoing } from './outage.ts'
 import type { Waiting } from './waits.ts'
+
+/** A host that is connected answers long before. */
+const FORMER_HOST_MS = 3000
 
 export interface OutgoingStreamInit extends Outgoing {
   readonly args: Uint8Array
@@ -61,8 +64,8 @@ export class OutgoingStream implements Waiting, Listener {
   #askedAt = -1
   #waitingSince: number
   #timer: { cancel(): void } | undefined
-  /** The stream was sent to an actor that exists. */
-  #wasOpened = false
+  /** How often the stream was sent to an actor that may have had it. */
+  #openings = 0
   /** The host refused the stream, so it waits for a moment or goes to another host. */
   #refused = false
 
@@ -156,7 +159,8 @@ export class OutgoingStream implements Waiting, Listener {
     if (left <= 0) throw this.#outage.timedOut(this.#init, 'unknown')
     const located = locate(mesh, target.key)
     if (located.kind === 'missing') {
-      if (this.#wasOpened) throw this.#deleted()
+      if (this.#opened?.delivered === true && this.#received === 0) await this.#hearFormerHost(left)
+      if (this.#openings > 0) throw this.#deleted()
       const why = await this.#services.creation.create(target)
       if (why !== '' || !mesh.registry?.actors.has(target.key))
         await this.#unavailable(why || NOT_HEARD, left)
@@ -180,6 +184,13 @@ export class OutgoingStream implements Waiting, Listener {
     }
   }
 
+  /** Waits for the answer to the stream, which may be that it came after the deletion (I2). */
+  async #hearFormerHost(left: number): Promise<void> {
+    const { clock } = this.#services
+    const until = clock.now() + Math.min(left, FORMER_HOST_MS)
+    while (!this.#hasNews() && clock.now() < until) await this.#signal.wait(until - clock.now())
+  }
+
   /** Whether something has arrived. This peer itself can answer before anybody waits for the signal. */
   #hasNews(): boolean {
     return (
@@ -197,10 +208,10 @@ export class OutgoingStream implements Waiting, Listener {
     exchange.listen(token, this)
     const id = this.#opened?.id ?? { caller: mesh.boot, n: 0, path: token }
     this.#opened = { token, id, boot: home, epoch, incarnation, delivered: true }
-    this.#wasOpened = true
     const floors = { own: 0, all: 0 }
     const about = { actor: target.key, incarnation, epoch, method, args }
     const opened = this.#opened
+    this.#openings++
     opened.delivered = exchange.send(home, {
       t: 'call',
       series: true,
@@ -211,6 +222,7 @@ export class OutgoingStream implements Waiting, Listener {
       leftMs: timeoutMs,
       ...about,
     })
+    if (!opened.delivered) this.#openings--
     this.#keepAlive()
     return opened.delivered
   }
@@ -224,7 +236,9 @@ export class OutgoingStream implements Waiting, Listener {
     } else if (answer.kind === 'error') this.#failure ??= fromFrame(answer.error, this.#services.makeRef)
     else if (answer.kind === 'waiting') this.#outage.note(answer.why)
     else if (answer.kind !== 'result') {
-      const why = answer.kind === 'moved' ? 'it is moving to another host' : answer.why
+      if (answer.kind === 'missed' && answer.boot === this.#opened.boot) this.#openings--
+      const why =
+        'why' in answer ? answer.why : answer.kind === 'moved' ? 'it is moving to another host' : HAS_ENDED
       this.#refused = true
       try {
         this.#lost(why)

@@ -4,6 +4,7 @@
 // R6).
 
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { nextLife } from '../../../mesh/registry/life-numbers.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError, UnknownTypeError } from '../../api/errors.ts'
@@ -284,6 +285,10 @@ export class Host {
   #decide(frame: CallFrame): Activation | Answer | 'hold' {
     const registry = this.#init.mesh.registry
     const entry = registry?.actors.get(frame.actor)
+    if (registry !== undefined && hasEnded(registry, frame)) {
+      if (this.#seen.cameAfterEnd(frame)) return { kind: 'missed', boot: this.#init.boot } // outgoing-call C9
+      if (entry === undefined) return { kind: 'retry', why: 'it was deleted' }
+    }
     if (registry === undefined || entry === undefined || isBehind(entry, frame)) return 'hold'
     if (entry.incarnation > frame.incarnation) return moved(entry)
     if (entry.status.kind === 'dead' || entry.status.kind === 'stopped') return died(entry)
@@ -318,7 +323,7 @@ export class Host {
   }
 
   #deliver(activation: Activation, frame: CallFrame, reply: Reply): void {
-    this.#seen.add(frame.id) // outgoing-call C5
+    this.#seen.add(frame) // outgoing-call C5
     activation.receive(frame, (answer) => {
       if (answer.kind === 'error' && answer.isRefusal === true) this.#seen.end(frame.token, answer)
       reply(answer)
@@ -381,6 +386,7 @@ export class Host {
   }
 
   #serve(entry: ActorEntry, registry: RegistryState): void {
+    if (entry.status.kind === 'stopping') this.#seen.noteEnd(entry.key, entry.incarnation)
     if (entry.status.kind === 'moving' || entry.status.kind === 'stopping') {
       if (entry.status.killed) this.#activationFor(entry).abandon()
       this.#releaser.add(entry)
@@ -423,6 +429,13 @@ const moved = ({ incarnation, epoch }: ActorEntry): Answer => ({ kind: 'moved', 
 type LifeNumbers = Pick<ActorEntry, 'epoch' | 'incarnation'>
 const isSameLife = (a: LifeNumbers, b: LifeNumbers): boolean =>
   a.epoch === b.epoch && a.incarnation === b.incarnation
+
+/** The incarnation that the call is for takes no more calls, anywhere and ever. */
+function hasEnded(registry: RegistryState, { actor, incarnation }: CallFrame): boolean {
+  const entry = registry.actors.get(actor)
+  if (entry?.incarnation !== incarnation) return nextLife(registry, actor).incarnation > incarnation
+  return entry.status.kind === 'stopping' || entry.status.kind === 'stopped' || entry.status.kind === 'dead'
+}
 
 const isBehind = (entry: ActorEntry, frame: CallFrame): boolean =>
   entry.incarnation < frame.incarnation ||

@@ -70,6 +70,8 @@ export type Answer =
   | { readonly kind: 'end'; readonly count: number; readonly error?: ErrorFrame | undefined }
   /** The actor has another home since this version or an earlier one. The call was not executed here, and will not be. */
   | ({ readonly kind: 'moved' } & ActorVersion)
+  /** This attempt came after the end of the incarnation, and that boot has never had it (outgoing-call C9). */
+  | { readonly kind: 'missed'; readonly boot: BootId }
   /** Not executed here. Ask again when the registry has changed, or after a moment. */
   | { readonly kind: 'retry'; readonly why: string }
   /** The thread that ran the call is gone, and its work does not count. The caller may retry. */
@@ -173,6 +175,7 @@ const answer = variants<Answer, 'kind'>('kind', {
   items: { first: count, items: list(bytes) },
   end: { count, error: optional(error) },
   moved: { incarnation: count, epoch: count },
+  missed: { boot: text<BootId>() },
   retry: { why: name },
   lost: { why: name },
   expired: { why: name, executed },

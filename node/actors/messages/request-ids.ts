@@ -18,3 +18,9 @@ export class RequestIds {
     return `${this.#prefix}.${this.#next++}`
   }
 }
+
+/** The process that made an ID, and the ID's place among all of that process. */
+export function originOf(id: string): { readonly maker: string; readonly place: number } {
+  const dot = id.lastIndexOf('.')
+  return { maker: id.slice(0, dot), place: Number(id.slice(dot + 1)) }
+}

@@ -161,6 +161,7 @@ const callFrames = [
     { kind: 'items', first: 0, items: [args] },
     { kind: 'end', count: 1, error: errors[1] },
     { kind: 'moved', incarnation: 1, epoch: 2 },
+    { kind: 'missed', boot: id.caller },
     { kind: 'expired', why: 'w', executed: 'no' },
     ...['retry', 'lost', 'waiting'].map((kind) => ({ kind, why: 'w' })),
   ].map((answer) => ({ t: 'answer', token, answer })),
