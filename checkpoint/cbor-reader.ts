@@ -265,7 +265,7 @@ const SIZED = Array.from({ length: 11 }, () => {
 const objectFor = (fields: number): Record<string, unknown> =>
   fields > LITERAL_FIELDS && fields < SIZED.length ? new SIZED[fields]!() : {}
 
-/** A key `__proto__` would replace the prototype of its object, so it gets the name that earlier releases gave it. */
+/** A key `__proto__` would replace the prototype of its object, so it gets the name that cbor-x gives it. */
 function keyOf(key: unknown): string {
   if (typeof key === 'object' && key !== null) refuse('a key is an object')
   return key === '__proto__' ? '__proto_' : String(key)

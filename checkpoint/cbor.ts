@@ -35,8 +35,6 @@ export const SET_TAG = 258
 /** A Map where other maps are objects. */
 export const MAP_TAG = 259
 export const REFERENCE_TAG = 43_121
-/** The special forms as builds between 0.1.0 and this release wrote them. */
-export const EARLIER_SPECIAL_TAG = 43_122
 
 /** The tag of an object that defines its keys: `[tag, keys, ...values]`. Later objects have that tag, and only values. */
 export const DEFINITION = 0xdfff

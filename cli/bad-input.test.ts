@@ -115,7 +115,7 @@ const CASES: readonly (readonly [
   ['a wrong label', [...fresh, '--labels', 'zone'], 2, 'zone'],
   ['a name in --allow', [...fresh, '--allow', 'office'], 2, 'allow has "office"'],
   ['a port in --deny', [...fresh, '--deny', '127.0.0.1:1'], 2, 'without a port'],
-  ['a wrong invite', [...fresh, '--invite', 'mesh1-abc'], 2, 'invite'],
+  ['a wrong invite', [...fresh, '--invite', 'mesh2-abc'], 2, 'invite'],
   ['a secret file that is not there', [...fresh, '--secret-file', 'none'], 2, '--secret-file'],
   ['a secret file with no secret in it', [...fresh, '--secret-file', 'short.secret'], 2, '32 bytes'],
   ['--join without a secret', [...fresh, '--join', '127.0.0.1:1'], 2, 'mesh invite'],

@@ -4,7 +4,6 @@ import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { PeerFigures } from '../node/api/figures.ts'
-import { openDataDirectory } from '../node/data-directory.ts'
 import { loadCommands } from './commands.ts'
 import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
 
@@ -182,7 +181,7 @@ test('create, stop, leave, invite and reports', async () => {
   )
   expect((await cli(['stop', 'Counter/visits'], { node })).out).toBe('Counter/visits is stopped\n')
   expect((await cli(['invite'], { node })).out).toBe(
-    `MESH_INVITE=mesh1-fake-invite mesh node --data-dir ${node.dataDir}-3\n`,
+    `MESH_INVITE=mesh2-fake-invite mesh node --data-dir ${node.dataDir}-3\n`,
   )
   expect((await cli(['invite'], { node, env: { npm_command: 'exec' } })).out).toMatch(/ npx mesh node/)
   const withActors = await fakeNode('/shop/actors.ts')
@@ -230,17 +229,6 @@ test('rescue and recover do nothing, and say so, until the loss is accepted', as
 test('the data directory comes from MESH_DATA_DIR when no flag says otherwise', async () => {
   const node = await fakeNode()
   expect((await cli(['invite'], { env: { MESH_DATA_DIR: node.dataDir } })).code).toBe(0)
-})
-
-test('downgrade leaves only what 0.1.0 knows in the store, and not while a node has it', async () => {
-  const dataDir = join(tempDir(), 'data')
-  const downgrade = () => cli(['downgrade', '--data-dir', dataDir])
-  expect(await downgrade()).toMatchObject({ code: 4, err: expect.stringContaining('is no data directory') })
-  const { store } = await openDataDirectory(dataDir)
-  expect(await downgrade()).toMatchObject({ code: 4, err: expect.stringContaining('is in use') })
-  await store.close()
-  expect(await downgrade()).toMatchObject({ code: 0 })
-  expect(readdirSync(join(dataDir, 'store')).sort()).toEqual(['facts', 'logs'])
 })
 
 test('restore without a backup changes nothing', async () => {

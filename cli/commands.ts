@@ -33,7 +33,6 @@ const COMMANDS: Readonly<Record<string, () => Promise<CommandSpec>>> = {
   leave: async () => (await import('./leave.ts')).leaveCommand,
   expel: async () => (await import('./expel.ts')).expelCommand,
   rotate: async () => (await import('./rotate.ts')).rotateCommand,
-  downgrade: async () => (await import('./downgrade.ts')).downgradeCommand,
   testnet: async () => (await import('./testnet.ts')).testnetCommand,
   chaos: async () => (await import('./chaos.ts')).chaosCommand,
   doctor: async () => (await import('./doctor.ts')).doctorCommand,

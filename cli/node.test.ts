@@ -108,11 +108,11 @@ test('messages of the node have their reason, and the place in the app', async (
 
 test('no invite is written to a log', async () => {
   const plain = await started()
-  expect(plain.run.out()).not.toContain('mesh1-fake-invite')
+  expect(plain.run.out()).not.toContain('mesh2-fake-invite')
   expect(plain.run.out()).toContain('mesh invite --data-dir')
   await plain.node.close()
   const json = await started(['--json'], { isTty: true })
-  expect(json.run.out()).not.toContain('mesh1-fake-invite')
+  expect(json.run.out()).not.toContain('mesh2-fake-invite')
   expect(JSON.parse(json.run.out().split('\n')[0] ?? '')).toMatchObject({
     msg: 'up',
     name: 'shop-1',
@@ -266,18 +266,18 @@ test('a secret of another user may be readable by its group, as Kubernetes and s
 
 test('an invite comes from the environment, a file or standard input; as an argument it causes a warning', async () => {
   const cwd = tempDir()
-  writeFileSync(join(cwd, 'bare'), 'mesh1-a\n', { mode: 0o600 })
-  writeFileSync(join(cwd, 'printed'), 'MESH_INVITE=mesh1-a mesh node\n', { mode: 0o600 })
+  writeFileSync(join(cwd, 'bare'), 'mesh2-a\n', { mode: 0o600 })
+  writeFileSync(join(cwd, 'printed'), 'MESH_INVITE=mesh2-a mesh node\n', { mode: 0o600 })
   const ways: readonly (readonly [readonly string[], CliSetup])[] = [
-    [[], { env: { MESH_INVITE: 'mesh1-a' } }],
-    [['--invite-file', 'bare'], { cwd, env: { MESH_INVITE: 'mesh1-b' } }],
+    [[], { env: { MESH_INVITE: 'mesh2-a' } }],
+    [['--invite-file', 'bare'], { cwd, env: { MESH_INVITE: 'mesh2-b' } }],
     [['--invite-file', 'printed'], { cwd }],
-    [['--invite-file', '-'], { input: 'mesh1-a' }],
-    [['--invite', 'mesh1-a'], {}],
+    [['--invite-file', '-'], { input: 'mesh2-a' }],
+    [['--invite', 'mesh2-a'], {}],
   ]
   for (const [argv, setup] of ways) {
     const { run, options } = await started(argv, setup)
-    expect(options.invite).toBe('mesh1-a')
+    expect(options.invite).toBe('mesh2-a')
     expect(run.out().includes('warning')).toBe(argv[0] === '--invite')
   }
 })
@@ -286,7 +286,7 @@ test('an empty invite founds no mesh, and a misplaced one is in no error', async
   const empty = { code: 2, err: expect.stringContaining('is empty') }
   expect(await cli(['node'], { env: { MESH_INVITE: '' } })).toMatchObject(empty)
   expect(await cli(['node', '--invite-file', '-'])).toMatchObject(empty)
-  const invite = `mesh1-${'hush'.repeat(40)}`
+  const invite = `mesh2-${'hush'.repeat(40)}`
   for (const argv of [[invite], ['--invite-file', invite], ['--join', invite], [`--invit=${invite}`]]) {
     const { code, err } = await cli(['node', ...argv], { isErrTty: true })
     expect([code, err]).toEqual([2, expect.not.stringContaining('hush')])

@@ -41,8 +41,6 @@ export class Admission {
   #admittedAs: string | undefined
   /** The description with which it was admitted. While it is the same object, nothing has changed. */
   #admittedFor: PeerDescription | undefined
-  /** The head that was asked last. One of release 0.1.0 drops the features, so each later head is asked again. */
-  #askedHead: BootId | undefined
   /** Another boot of this peer in the registry. Its disk may be the original of this one. */
   #rival: Rival | undefined
   #wasAdmitted = false
@@ -90,8 +88,7 @@ export class Admission {
     this.#wasAdmitted ||= isKnown
     if (this.#isDoubtful && known && !isKnown) this.#rival ??= { boot: known.boot, isNewer: false }
     if (this.#rival && !this.#isOver(this.#rival, known)) return
-    const isComplete = isKnown && (known.features !== undefined || follower.writer === this.#askedHead)
-    if (isComplete && described === this.#admittedFor) return
+    if (isKnown && described === this.#admittedFor) return
     const { name, store, addresses, labels, types, resources, canHost, canKeep } = described
     const entry = {
       peer: env.self,
@@ -109,8 +106,7 @@ export class Admission {
       canKeep,
     }
     const wanted = JSON.stringify(entry)
-    if (isComplete && this.#admittedAs === wanted) return
-    this.#askedHead = follower.writer
+    if (isKnown && this.#admittedAs === wanted) return
     this.#asking = true
     const { boot } = env
     // A copy that was made while its peer ran proves no boot, because it lacks later promises.

@@ -478,7 +478,7 @@ test.each([
 test.each([
   ['listen', { listen: ['nonsense'] }],
   ['join', { join: ['a b c'], secret: '0'.repeat(64) }],
-  ['invite', { invite: 'mesh1-nonsense' }],
+  ['invite', { invite: 'mesh2-nonsense' }],
   ['secret', { secret: 'short' }],
   ['data directory', { dataDir: '' }],
 ])('a bad %s: BAD_INPUT', async (_what, options) => {

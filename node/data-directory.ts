@@ -1,16 +1,15 @@
 // The files in a peer's data directory, and errors about the directory in words.
 
-import { existsSync } from 'node:fs'
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { isError } from '../checkpoint/realms.ts'
 import { count, list, record, text } from '../checkpoint/shapes.ts'
-import { removeAdditions } from '../checkpoint/store/directory.ts'
 import { codeOf, reasonOf, StoreError, type StoreErrorCode } from '../checkpoint/store/errors.ts'
+import { hasOlderFormat } from '../checkpoint/store/facts-journal.ts'
 import { replaceFile } from '../checkpoint/store/files.ts'
 import { openHypercoreStore } from '../checkpoint/store/hypercore-store.ts'
 import type { LogStore } from '../checkpoint/store/port.ts'
-import { FEATURES, titlesOf } from '../mesh/features.ts'
+import { FEATURES, quoted } from '../mesh/features.ts'
 import { type DataDirectoryCode, DataDirectoryError } from './api/errors.ts'
 import { realRandom } from './real-world.ts'
 
@@ -47,6 +46,7 @@ export async function openDataDirectory(path: string, moved = false): Promise<Da
       { cause },
     )
   }
+  await refuseOlder(path)
   let used = await readFeatures(path)
   let written = Promise.resolve()
   const store = await openStore(path, moved)
@@ -95,39 +95,20 @@ async function readFeatures(path: string): Promise<readonly string[]> {
       { cause },
     )
   }
-  const unknown = used.filter((feature) => !FEATURES.some((known) => known === feature))
+  const unknown = used.filter((feature) => !FEATURES.includes(feature))
   if (unknown.length === 0) return used
   throw new DataDirectoryError(
     'DATA_DIR_TOO_NEW',
-    `${path} was written by a newer release of actor-mesh, and needs ${titlesOf(unknown)}, which this release lacks. Nothing was changed. Start the peer with that release or a later one`,
+    `${path} was written by a newer release of actor-mesh, and needs ${quoted(unknown)}, which this release lacks. Nothing was changed. Start the peer with that release or a later one`,
   )
 }
 
-/**
- * Makes the directory of a stopped peer readable for release 0.1.0, which refuses a store with files that it does not
- * know. Throws {@link DataDirectoryError}.
- */
-export async function downgradeDataDirectory(path: string): Promise<void> {
-  if (!existsSync(join(path, 'store')))
-    throw new DataDirectoryError(
-      'DATA_DIR_UNREADABLE',
-      `${path} is no data directory. Name one with --data-dir`,
-    )
-  const used = await readFeatures(path)
-  if (used.length > 0)
-    throw new DataDirectoryError(
-      'DATA_DIR_TOO_NEW',
-      `the mesh of ${path} has used ${titlesOf(used)}, which release 0.1.0 lacks. Its peers have to stay with this release or a later one`,
-    )
-  // An orderly stop moves all blocks of the write-ahead file into the logs, also after a crash.
-  const store = await openStore(path, false)
-  await store.close()
-  if (store.facts.copied)
-    throw new DataDirectoryError(
-      'DATA_DIR_COPIED',
-      `${path} is a copy that its mesh has not admitted yet. Start the peer with this release once`,
-    )
-  await removeAdditions(join(path, 'store'))
+async function refuseOlder(path: string): Promise<void> {
+  if (!(await hasOlderFormat(join(path, 'store', 'facts')))) return
+  throw new DataDirectoryError(
+    'DATA_DIR_UNREADABLE',
+    `${path} was written by an older release of actor-mesh, whose files this one cannot read: start the peer with that release, or use a new data directory`,
+  )
 }
 
 const CODES: Partial<Record<StoreErrorCode, DataDirectoryCode>> = {

@@ -61,7 +61,7 @@ export function planJoining(
         `${directory.path} belongs to mesh ${known.slice(0, 8)}, but the invite is for mesh ${invite.meshId.slice(0, 8)}. Use another data directory to join that mesh`,
       )
     // With other members, an unknown secret may be one that the mesh got while this peer was away.
-    if (given && stored && !invite?.id && !credentials.has(given) && !credentials.hasOthers)
+    if (given && stored && !invite && !credentials.has(given) && !credentials.hasOthers)
       throw new WrongSecretError(
         `the given secret is not that of the mesh to which ${directory.path} belongs. Leave it out, or use another data directory`,
       )

@@ -94,7 +94,6 @@ export class Node extends BaseNode implements MeshNode {
   }
 
   async backup(file: string): Promise<BackupOutcome> {
-    this.#checkBackups()
     return this.#parts.runtime.backups.write(resolve(file))
   }
   async backupPeer(file: string): Promise<void> {
@@ -118,12 +117,7 @@ export class Node extends BaseNode implements MeshNode {
     await writeBackup(resolve(file), head, [])
   }
   async restoreActor(backup: string, type: string, name: string): Promise<void> {
-    this.#checkBackups()
     return this.#parts.runtime.backups.restoreActor(resolve(backup), type, name)
-  }
-  #checkBackups(): void {
-    const lacking = this.#parts.driver.whoLacks('backups')
-    if (lacking !== undefined) throw new MeshUnavailableError(lacking)
   }
   rescue({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RescueOutcome> {
     return rescueMesh(this.#parts.driver, acceptLoss)

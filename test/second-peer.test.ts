@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor, createNode } from '../node/index.ts'
-import { FEATURES, SecondPeer, values } from './second-peer.ts'
+import { SecondPeer, values } from './second-peer.ts'
 
 class Counter extends Actor<{ count: number }> {
   override state = { count: 0 }
@@ -39,9 +39,8 @@ test('a peer that was written from the documentation joins, reads the registry, 
     addresses: [],
     labels: {},
     types: [],
-    features: ['access'],
   }
-  const entry = { peer: id, boot, ...about, features: FEATURES, canHost: false, canKeep: false }
+  const entry = { peer: id, boot, ...about, canHost: false, canKeep: false }
   const command = { kind: 'admit', entry, previous: [] }
   peer.send({ kind: 'cmd', issued: { boot, n: 1, floor: 1, command } })
   expect(await peer.next('done')).toMatchObject({ n: 1, result: { ok: true } })

@@ -19,9 +19,6 @@ export const values = new Encoder({ useRecords: true, mapsAsObjects: false, tagU
 const LAST = 0x80
 const Lane = { handshake: 0, control: 1, membership: 2, protocol: 3, service: 4 }
 
-/** releases.md. An invite makes `access` a feature that every peer needs. */
-export const FEATURES = ['protocol-2', 'access']
-
 /** wire.md, "Connections" */
 function readInvite(invite: string): Invite {
   const bytes = Buffer.from(invite.replace(/^mesh2-\w{8}-/, ''), 'base64url')
@@ -116,12 +113,12 @@ export class SecondPeer {
     const key = createHmac('sha256', secret).update('actor-mesh/1 handshake').digest()
     const say = (message: Message): void => this.#frame(Lane.handshake, Buffer.from(JSON.stringify(message)))
     const nonce = randomBytes(32).toString('hex')
-    say({ kind: 'hello', version: 1, nonce, invite: id })
+    say({ kind: 'hello', version: 2, nonce, invite: id })
     const challenge = await this.next('challenge')
     const proof = (role: string): string => mac(key, role, this.id, other, nonce, String(challenge['nonce']))
     if (![challenge['proof'], challenge['more']].flat().includes(proof('listener')))
       throw new Error('it does not know the secret')
-    const self = { boot: this.boot, name: 'second', addresses: [], features: FEATURES }
+    const self = { boot: this.boot, name: 'second', addresses: [] }
     say({ kind: 'proof', proof: proof('dialler'), self })
     await this.next('welcome')
     if (this.id < other) say({ kind: 'open' })

@@ -1,5 +1,5 @@
 // What a start costs with the package as users get it: from its tarball. `--beside <checkout>` measures another built
-// checkout in turn with this one. So the programs here use only what the release 0.1.0 has, too.
+// checkout in turn with this one. So the programs here use only the package's exports.
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

@@ -1,13 +1,12 @@
-import { readFileSync } from 'node:fs'
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
-import { bootId, logKey, parseActorKey, peerId } from '../../mesh/ids.ts'
+import { logKey, parseActorKey } from '../../mesh/ids.ts'
 import { ActorLog } from './actor-log.ts'
 import { Agenda, type AgendaChange, numbersFrom } from './agenda.ts'
 import { CallTable } from './call-table.ts'
 import { decode, encode } from './codec.ts'
 import type { ActorLife } from './journal-index.ts'
-import { cut, encodeBlock, readHeader, UnreadableBlock } from './records.ts'
+import { cut, encodeBlock } from './records.ts'
 import { replay } from './replay.ts'
 
 const life: ActorLife = { actor: parseActorKey('T/x'), incarnation: 1, epoch: 3 }
@@ -79,38 +78,5 @@ describe('agenda', () => {
     agenda.apply(['failed', 'soon', 90])
     expect(agenda.first()?.id).toBe('late')
     expect(agenda.alarm('soon')).toMatchObject({ at: 90, failures: 1 })
-  })
-})
-
-describe('blocks of the release without agendas', () => {
-  const { life: shop, blocks } = JSON.parse(
-    readFileSync(new URL('./fixtures/blocks-0.1.0.json', import.meta.url), 'utf8'),
-  ) as { life: ActorLife; blocks: string[] }
-  const read = blocks.map((block) => new Uint8Array(Buffer.from(block, 'base64')))
-
-  test('are read: deltas, parts, a release, and an empty agenda', () => {
-    const before = replay(shop, read.slice(0, 2))!
-    expect(before.state).toEqual({
-      stock: new Map([['tea', 5]]),
-      sold: ['s1', 's2'],
-      since: new Date(1000),
-    })
-    const all = replay(shop, read)!
-    expect(all).toMatchObject({ kind: 'release', sequence: 7 })
-    expect(all.state).toMatchObject({ sold: ['s1', 's2', 's3', 's4', 's5'] })
-    const id = { caller: bootId(peerId('p'), '0a'), n: 3, path: 'ab.0' }
-    expect(all.calls.lookup(id)).toMatchObject({ kind: 'settled' })
-    expect(all.agenda.toData()).toBeUndefined()
-  })
-
-  test('are of another format than those of today, and of tomorrow', () => {
-    const log = makeLog()
-    void log.writeSnapshot().catch(() => {})
-    const block = encodeBlock(log.take(J).flatMap((record) => cut(record)))
-    expect(block[0]).toBe(3)
-    expect(readHeader(block)).toHaveLength(1)
-    const later = block.slice()
-    later[0] = 5
-    expect(() => readHeader(later)).toThrow(UnreadableBlock)
   })
 })

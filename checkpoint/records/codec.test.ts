@@ -47,7 +47,7 @@ describe('codec', () => {
     )
   })
 
-  test('plain data has the bytes that cbor-x gives it, which earlier releases have written', () => {
+  test('plain data has the bytes that cbor-x gives it', () => {
     const library = new Encoder({ useRecords: true, mapsAsObjects: false, tagUint8Array: true })
     const around = [0, 23, 24, 2 ** 8, 2 ** 16, 2 ** 31, 2 ** 32].flatMap((n) => [n - 1, n, n + 1])
     const lengths = around.filter((n) => n >= 0 && n < 2 ** 17)
@@ -216,14 +216,6 @@ test('a large value gets a large buffer, and later values do not', () => {
   const { files } = decode(large) as { readonly files: readonly { readonly data: Uint8Array }[] }
   expect(files[0]!.data).toEqual(data)
   expect(files[0]!.data.buffer.byteLength).toBe(data.length)
-})
-
-test('the special forms of earlier builds are still read', () => {
-  const written =
-    '86d9a87281622d30d9a8728264746578744461003dd8d9a872826577686f6c6572343030303030303030303030303030303030d9a872826577686f6c65732d343030303030303030303030303030303030d9a87286646c6973740300010203d9a87285667265636f7264d9a872826474657874423dd8016162d9a87281622d30'
-  const holes = Object.assign([], { 0: 1, 2: 3 })
-  const values = [-0, 'a\ud83d', 2n ** 70n, -(2n ** 70n), holes, { '\ud83d': 1, b: -0 }]
-  expect(decode(Buffer.from(written, 'hex'))).toStrictEqual(values)
 })
 
 test('a getter may remember its result in its object', () => {

@@ -2,10 +2,10 @@
 // Set, Date, BigInt, typed arrays, Buffer, undefined, and references to actors. A value that would change is refused
 // with its path before anything is written, so nothing is lost silently.
 
-import { EARLIER_SPECIAL_TAG, REFERENCE_TAG, SPECIAL_TAG } from '../cbor.ts'
+import { REFERENCE_TAG, SPECIAL_TAG } from '../cbor.ts'
 import { asBuffer, readValue, refuse } from '../cbor-reader.ts'
 import { checkUser } from './checked.ts'
-import { ofEarlierForm, ofSpecial } from './exact.ts'
+import { ofSpecial } from './exact.ts'
 import { type MakeRef, referentOf } from './reference.ts'
 import { write } from './writer.ts'
 
@@ -29,7 +29,6 @@ export const decodeUser = (bytes: Uint8Array, makeRef: MakeRef | undefined): unk
 
 function ofOwnTag(tag: number, content: readonly unknown[], makeRef?: MakeRef): unknown {
   if (tag === SPECIAL_TAG) return ofSpecial(content)
-  if (tag === EARLIER_SPECIAL_TAG) return ofEarlierForm(content)
   if (tag !== REFERENCE_TAG) refuse(`it has the tag ${tag}`)
   const referent = referentOf(content)
   if (makeRef !== undefined) return makeRef(referent)

@@ -13,8 +13,8 @@ type Note =
 export type Special = readonly [Note, plain: unknown]
 
 /**
- * The content of the special form's tag: a table of packed CBOR, whose value does not refer to the table. So release
- * 0.1.0 reads the nearest plain value, which is what it would have written itself.
+ * The content of the special form's tag: a table of packed CBOR, whose value does not refer to the table. So other
+ * readers of CBOR get the nearest plain value.
  */
 export const contentOfSpecial = ([note, plain]: Special): readonly unknown[] => [[note], [], [], plain]
 
@@ -29,7 +29,7 @@ export const holesIn = (list: readonly unknown[]): number => list.length - Objec
 
 /** Such a number is written as bytes with a tag. */
 export const isLong = (value: bigint): boolean => value >= LONGEST || value <= -LONGEST
-/** The encoder of cbor-x, which earlier releases use, gives other objects the wrong keys after one with `__keys__`. */
+/** The encoder of cbor-x gives other objects the wrong keys after one with `__keys__`. */
 export const isTaken = (key: string): boolean => key === '__keys__' || !key.isWellFormed()
 
 /** An object without a class of its own. */
@@ -83,27 +83,4 @@ function restored([kind, ...rest]: readonly unknown[], plain?: unknown): unknown
   if (kind !== 'keys' || !isRecord) throw new Error('a value of no kind that is known here')
   const values = Object.values(plain)
   return Object.fromEntries(rest.map((key, at) => [asKey(key), values[at]]))
-}
-
-/** V8 makes a list of this length a hash table, whose holes take no memory. It stays one until it is nearly full. */
-const NEVER_DENSE = 2 ** 30
-
-/** Builds between 0.1.0 and this release wrote a tag of their own, with the kind and then pairs. Logs still contain that. */
-export function ofEarlierForm([kind, ...rest]: readonly unknown[]): unknown {
-  const [first] = rest
-  const pairs = (items: readonly unknown[]) =>
-    items.flatMap((item, at) => (at % 2 ? [] : [[item, items[at + 1]]]))
-  if (kind === 'record') return Object.fromEntries(pairs(rest).map(([key, item]) => [asKey(key), item]))
-  if (kind === 'whole' && typeof first === 'string')
-    return first.startsWith('-') ? -BigInt(`0x${first.slice(1)}`) : BigInt(`0x${first}`)
-  if (kind !== 'list') return restored([kind, first])
-  if (typeof first !== 'number' || first > MAX_HOLES + rest.length) throw new Error('a list of holes')
-  const list: unknown[] = []
-  list.length = NEVER_DENSE
-  list.length = first
-  for (const [index, item] of pairs(rest.slice(1)) as [number, unknown][]) {
-    if (!(Number.isInteger(index) && index >= 0 && index < first)) throw new Error('a list with a property')
-    list[index] = item
-  }
-  return list
 }

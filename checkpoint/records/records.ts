@@ -17,10 +17,7 @@ import { type AgendaChange, type AgendaData, agendaChange, agendaData } from './
 import { type CallTableData, callTableData, type SettledCall } from './call-table.ts'
 import { decode, encode } from './codec.ts'
 
-/** The headers of formats 1 and 2 have neither a time nor notes. */
 const VERSION = 3
-/** The same format with carried records. Releases that do not know them would mistake them for states. */
-const VERSION_CARRYING = 4
 const PREFIX_BYTES = 5
 /** Small enough for other records to pass between the parts of a large snapshot, large enough that there are few parts. */
 export const PART_BYTES = 1024 * 1024
@@ -210,7 +207,7 @@ export function encodeBlock(parts: readonly RecordPart[], at = 0): Uint8Array {
   const header = encode([at, ...parts.map(lineOf)])
   const total = parts.reduce((sum, part) => sum + part.bytes.length, PREFIX_BYTES + header.length)
   const block = new Uint8Array(total)
-  block[0] = parts.some(({ kind }) => kind === 'carried') ? VERSION_CARRYING : VERSION
+  block[0] = VERSION
   new DataView(block.buffer).setUint32(1, header.length)
   block.set(header, PREFIX_BYTES)
   let offset = PREFIX_BYTES + header.length
@@ -228,8 +225,7 @@ export class UnreadableBlock extends Error {
 
 /** Returns the records of a block without decoding their bodies, and without carried ones. Throws {@link UnreadableBlock}. */
 export function readHeader(block: Uint8Array): readonly BlockEntry[] {
-  const entries = readEntries(block)
-  return block[0] === VERSION_CARRYING ? entries.filter(isRecord) : (entries as readonly BlockEntry[])
+  return readEntries(block).filter(isRecord)
 }
 
 /** The records of one actor in a block, and a block with nothing else, which other journals can carry. */
@@ -266,7 +262,6 @@ export function carriedIn(
 ): readonly Uint8Array[] {
   const found = new Map<string, { readonly first: BlockEntry; readonly bytes: Uint8Array }>()
   for (const block of blocks) {
-    if (block[0] !== VERSION_CARRYING) continue
     for (const entry of readEntries(block)) {
       if (entry.kind !== 'carried' || entry.actor !== actor || entry.incarnation !== incarnation) continue
       const bytes = block.subarray(entry.offset, entry.offset + entry.length)
@@ -301,11 +296,9 @@ const headerLines = list(
 )
 const timed = tuple<[number, ...unknown[]]>(number)
 
-function decodeHeader(header: Uint8Array, version: number): readonly [at: number, readonly HeaderLine[]] {
+function decodeHeader(header: Uint8Array): readonly [at: number, readonly HeaderLine[]] {
   try {
-    const value = decode(header)
-    if (version < VERSION) return [0, headerLines(value)]
-    const items = timed(value)
+    const items = timed(decode(header))
     return [items[0], headerLines(items.slice(1))]
   } catch (cause) {
     throw new UnreadableBlock(`a block whose header cannot be read: ${reasonOf(cause)}`, { cause })
@@ -315,16 +308,15 @@ function decodeHeader(header: Uint8Array, version: number): readonly [at: number
 /** Returns everything in a block, including carried records. Throws {@link UnreadableBlock}. */
 export function readEntries(block: Uint8Array): readonly AnyEntry[] {
   const version = block[0] ?? 0
-  if (version < 1 || version > VERSION_CARRYING) {
+  if (version !== VERSION)
     throw new UnreadableBlock(
-      `a block of format ${version}, and this release reads up to ${VERSION_CARRYING}: upgrade actor-mesh`,
+      `a block of format ${version}, from another release: this one reads format ${VERSION}`,
     )
-  }
   if (block.length < PREFIX_BYTES) throw new UnreadableBlock('a block shorter than its prefix')
   const headerLength = new DataView(block.buffer, block.byteOffset, block.byteLength).getUint32(1)
   let offset = PREFIX_BYTES + headerLength
   if (offset > block.length) throw new UnreadableBlock('a block shorter than its header')
-  const [at, lines] = decodeHeader(block.subarray(PREFIX_BYTES, offset), version)
+  const [at, lines] = decodeHeader(block.subarray(PREFIX_BYTES, offset))
   const entries = lines.map((line): AnyEntry => {
     const [actor, incarnation, epoch, sequence, kind, part, parts, length, note] = line
     const entry = {

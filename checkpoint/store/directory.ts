@@ -18,7 +18,6 @@ import {
   StoreFailedError,
 } from './errors.ts'
 import { syncDirectory, syncFile } from './files.ts'
-import { readAhead } from './write-ahead-file.ts'
 
 export interface StoreDirectory {
   readonly path: string
@@ -50,15 +49,6 @@ export async function prepareDirectory(path: string): Promise<StoreDirectory> {
   } catch (error) {
     throw meaningOf(error, path)
   }
-}
-
-/** Removes the files that release 0.1.0 does not know from a store that was closed in good order. */
-export async function removeAdditions(path: string): Promise<void> {
-  const ahead = join(path, 'write-ahead')
-  if ((await readAhead(ahead)).length > 0)
-    throw new StoreFailedError(`Could not empty ${ahead}`, 'the store was not closed in good order')
-  for (const file of [ahead, join(path, 'place.json')]) await rm(file)
-  await syncDirectory(path)
 }
 
 /** Corestore then records again on which disk and in which file it is. */

@@ -12,7 +12,9 @@ import { reasonOf, StoreDamagedError } from './errors.ts'
 import { decodeFactsEntry, encodeFactsEntry, type FactsEntry, FactsTable } from './facts.ts'
 import { replaceFile, writeAll } from './files.ts'
 
-const MAGIC = Buffer.from('AMF1')
+/** The digit is the format of the whole store, including the blocks in its logs. */
+const MAGIC = Buffer.from('AMF2')
+const OLDER_MAGIC = Buffer.from('AMF1')
 /** A rewrite costs as much as its snapshot. With this factor, rewrites cost a quarter as much as the patches. */
 const REWRITE_FACTOR = 4
 const REWRITE_MIN_BYTES = 4 * 1024 * 1024
@@ -93,6 +95,12 @@ export class FactsJournal {
     this.#sequence = 1
     await old.close()
   }
+}
+
+/** False for a file that is missing or damaged. */
+export async function hasOlderFormat(path: string): Promise<boolean> {
+  const bytes = await readFile(path).catch(() => Buffer.alloc(0))
+  return typeof entryAt(bytes, OLDER_MAGIC, 0) !== 'string'
 }
 
 function frame(sequence: number, entry: FactsEntry): Buffer {

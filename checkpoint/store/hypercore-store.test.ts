@@ -740,7 +740,7 @@ describe('hypercore store: facts on disk', () => {
 
   it('ignores a torn last entry, wherever it ends', async () => {
     const { directory, file, whole } = await withFacts()
-    const last = whole.lastIndexOf('AMF1')
+    const last = whole.lastIndexOf('AMF2')
     for (let size = last; size < whole.byteLength; size += 9) {
       await writeFile(file, whole.subarray(0, size))
       expect(await addressIn(directory)).toBe('two')
@@ -751,7 +751,7 @@ describe('hypercore store: facts on disk', () => {
 
   it('refuses damage before the last entry', async () => {
     const { directory, file, whole } = await withFacts()
-    const last = whole.lastIndexOf('AMF1')
+    const last = whole.lastIndexOf('AMF2')
     for (let at = 0; at < last; at += 13) {
       const damaged = Buffer.from(whole)
       damaged[at] = (damaged[at] ?? 0) ^ 1

@@ -44,7 +44,7 @@ export async function judgeCopy(directory: string, facts: StoreFacts): Promise<C
   return place?.stopped === true && facts.copied !== 'torn' ? 'whole' : 'torn'
 }
 
-/** Undefined if there is no readable file: stores of version 0.1.0 have none. */
+/** Undefined if there is no readable file. */
 async function readPlace(directory: string): Promise<Place | undefined> {
   try {
     const place = content(JSON.parse(await readFile(join(directory, FILE), 'utf8')))

@@ -107,7 +107,7 @@ it('write-ahead-file A2: begins anew in a new file, so that a power failure leav
   await file.close()
 })
 
-it('counts as empty if it does not exist, as in stores of version 0.1.0', async () => {
+it('counts as empty if it does not exist', async () => {
   expect(await readAhead(join(await temporaryDirectory(), 'write-ahead'))).toEqual([])
 })
 

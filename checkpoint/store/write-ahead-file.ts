@@ -108,7 +108,7 @@ function beginning(dropping: Iterable<LogKey>): Buffer {
   return Buffer.concat(payloads.flatMap((payload) => [entryHeader(KIND, 0, [payload]), payload]))
 }
 
-/** The content of the file, oldest first. Empty if there is no file: stores of version 0.1.0 have none. */
+/** The content of the file, oldest first. Empty if there is no file. */
 export async function readAhead(path: string): Promise<readonly Ahead[]> {
   const bytes = await readFile(path).catch((error: unknown) => {
     if (codeOf(error) === 'ENOENT') return Buffer.alloc(0)

@@ -114,7 +114,7 @@ export class WriteAhead {
     await this.#file.sync()
   }
 
-  /** Leaves an empty file, so that an earlier release, which does not read it, finds all blocks in hypercore. */
+  /** Leaves an empty file, with all blocks in hypercore. */
   async finish(): Promise<void> {
     await this.#beginAnew()
   }

@@ -1,5 +1,4 @@
 import { describe, expect, test } from 'vitest'
-import { FEATURES } from '../features.ts'
 import { type ActorKey, actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import type { JournalClass } from '../log-types.ts'
 import type { Placement } from '../placement/occupancy.ts'
@@ -39,7 +38,7 @@ class Table {
       addresses: [],
       labels: {},
       types: ['Counter'],
-      features: FEATURES,
+      features: ['time-travel'],
       ...(resources && { resources }),
       canHost: true,
       canKeep: true,
@@ -304,7 +303,6 @@ describe('journals are retired only when nothing may be read from them (A4)', ()
     table.create('b')
     table.recover('b', { J: 5 }, 'c')
     table.open('c', 'K')
-    table.apply('c', { kind: 'use', feature: 'kept-history' })
     const release = (keepsPast?: true) =>
       table.apply('c', {
         kind: 'released',
@@ -625,16 +623,16 @@ test('A10 a feature waits for all members, and after its use no peer without it 
   const { features, leaving, ...entry } = table.table.peers.get(peerId('b'))!
   const admitOld = (boot: string) =>
     table.apply(boot, { kind: 'admit', entry: { ...entry, boot: table.boot(boot) }, previous: [entry.boot] })
-  const use = () => table.apply('a', { kind: 'use', feature: 'kept-history' })
+  const use = () => table.apply('a', { kind: 'use', feature: 'time-travel' })
   admitOld('b')
   expect(use()).toEqual({
     ok: false,
     why: 'needs-upgrade',
-    detail: 'not every peer of this mesh has promised histories yet. Upgrade b first',
+    detail: 'not every peer of this mesh has "time-travel" yet. Upgrade b first',
   })
   table.recover('b', {}, 'c')
   expect(use()).toEqual({ ok: true })
   expect(admitOld('b2')).toMatchObject({ why: 'needs-upgrade' })
   expect(table.admit('b3', 'b', ['b'])).toEqual({ ok: true })
-  expect(decodeRegistry(encodeRegistry(table.table)).usedFeatures).toEqual(['kept-history'])
+  expect(decodeRegistry(encodeRegistry(table.table)).usedFeatures).toEqual(['time-travel'])
 })

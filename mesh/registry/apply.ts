@@ -17,16 +17,16 @@
 // A7 a name never has the same incarnation or epoch twice, not even after it was deleted.
 // A9 an actor's home has a version of its class that can read its state. The registry knows a version before any record
 //    has it.
-// A10 a command or a rule that needs a feature applies only if every member has that feature. Until then the table is
-//    the one that the oldest member computes. After it, no peer without the feature is admitted.
+// A10 a feature is used only if every member has it, and after that no peer without it is admitted. So all peers compute
+//    the same table.
 
-import { featureOf, markUsed, tryUse, whoLacks, whyTooOld } from '../features.ts'
+import { whoLacks, whyTooOld } from '../features.ts'
 import { type ActorKey, type BootId, nameOfActor, peerOfBoot, type StoreId, typeOfActor } from '../ids.ts'
 import { expel, invite, isExpelled, mayReturn, redeem, rotate, withdraw } from './access.ts'
 import { sameClass } from './class.ts'
 import { deleteActor, end, failed, kill, restartedByKill, started, stop } from './endings.ts'
 import { movedIn } from './homes.ts'
-import { dropKey, rekey, useKey, whyKeysAreWrong, whyNoKeyChange } from './keys.ts'
+import { dropKey, rekey, useKey, whyKeysAreWrong } from './keys.ts'
 import { nextLife } from './life-numbers.ts'
 import { giveUp, settleRecovery } from './recover.ts'
 import type { RegistryTable } from './state.ts'
@@ -54,7 +54,7 @@ export function applyIssued(table: RegistryTable, { boot, n, floor, command }: I
   const before = issued.results.get(n)
   if (before) return before
   if (n < issued.floor) return reject('expired', `command ${n} was answered long ago`)
-  const result = applyIfAllCan(table, boot, command)
+  const result = applyCommand(table, boot, command)
   issued.floor = Math.max(issued.floor, floor)
   for (const old of issued.results.keys()) if (old < issued.floor) issued.results.delete(old)
   issued.results.set(n, result)
@@ -76,21 +76,12 @@ function forgetStrangers({ issued, boots }: RegistryTable): void {
   }
 }
 
-function applyIfAllCan(table: RegistryTable, issuer: BootId, command: Command): CommandResult {
-  const feature = featureOf(command)
-  if (feature === undefined) return applyCommand(table, issuer, command)
-  const lacking = whoLacks(table, feature) // A10
-  if (lacking !== undefined) return reject('needs-upgrade', lacking)
-  const result = applyCommand(table, issuer, command)
-  if (result.ok) markUsed(table, feature)
-  return result
-}
-
 function applyCommand(table: RegistryTable, issuer: BootId, command: Command): CommandResult {
   switch (command.kind) {
     case 'noop':
-    case 'use':
       return done
+    case 'use':
+      return use(table, command)
     case 'admit':
       return admit(table, command)
     case 'leaving':
@@ -152,6 +143,13 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
   }
 }
 
+function use(table: RegistryTable, { feature }: Command & { kind: 'use' }): CommandResult {
+  const lacking = whoLacks(table, feature) // A10
+  if (lacking !== undefined) return reject('needs-upgrade', lacking)
+  if (!table.usedFeatures.includes(feature)) table.usedFeatures = [...table.usedFeatures, feature]
+  return done
+}
+
 function admit(table: RegistryTable, { entry, previous }: Command & { kind: 'admit' }): CommandResult {
   const known = table.peers.get(entry.peer)
   const foreign = reject(
@@ -161,7 +159,7 @@ function admit(table: RegistryTable, { entry, previous }: Command & { kind: 'adm
   if (isElsewhere(table, entry)) return foreign
   const tooOld = whyTooOld(entry, table.usedFeatures) // A10
   if (tooOld !== undefined) return reject('needs-upgrade', tooOld)
-  const wrongKey = whyKeysAreWrong(table, entry) ?? whyNoKeyChange(table, entry) // A8
+  const wrongKey = whyKeysAreWrong(table, entry) // A8
   if (wrongKey !== undefined) return reject('wrong-key', wrongKey)
   const own = table.boots.get(entry.boot)
   if (own && own.status !== 'live') return reject('boot-dead', 'the mesh replaced this boot: start a new one')
@@ -311,7 +309,7 @@ function trim(table: RegistryTable, command: Command & { kind: 'trim' }): Comman
     if (!actor || actor.home !== command.boot || actor.epoch !== epoch || actor.base >= journal.order)
       continue
     // Its release is on the way, and may name an earlier part of the journal than the history in this copy.
-    if (actor.status.kind !== 'running' && table.usedFeatures.includes('kept-history')) continue
+    if (actor.status.kind !== 'running') continue
     table.actors.set(key, {
       ...actor,
       base: journal.order,
@@ -394,14 +392,12 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
     else if (actor.status.kind === 'moving') {
       const gone: ActorEntry = {
         ...actor,
-        ...(version !== undefined && (version === 0 || tryUse(table, 'class-versions')) && { version }),
+        ...(version !== undefined && { version }),
         home: null,
         epoch: epoch + 1,
         sources: [
           sourceIn(journal, command.length, epoch),
-          ...(keepsPast && tryUse(table, 'kept-history')
-            ? actor.sources.filter((source) => source.journal !== journal.key)
-            : []),
+          ...(keepsPast ? actor.sources.filter((source) => source.journal !== journal.key) : []),
         ],
         base: 0,
         status: { kind: 'running' },

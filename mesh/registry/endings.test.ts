@@ -1,6 +1,5 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { FEATURES } from '../features.ts'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import { applyIssued } from './apply.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
@@ -24,7 +23,6 @@ function tableWith(maxRestarts = -1) {
     addresses: [],
     labels: {},
     types: ['Counter'],
-    features: FEATURES,
     canHost: true,
     canKeep: true,
   }

@@ -1,7 +1,6 @@
 // How actors end: by a stop, a kill, a deletion, or too many failed starts. While an actor has a home, a command only
 // records how it should end. It ends when its home has released it or was recovered (apply A1).
 
-import { tryUse } from '../features.ts'
 import type { BootId } from '../ids.ts'
 import { deadActor, stoppedActor } from './homes.ts'
 import { forgetName } from './life-numbers.ts'
@@ -115,7 +114,7 @@ export function failed(
     table.actors.set(key, {
       ...actor,
       failures,
-      ...(unfit && tryUse(table, 'class-versions') && { unfit: unfitAt(table, actor) }),
+      ...(unfit && { unfit: unfitAt(table, actor) }),
     })
   }
   return done

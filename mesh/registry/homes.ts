@@ -1,7 +1,6 @@
 // Which boots can be an actor's home, and what remains of an actor that has ended.
 
 import { versionAt } from '../abilities.ts'
-import { tryUse } from '../features.ts'
 import { type BootId, typeOfActor } from '../ids.ts'
 import { hasKey } from '../placement/candidates.ts'
 import { hasRoom } from '../placement/fit.ts'
@@ -52,7 +51,7 @@ export function movedIn(
   // Its first record will have the version of the class there (apply A9).
   const { version: _, ...fresh } = actor
   const version = versionAt(ablePeer(state, home)!, typeOfActor(actor.key))
-  return { ...fresh, home, ...(version > 0 && tryUse(state, 'class-versions') && { version }) }
+  return { ...fresh, home, ...(version > 0 && { version }) }
 }
 
 /** A stopped actor; its name is free for a new incarnation. */

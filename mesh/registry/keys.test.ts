@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { FEATURES } from '../features.ts'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import { applyIssued } from './apply.ts'
 import { keysInUse } from './keys.ts'
@@ -9,16 +8,12 @@ import type { Command } from './types.ts'
 const actor = actorKey('T', 'x')
 
 /** Peers `a` and `b` with the key `old`, and an actor with first arguments. */
-function mesh(featuresOfB: readonly string[] = FEATURES) {
+function mesh() {
   const table = emptyRegistry(logKey('log-0'))
   let n = 0
   const apply = (command: Command) =>
     applyIssued(table, { boot: bootId(peerId('a'), '1'), n: ++n, floor: n, command })
-  const admit = (
-    name: string,
-    [keyId, ...previousKeyIds]: [string, ...string[]],
-    features: readonly string[] = FEATURES,
-  ) => {
+  const admit = (name: string, [keyId, ...previousKeyIds]: [string, ...string[]]) => {
     const peer = peerId(name)
     const fixed = { addresses: [], labels: {}, types: [], canHost: true, canKeep: true }
     const entry = {
@@ -27,14 +22,13 @@ function mesh(featuresOfB: readonly string[] = FEATURES) {
       store: storeId(name),
       boot: bootId(peer, '1'),
       ...fixed,
-      features,
       keyId,
       previousKeyIds,
     }
     return apply({ kind: 'admit', entry, previous: [] })
   }
   admit('a', ['old'])
-  admit('b', ['old'], featuresOfB)
+  admit('b', ['old'])
   const options = {
     maxRestarts: -1,
     class: { level: 'synced', keepers: 3 },
@@ -66,15 +60,4 @@ test('keys Y2, keys Y3: commands that come at the wrong time change nothing', ()
   expect(keysInUse(table)).toEqual(['new'])
   apply({ kind: 'useKey', keyId: 'newer' })
   expect(keysInUse(table)).toEqual(['newer', 'new'])
-})
-
-test('apply A10: no peer brings a new key while a member has an older release, which does not return afterwards', () => {
-  const { admit } = mesh([])
-  expect(admit('a', ['new', 'old'])).toMatchObject({
-    why: 'wrong-key',
-    detail: expect.stringContaining('Upgrade b'),
-  })
-  admit('b', ['old'])
-  expect(admit('a', ['new', 'old'])).toEqual({ ok: true })
-  expect(admit('b', ['old'], [])).toMatchObject({ why: 'needs-upgrade' })
 })

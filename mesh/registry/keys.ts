@@ -6,7 +6,6 @@
 // Y3 the old key is in use until every journal from before the change is retired, and all first arguments have the new
 //    key.
 
-import { tryUse, whoLacks } from '../features.ts'
 import { hasKey } from '../placement/candidates.ts'
 import { sameClass } from './class.ts'
 import type { RegistryTable } from './state.ts'
@@ -35,15 +34,6 @@ export function whyKeysAreWrong(
   if (keyChange !== undefined && !hasKey(peer, keyChange.from))
     return `this mesh is changing its key, and still needs the old one (id ${keyChange.from}). Give it as a previous key until "mesh status" says that it can be dropped`
   return undefined
-}
-
-/** Older releases refuse a peer that has the mesh's key only as a previous one, and all must agree (apply A10). */
-export function whyNoKeyChange(
-  table: RegistryTable,
-  { keyId }: Pick<PeerEntry, 'keyId'>,
-): string | undefined {
-  if (keyId === undefined || table.keyId === undefined || keyId === table.keyId) return undefined
-  return tryUse(table, 'key-change') ? undefined : whoLacks(table, 'key-change')
 }
 
 export const peersWithKeys = ({ peers }: RegistryState): readonly PeerEntry[] =>

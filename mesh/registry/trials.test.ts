@@ -1,5 +1,4 @@
 import { expect, test } from 'vitest'
-import { FEATURES } from '../features.ts'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import { applyIssued } from './apply.ts'
 import { emptyRegistry } from './state.ts'
@@ -33,7 +32,6 @@ function lostAgainAndAgain() {
         addresses: [],
         labels: {},
         types: ['Parser'],
-        features: FEATURES,
         canHost: true,
         canKeep: true,
       },

@@ -18,7 +18,7 @@ export interface PeerEntry {
   readonly types: readonly string[]
   /** The abilities of its classes, which stay the same for a boot's whole life. */
   readonly abilities?: Abilities
-  /** What its release can do: features.ts. Left out by 0.1.0. It may name features that this release does not know. */
+  /** What its release can do: features.ts. It may name features that this release does not know. */
   readonly features?: readonly string[]
   /** The resources that its actors share; left out if there are none. They stay the same for a boot's whole life. */
   readonly resources?: Resources
@@ -250,7 +250,7 @@ export interface RegistryState {
   /** ID of the key that encrypts every actor's data; undefined if nothing is encrypted (apply A8). */
   readonly keyId: string | undefined
   readonly keyChange: KeyChange | undefined
-  /** Features that commands have used. A peer that lacks one is not admitted (apply A10). */
+  /** Features that are in use. A peer that lacks one is not admitted (apply A10). */
   readonly usedFeatures: readonly string[]
   readonly access: Access
   readonly peers: ReadonlyMap<PeerId, PeerEntry>
@@ -275,7 +275,7 @@ export interface RegistryState {
 export type Command =
   /** Changes nothing. Its result shows that everything committed before it is applied here. */
   | { readonly kind: 'noop' }
-  /** Comes before the first use of a feature outside of the registry, which older peers could not read (apply A10). */
+  /** Comes before anything that needs a feature, which older peers would misread (apply A10). */
   | { readonly kind: 'use'; readonly feature: string }
   | {
       readonly kind: 'admit'

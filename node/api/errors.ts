@@ -232,7 +232,7 @@ export class PortInUseError extends MeshError {
   }
 }
 
-/** The mesh has used a feature that the release of one side lacks: upgrade the older side. */
+/** The releases of two peers cannot work together, or one lacks a feature that the mesh has used: upgrade the older side. */
 export class IncompatibleVersionError extends MeshError {
   override name = 'IncompatibleVersionError'
   constructor(message: string, options?: MeshErrorOptions) {

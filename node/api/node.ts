@@ -386,7 +386,7 @@ export interface MeshNode {
   explainActor(type: string, name: string): Promise<ActorExplained>
   /**
    * Makes a string with which one peer can join within a day, unless `options` say otherwise. Treat it like a password.
-   * Rejects with MESH_UNAVAILABLE if the mesh has no head, and with INCOMPATIBLE_VERSION while a member runs 0.1.0.
+   * Rejects with MESH_UNAVAILABLE if the mesh has no head.
    */
   invite(options?: InviteOptions): Promise<string>
   /** The open invites of the mesh and the last that have ended, oldest first, according to this peer's copy of the registry. */

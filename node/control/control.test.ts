@@ -47,7 +47,7 @@ test('status, members and invite come through unchanged', async () => {
   const { client } = await serve()
   expect(await client.status()).toEqual(FAKE_STATUS)
   expect(await client.members()).toEqual(FAKE_MEMBERS)
-  expect(await client.invite()).toEqual({ invite: 'mesh1-fake-invite' })
+  expect(await client.invite()).toEqual({ invite: 'mesh2-fake-invite' })
   expect(await client.reports()).toEqual([])
 })
 

@@ -6,22 +6,15 @@ import { type BootId, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { CallRelays } from '../../mesh/relays.ts'
 import type { Network, ServiceFrame } from '../ports.ts'
 import type { Packing, ServiceListener } from './mesh-handle.ts'
-import { frameForOld, frameFromOld, type LinkedFeatures } from './older-peers.ts'
 
 export class CallFrames {
   readonly #network: () => Network | undefined
   readonly #relays: () => CallRelays | undefined
   readonly #services = new Map<string, { readonly listener: ServiceListener; readonly packing?: Packing }>()
-  readonly #linked: LinkedFeatures
   #sent = 0
 
   /** The network and the relays are undefined until the driver has started. */
-  constructor(
-    network: () => Network | undefined,
-    relays: () => CallRelays | undefined,
-    linked: LinkedFeatures,
-  ) {
-    this.#linked = linked
+  constructor(network: () => Network | undefined, relays: () => CallRelays | undefined) {
     this.#network = network
     this.#relays = relays
   }
@@ -36,10 +29,9 @@ export class CallFrames {
 
   send(to: PeerId, { service, body }: ServiceFrame, isLate: boolean): boolean {
     this.#sent++
-    if (this.#linked.isOld(to)) return this.#put(to, { service, body })
     const frame = { service, body: this.#services.get(service)?.packing?.pack(body) ?? body }
     const relay = this.#relays()?.to(to)
-    if (relay !== undefined && !this.#linked.isOld(relay)) return this.#put(relay, { ...frame, to })
+    if (relay !== undefined) return this.#put(relay, { ...frame, to })
     const around = isLate ? this.#relays()?.around(to) : undefined
     if (around !== undefined) this.#put(around, { ...frame, to })
     return this.#put(to, frame)
@@ -47,8 +39,7 @@ export class CallFrames {
 
   /** Over the link to that peer. */
   #put(to: PeerId, frame: ServiceFrame): boolean {
-    const readable = this.#linked.isOld(to) ? frameForOld(frame) : frame
-    return readable !== undefined && this.#network()?.sendService(to, readable) === true
+    return this.#network()?.sendService(to, frame) === true
   }
 
   /** A frame that was only passed on here says nothing about this peer's own. */
@@ -61,7 +52,7 @@ export class CallFrames {
   }
 
   received(from: PeerId, boot: BootId, frame: ServiceFrame): void {
-    const { service, body, to, from: sender } = this.#linked.isOld(from) ? frameFromOld(frame) : frame
+    const { service, body, to, from: sender } = frame
     if (to !== undefined) return this.#passOn(to, boot, frame)
     const listener = this.#services.get(service)?.listener
     if (sender === undefined) return listener?.(from, boot, body)

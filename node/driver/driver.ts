@@ -7,7 +7,7 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { Abilities } from '../../mesh/abilities.ts'
 import { type CoreInit, MeshCore } from '../../mesh/core.ts'
 import type { Effect, MeshEvent } from '../../mesh/effect.ts'
-import { featureOf, membersWithout, upgradeFirst } from '../../mesh/features.ts'
+import { whyTooOld } from '../../mesh/features.ts'
 import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Input } from '../../mesh/input.ts'
 import type { JournalClass, Pointer } from '../../mesh/log-types.ts'
@@ -29,7 +29,6 @@ import {
   type ServiceListener,
   type Way,
 } from './mesh-handle.ts'
-import { acceptsFromOld, LinkedFeatures, messageForOld } from './older-peers.ts'
 import { PendingAnswers } from './pending-answers.ts'
 import { runInStore } from './store-effects.ts'
 
@@ -80,11 +79,11 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly #rescues = new PendingAnswers()
   readonly #journals = new Map<LogKey, Journal>()
   readonly #wantedJournals = new Map<string, Promise<OpenJournal>>()
-  readonly #linked = new LinkedFeatures()
+  /** The features that the peers at the other ends of the links have named. */
+  readonly #linked = new Map<PeerId, { readonly boot: BootId; readonly features: readonly string[] }>()
   readonly #frames = new CallFrames(
     () => this.#network,
     () => this.#core?.relays,
-    this.#linked,
   )
   readonly #registryListeners: ((state: RegistryState) => void)[] = []
   readonly #wayListeners: ((peer: PeerId, way: Way) => void)[] = []
@@ -212,19 +211,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   lossRefusal(boot: BootId): string | null | undefined {
     return this.#core?.lossRefusal(boot)
   }
-  /** Says which peers have to be upgraded before a feature can be used. Undefined if there are none. */
-  whoLacks(feature: string): string | undefined {
-    const members = this.registry ? membersWithout(this.registry, feature) : []
-    // An old head drops the features from the entries of upgraded peers, too.
-    const old = members.filter(({ peer }) => peer !== this.self && !this.#linked.has(peer, feature))
-    return members.length === 0 ? undefined : upgradeFirst(old.length > 0 ? old : members, feature)
-  }
 
   async command(command: Command, timeoutMs = DEFAULT_COMMAND_TIMEOUT_MS): Promise<CommandResult> {
-    // An old head would not even answer.
-    const feature = featureOf(command)
-    const detail = feature && this.whoLacks(feature)
-    if (detail) return { ok: false, why: 'needs-upgrade', detail }
     const deadline = this.#options.clock.now() + timeoutMs
     for (;;) {
       const left = deadline - this.#options.clock.now()
@@ -296,18 +284,17 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
 
   connected(peer: PeerId, boot: BootId, features: readonly string[]): void {
-    this.#linked.connected(peer, { boot, features })
+    this.#linked.set(peer, { boot, features })
     this.#input({ type: 'connected', peer, boot })
     this.#reportWay(peer, 'link')
   }
   disconnected(peer: PeerId, boot: BootId, refused: boolean): void {
-    this.#linked.disconnected(peer, boot)
+    if (this.#linked.get(peer)?.boot === boot) this.#linked.delete(peer)
     this.#input({ type: 'disconnected', peer, boot, refused })
     this.#reportWay(peer, 'none')
   }
   message(from: PeerId, boot: BootId, message: MeshMessage): void {
     this.#received++
-    if (this.#linked.isOld(from) && !acceptsFromOld(message, boot, this.registry)) return
     this.#input({ type: 'message', from, boot, message })
   }
   gossip(from: PeerId, facts: readonly Fact[]): void {
@@ -383,12 +370,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
 
   #perform(effect: Effect): void {
     switch (effect.type) {
-      case 'send': {
+      case 'send':
         this.#sent++
-        const message = this.#linked.isOld(effect.to) ? messageForOld(effect.message) : effect.message
-        if (message) this.#network?.send(effect.to, message)
+        this.#network?.send(effect.to, effect.message)
         return
-      }
       case 'publish':
         this.#sent++
         return this.#network?.publish(effect.facts)
@@ -408,8 +393,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         if (!registry) return
         for (const listener of this.#registryListeners) listener(registry)
         // The next handshake tells them why.
-        for (const [peer, boot] of this.#linked.tooOldFor(registry.usedFeatures))
-          this.#network?.relink(peer, boot)
+        for (const [peer, linked] of this.#linked)
+          if (whyTooOld(linked, registry.usedFeatures)) this.#network?.relink(peer, linked.boot)
         return
       }
       case 'rescued':

@@ -1,6 +1,6 @@
 // What is wrong with the mesh, as this peer sees it: lost majorities, and actors that wait.
 
-import { FEATURES } from '../../mesh/features.ts'
+import { whoLacks } from '../../mesh/features.ts'
 import { peerOfBoot } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { isSetAside } from '../../mesh/registry/trials.ts'
@@ -45,13 +45,14 @@ export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Tro
       over: 'the mesh does not consist of two peers any more',
       afterMs: ALONE_MS,
     })
-  const lacking = FEATURES.map((feature) => driver.whoLacks(feature)).find(Boolean)
+  const features = [...(registry?.peers.values() ?? [])].flatMap((peer) => peer.features ?? [])
+  const lacking = features.map((feature) => whoLacks(registry!, feature)).find(Boolean)
   if (lacking !== undefined)
     troubles.push({
       key: 'releases',
       code: 'OLDER_PEERS',
       text: `some features are off, because ${lacking}`,
-      over: 'all peers have the features of this release',
+      over: 'all peers have the same features',
     })
   const missing = missingRegistryKeepers(driver)
   if (pointer && missing.length > 0 && uptimeMs >= REACHING_MS) {

@@ -43,7 +43,7 @@ export const refusalText: Readonly<Record<RefusalCode, string>> = {
   OTHER_MESH:
     'the two peers belong to different meshes; a data directory stays with the mesh it first joined',
   INCOMPATIBLE_VERSION:
-    'the mesh has used a feature that the release of one of the two peers lacks; upgrade the older one',
+    'the two peers run releases of actor-mesh that cannot work together in this mesh; upgrade the older one',
   EXPELLED:
     'the peer was expelled from the mesh; it can join again with a new data directory and a new invite',
   INVITE_USED: `the invite is used up; ${NEW_INVITE}, with --uses for several peers`,

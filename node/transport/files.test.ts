@@ -90,10 +90,8 @@ describe('invite', () => {
     expect(decodeInvite(` ${text.slice(0, 20)}\n ${text.slice(20)}\n`)).toEqual(sample)
   })
 
-  it('of 0.1.0 has the secret of the mesh, and no ID', () => {
-    const { id: _id, ...old } = sample
-    expect(encodeInvite(old)).toMatch(/^mesh1-/)
-    expect(decodeInvite(encodeInvite(old))).toEqual(old)
+  it('of another release is refused as such', () => {
+    expect(() => decodeInvite('mesh1-abc')).toThrow('made by another version of actor-mesh')
   })
 
   it('notices every change and every cut', () => {
@@ -111,7 +109,7 @@ describe('invite', () => {
       fc.property(
         fc.oneof(
           fc.string(),
-          fc.base64String().map((text) => `mesh1-${text}`),
+          fc.base64String().map((text) => `mesh2-0a1b2c3d-${text}`),
           fc.constantFrom('mesh2-abc', 'mesh3-abc', 'mesh1-', ''),
         ),
         (text) => {

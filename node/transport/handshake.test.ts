@@ -129,6 +129,14 @@ describe.each([
     ])
   })
 
+  it('refuses a peer that lacks a feature, once the mesh has used it', async () => {
+    const old = side(dialler, listener)
+    const upgraded = { ...old, introduce: () => ({ ...old.introduce(), features: ['time-travel'] }) }
+    const member = side(listener, dialler, { usedFeatures: () => ['time-travel'] })
+    expect(await meet(old, member)).toMatchObject(Array(2).fill({ code: 'INCOMPATIBLE_VERSION' }))
+    expect(await meet(upgraded, member)).toMatchObject([{ kind: 'open' }, { kind: 'open' }])
+  })
+
   it('refuses a proof made for other peers, nonces or the other role: H1', async () => {
     const changed = await meet(side(dialler, listener), side(listener, dialler), (message) =>
       message.kind === 'hello' ? { ...message, nonce: '0'.repeat(64) } : message,

@@ -40,7 +40,7 @@ import type { Trust } from './trust.ts'
  * The version of the handshake itself. Peers of two versions refuse each other, so anything else that is new is a
  * feature (mesh/features.ts). `hello` and `reject` never change their shape.
  */
-export const PROTOCOL_VERSION = 1
+export const PROTOCOL_VERSION = 2
 
 /** A peer's description of itself, for a trusted side. */
 export interface Introduction {
@@ -49,7 +49,7 @@ export interface Introduction {
   readonly meshId?: string
   readonly name: string
   readonly addresses: readonly string[]
-  /** Left out by release 0.1.0. */
+  /** What its release can do: mesh/features.ts. */
   readonly features?: readonly string[]
 }
 

@@ -1,5 +1,5 @@
 // An invite: everything a machine needs to join, as one string to paste. It has a secret of its own, with which a
-// peer asks for membership. Invites of 0.1.0 begin with `mesh1-`, and have the secret of the mesh instead.
+// peer asks for membership.
 // `mesh2-<ID>-` + base64url(CBOR payload + first 4 bytes of its SHA-256), so that a lost character is noticed before
 // anything is dialled.
 
@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto'
 import { Encoder } from 'cbor-x/encode'
 import { readPlain } from '../../checkpoint/cbor-reader.ts'
 import { isBytes } from '../../checkpoint/realms.ts'
-import { list, object, optional, text, where } from '../../checkpoint/shapes.ts'
+import { list, object, text, where } from '../../checkpoint/shapes.ts'
 import { parseAddress } from './addresses.ts'
 import { messageOf, TransportError } from './errors.ts'
 import { MAX_ADDRESSES, MAX_INVITE_ID, MAX_TEXT } from './limits.ts'
@@ -15,14 +15,13 @@ import { SECRET_BYTES } from './secret.ts'
 
 export interface Invite {
   readonly meshId: string
-  /** Eight hex digits: its name in the registry. Without it, `secret` is that of the mesh. */
-  readonly id?: string
+  /** Eight hex digits: its name in the registry. */
+  readonly id: string
   readonly secret: Uint8Array
   readonly addresses: readonly string[]
 }
 
 const PREFIX = 'mesh2-'
-const OLD_PREFIX = 'mesh1-'
 const CHECK_BYTES = 4
 /** An invite fits into a line or two of a terminal. A longer text is no invite. */
 const MAX_INVITE_CHARS = 16_384
@@ -30,12 +29,12 @@ const MAX_INVITE_CHARS = 16_384
 const cbor = new Encoder({ useRecords: false, mapsAsObjects: true })
 const payload = object<{
   readonly m: string
-  readonly i?: string
+  readonly i: string
   readonly s: Uint8Array
   readonly a: readonly string[]
 }>({
   m: text(MAX_TEXT, 1),
-  i: optional(text(MAX_INVITE_ID, 1)),
+  i: text(MAX_INVITE_ID, 1),
   s: where((value) => isBytes(value) && value.length === SECRET_BYTES, 'a secret'),
   a: list(text(MAX_TEXT), MAX_ADDRESSES),
 })
@@ -44,8 +43,8 @@ const checksum = (bytes: Uint8Array): Buffer =>
   createHash('sha256').update(bytes).digest().subarray(0, CHECK_BYTES)
 
 export const encodeInvite = ({ meshId, id, secret, addresses }: Invite): string => {
-  const body = cbor.encode({ m: meshId, ...(id && { i: id }), s: secret, a: [...addresses] })
-  return (id ? `${PREFIX}${id}-` : OLD_PREFIX) + Buffer.concat([body, checksum(body)]).toString('base64url')
+  const body = cbor.encode({ m: meshId, i: id, s: secret, a: [...addresses] })
+  return `${PREFIX}${id}-${Buffer.concat([body, checksum(body)]).toString('base64url')}`
 }
 
 /** The ID that an invite shows, so that people can tell which one they have. */
@@ -61,7 +60,7 @@ const bad = (why: string): TransportError =>
 export const decodeInvite = (pasted: string): Invite => {
   if (pasted.length > MAX_INVITE_CHARS) throw bad('it is far too long')
   const compact = pasted.replace(/\s+/g, '')
-  if (!compact.startsWith(PREFIX) && !compact.startsWith(OLD_PREFIX)) {
+  if (!compact.startsWith(PREFIX)) {
     throw bad(
       /^mesh\d+-/.test(compact)
         ? 'it was made by another version of actor-mesh'
@@ -69,7 +68,8 @@ export const decodeInvite = (pasted: string): Invite => {
     )
   }
   const id = idOfInvite(compact)
-  const encoded = compact.slice(id ? `${PREFIX}${id}-`.length : OLD_PREFIX.length)
+  if (id === undefined) throw bad('its ID is missing or mistyped')
+  const encoded = compact.slice(`${PREFIX}${id}-`.length)
   if (!/^[A-Za-z0-9_-]*$/.test(encoded)) throw bad('it contains characters that no invite has')
   const bytes = Buffer.from(encoded, 'base64url')
   const body = bytes.subarray(0, -CHECK_BYTES)
@@ -79,7 +79,7 @@ export const decodeInvite = (pasted: string): Invite => {
     const { m, i, s, a } = payload(readPlain(body))
     if (i !== id) throw new Error('its ID is mistyped')
     for (const address of a) parseAddress(address)
-    return { meshId: m, ...(i && { id: i }), secret: new Uint8Array(s), addresses: a }
+    return { meshId: m, id, secret: new Uint8Array(s), addresses: a }
   } catch (error) {
     throw bad(`its content is malformed (${messageOf(error)})`)
   }

@@ -36,18 +36,14 @@ it('an acknowledgement that is cut short or too long is refused', () => {
   for (let end = 1; end < bytes.length; end++) expect(unpackMessage(bytes.subarray(0, end))).toBeUndefined()
 })
 
-it.each([
-  [['protocol-2', 'packed-blocks'], true],
-  [['protocol-2'], false],
-  [undefined, false],
-])('to a peer with the features %j, a link packs messages: %s', (features, packs) => {
+it('a link packs the usual messages', () => {
   const sent: [Lane, boolean][] = []
   const stream = {
     ended: new Promise(() => {}),
     send: (lane: Lane, bytes: Uint8Array) => sent.push([lane, isPacked(bytes)]),
   }
-  new Link({ remote: { boot: bootId('p' as never, '1'), features }, stream } as never).send(ack)
-  expect(sent).toEqual([[Lane.protocol, packs]])
+  new Link({ remote: { boot: bootId('p' as never, '1') }, stream } as never).send(ack)
+  expect(sent).toEqual([[Lane.protocol, true]])
 })
 
 it('packed messages keep their place among the others', async () => {

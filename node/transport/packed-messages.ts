@@ -1,5 +1,5 @@
-// A compact form for the two messages that each block of a log causes: the usual `app`, and its `ack`. It is used on
-// links to peers with the feature `packed-blocks`. docs/protocol/wire.md has the layout.
+// A compact form for the two messages that each block of a log causes: the usual `app`, and its `ack`.
+// docs/protocol/wire.md has the layout.
 
 import { FieldReader, packFields } from '../../checkpoint/packing.ts'
 import type { LogKey, StoreId } from '../../mesh/ids.ts'

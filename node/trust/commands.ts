@@ -3,7 +3,7 @@
 import type { PeerId } from '../../mesh/ids.ts'
 import { knownNames } from '../../mesh/peer-names.ts'
 import type { Command } from '../../mesh/registry/types.ts'
-import { BadInputError, IncompatibleVersionError, MeshUnavailableError } from '../api/errors.ts'
+import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { PeerRef } from '../api/status.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { Fenced } from '../driver/mesh-handle.ts'
@@ -23,7 +23,7 @@ export function checkDuration(name: string, ms: number, least: number): void {
     throw new BadInputError(`${name} is ${ms}: give a number of milliseconds from ${least} to ten years`)
 }
 
-/** Rejects with MESH_UNAVAILABLE, or with INCOMPATIBLE_VERSION if a member is too old for the command. */
+/** Rejects with MESH_UNAVAILABLE. */
 export async function commit(driver: MeshDriver, command: Command): Promise<void> {
   const result = await driver.command(command).catch((error: unknown) => {
     if (!(error instanceof Fenced)) throw error
@@ -32,7 +32,6 @@ export async function commit(driver: MeshDriver, command: Command): Promise<void
     })
   })
   if (result.ok) return
-  if (result.why === 'needs-upgrade') throw new IncompatibleVersionError(result.detail)
   throw new MeshUnavailableError(result.detail, { executed: 'no' })
 }
 

@@ -250,7 +250,7 @@ describe('an expulsion', () => {
     expect([got.length > 0, got.some((secret) => present.equals(secret))]).toEqual([true, false])
     await attackers.stop()
 
-    const id = decodeInvite(await b.invite()).id!
+    const id = decodeInvite(await b.invite()).id
     const believing = (invite?: Trust['invite']): Trust => ({
       ...trustIn(old),
       invite,

@@ -99,7 +99,7 @@ const deepJson = `${'['.repeat(100_000)}${']'.repeat(100_000)}`
 export const attacks: Readonly<Record<string, Readonly<Record<string, Buffer>>>> = {
   values: ofCbor,
   messages: ofCbor,
-  invites: { 'a number of a declared length': invite(Buffer.from('mesh1-')).join([longNumber]) },
+  invites: { 'a number of a declared length': invite(Buffer.from('mesh2-0badcafe-')).join([longNumber]) },
   addresses: {
     'nothing but slashes': Buffer.from(`/tls${'/'.repeat(30_000)}`),
     'a long name': Buffer.from(`${'a'.repeat(100_000)}:`),
@@ -140,6 +140,6 @@ export const attacks: Readonly<Record<string, Readonly<Record<string, Buffer>>>>
     'lists of holes': patched([{ op: 'add', path: ['list', 0], value: times(3, holes) }]),
     'a prototype': patched([{ op: 'add', path: ['list', ['__proto__'], 'a'], value: 1 }]),
   },
-  'facts-file': { 'headers that claim the rest': claims('AMF1', noFacts) },
+  'facts-file': { 'headers that claim the rest': claims('AMF2', noFacts) },
   'write-ahead-file': { 'headers that claim the rest': claims('AMW1', hex('00')) },
 }

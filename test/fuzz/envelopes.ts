@@ -35,7 +35,7 @@ export const http: Envelope = (bytes) => ({
 })
 
 export const invite: Envelope = (bytes) => {
-  const [, prefix, encoded] = /^(mesh1-|mesh2-\w+-)(.*)$/.exec(bytes.toString())!
+  const [, prefix, encoded] = /^(mesh2-\w+-)(.*)$/.exec(bytes.toString())!
   const checksum = (body: Buffer): Buffer => createHash('sha256').update(body).digest().subarray(0, 4)
   return {
     parts: [Buffer.from(encoded!, 'base64url').subarray(0, -4)],

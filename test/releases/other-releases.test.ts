@@ -1,9 +1,10 @@
 // What another release has written is refused with one sentence, unless this release understands all of it.
 
-import { mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
+import { entryHeader } from '../../checkpoint/store/entries.ts'
 import { createNode } from '../../node/index.ts'
 
 function temporary(): string {
@@ -14,7 +15,7 @@ function temporary(): string {
 
 test('the data directory of a newer release is refused, and stays as it is', async () => {
   const dataDir = temporary()
-  writeFileSync(join(dataDir, 'features.json'), '["kept-history","time-travel"]')
+  writeFileSync(join(dataDir, 'features.json'), '["time-travel"]')
   await expect(createNode({ dataDir })).rejects.toMatchObject({
     code: 'DATA_DIR_TOO_NEW',
     message: expect.stringContaining(
@@ -22,4 +23,18 @@ test('the data directory of a newer release is refused, and stays as it is', asy
     ),
   })
   expect(readdirSync(dataDir)).toEqual(['features.json'])
+})
+
+test('the data directory of an older release is refused, and stays as it is', async () => {
+  const dataDir = temporary()
+  const snapshot = Buffer.from('{}')
+  const facts = Buffer.concat([entryHeader(Buffer.from('AMF1'), 0, [snapshot]), snapshot])
+  mkdirSync(join(dataDir, 'store'))
+  writeFileSync(join(dataDir, 'store/facts'), facts)
+  await expect(createNode({ dataDir })).rejects.toMatchObject({
+    code: 'DATA_DIR_UNREADABLE',
+    message: expect.stringContaining('was written by an older release'),
+  })
+  expect(readdirSync(dataDir, { recursive: true })).toEqual(['store', 'store/facts'])
+  expect(readFileSync(join(dataDir, 'store/facts'))).toEqual(facts)
 })

@@ -52,7 +52,6 @@ export class Versions {
       version,
       actors: actors.map(({ key: actor, epoch }) => ({ actor, epoch })),
     })
-    // While an old peer is a member, the registry has no versions, and an actor waits where its class is too old.
-    if (!result.ok && result.why !== 'needs-upgrade') throw new Error(result.detail)
+    if (!result.ok) throw new Error(result.detail)
   }
 }

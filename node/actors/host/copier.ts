@@ -12,7 +12,6 @@
 //  T4 A crowd of calls for such actors comes first, for a few seconds at most. These calls write the states anyway.
 
 import type { Position } from '../../../checkpoint/records/actor-log.ts'
-import type { Feature } from '../../../mesh/features.ts'
 import type { ActorKey, BootId, LogKey } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
@@ -180,8 +179,7 @@ export class Copier {
       if (position !== undefined) {
         const { key, epoch, options } = entry
         const kept = actor.info?.history
-        const index =
-          kept && (await this.#mayCarry()) ? await this.#carry(entry, kept, position) : position.index
+        const index = kept ? await this.#carry(entry, kept, position) : position.index
         await this.#trims.add(position.journal, { actor: key, epoch, class: options.class, index })
         this.#reported.set(entry.key, reportOf(entry, position.journal))
         return
@@ -190,16 +188,6 @@ export class Copier {
       // The actor ended or was released, or there was no head. The registry still says what has to be done.
     }
     this.#retry(entry)
-  }
-
-  /** False while a member cannot read carried records. Its presence suspends the promise. */
-  async #mayCarry(): Promise<boolean> {
-    const { mesh } = this.#init
-    const feature: Feature = 'kept-history'
-    if (mesh.registry?.usedFeatures.includes(feature)) return true
-    const result = await mesh.command({ kind: 'use', feature })
-    if (result.ok || result.why === 'needs-upgrade') return result.ok
-    throw new Error(result.detail)
   }
 
   /** Copies the promised history into the journal of the state. Resolves with the last block that must be durable there. */

@@ -89,7 +89,7 @@ const blockOf = (...names: string[]): Uint8Array =>
   )
 
 /** A reader without a copy of the journal, whose only keeper has these blocks. `asked`: the kinds of its questions. */
-async function readerBeside(blocks: readonly Uint8Array[], peers = new Map<string, object>()) {
+async function readerBeside(blocks: readonly Uint8Array[]) {
   const open = () => openMemoryStore({ disk: new MemoryDisk(), random: () => '0'.repeat(32) })
   const keeper = await open()
   const journal = await keeper.createLog()
@@ -97,7 +97,7 @@ async function readerBeside(blocks: readonly Uint8Array[], peers = new Map<strin
   const asked: string[] = []
   const services = new Map<string, Parameters<MeshHandle['onService']>[1]>()
   const mesh: Partial<MeshHandle> = {
-    registry: { peers, journals: new Map([[journal, { keepers: [{ peer: 'k' }] }]]) } as never,
+    registry: { peers: new Map(), journals: new Map([[journal, { keepers: [{ peer: 'k' }] }]]) } as never,
     members: () => [{ peer: 'k', liveness: 'alive', connected: true, description: {} }] as never,
     onService: (service, listener) => void services.set(service, listener),
     sendService: (_to, { service, body }) => {
@@ -127,13 +127,6 @@ test('what many actors need of a journal is asked together, and an unreadable bl
     },
   ])
   expect(asked).toEqual(['find', 'blocks'])
-})
-
-test('a keeper of release 0.1.0 is asked for one actor at a time', async () => {
-  const block = blockOf('a', 'b')
-  const { read, asked } = await readerBeside([block], new Map([['k', {}]]))
-  expect(await Promise.all([read('a', 1), read('b', 1)])).toEqual([[block], [block]])
-  expect(asked).toEqual(['find', 'find', 'blocks'])
 })
 
 test('R10 mixedLengths: of actors that are read at the same time, each gets its journal up to its own length', async () => {

@@ -9,7 +9,6 @@ import { blocksUpTo } from '../../../checkpoint/records/history.ts'
 import type { ActorLife, JournalIndexes } from '../../../checkpoint/records/journal-index.ts'
 import { type ActorIdentity, type BlockEntry, readHeader } from '../../../checkpoint/records/records.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
-import { hasFeature } from '../../../mesh/features.ts'
 import { type LogKey, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { Reach } from '../../../mesh/membership/reach.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
@@ -246,11 +245,6 @@ export class JournalReader {
     journal: Pick<Source, 'journal' | 'length'>,
     wanted: readonly Wanted[],
   ): Promise<ReadonlyMap<Wanted, Found>> {
-    const holder = this.#mesh.registry?.peers.get(peer)
-    if (wanted.length > 1 && holder && !hasFeature(holder, 'protocol-2')) {
-      const answers = await Promise.all(wanted.map((one) => this.#askPlaces(peer, journal, [one])))
-      return new Map(answers.flatMap((answer) => [...answer]))
-    }
     const answer = await this.ask(peer, { q: 'find', ...journal, wanted })
     if (answer.a !== 'found') throw new Error('sent an unexpected answer')
     return new Map(answer.found.slice(0, wanted.length).map((found, n) => [wanted[n]!, found]))

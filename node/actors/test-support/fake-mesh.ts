@@ -5,7 +5,6 @@ import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import { MemoryDisk } from '../../../checkpoint/store/memory-disk.ts'
 import { openMemoryStore } from '../../../checkpoint/store/memory-store.ts'
 import { versionAt } from '../../../mesh/abilities.ts'
-import { FEATURES } from '../../../mesh/features.ts'
 import {
   type ActorKey,
   type BootId,
@@ -293,7 +292,6 @@ export class FakeMesh {
       labels: {},
       types,
       abilities,
-      features: FEATURES,
       canHost: true,
       canKeep: true,
     }

@@ -203,7 +203,7 @@ export class FakeNode implements MeshNode {
     const sentences = [`${type}/${name} answers calls.`]
     return { type, name, answers: true, sentences, advice: ['Start 1 more peer.'], status: FAKE_ACTORS[0]! }
   }
-  invite = (): Promise<string> => Promise.resolve('mesh1-fake-invite')
+  invite = (): Promise<string> => Promise.resolve('mesh2-fake-invite')
   invites = (): readonly never[] => []
   withdrawInvite = (): never => notFaked()
   rotateSecret = (): never => notFaked()

@@ -2,7 +2,6 @@
 // life, and knows nothing of other links.
 
 import type { Connection } from '@libp2p/interface'
-import { hasFeature } from '../../../mesh/features.ts'
 import type { BootId, PeerId } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import type { ServiceFrame } from '../../ports.ts'
@@ -40,7 +39,6 @@ export class Link {
   readonly connection: Connection
   readonly stream: FramedStream
   readonly #events: LinkEvents
-  readonly #packs: boolean
   #verifying: ((alive: boolean) => void)[] = []
 
   constructor(init: {
@@ -57,7 +55,6 @@ export class Link {
     this.connection = init.connection
     this.stream = init.stream
     this.#events = init.events
-    this.#packs = hasFeature(init.remote, 'packed-blocks')
     void this.stream.ended.then(() => this.#answer(false))
   }
 
@@ -76,7 +73,7 @@ export class Link {
   }
 
   send(message: MeshMessage): boolean {
-    const bytes = (this.#packs ? packMessage(message) : undefined) ?? encodeMessage(message)
+    const bytes = packMessage(message) ?? encodeMessage(message)
     if (bytes === undefined || bytes.length > MAX_FRAME_BYTES) {
       this.#events.unknown(this, `a message "${message.kind}" of ours that cannot be sent`)
       return false

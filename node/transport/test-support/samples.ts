@@ -115,7 +115,7 @@ export const commands = [
   { kind: 'migrating', boot, version: 2, actors: [{ actor: 'A/b', epoch: 1 }] },
   { kind: 'invite', id: '0badcafe', uses: 2, at: 5, endsAt: 9 },
   { kind: 'redeem', id: '0badcafe', peer: '12D3KooWC', name: 'c', at: 6 },
-  { kind: 'use', feature: 'backups' },
+  { kind: 'use', feature: 'time-travel' },
   { kind: 'withdraw', id: '0badcafe' },
   { kind: 'rotate', secret: { id: 'beef', n: 1 }, graceEndsAt: 9 },
   { kind: 'expel', peer: '12D3KooWB', at: 7, secret: { id: 'feed', n: 1 }, graceEndsAt: 9 },

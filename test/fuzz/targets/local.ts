@@ -57,11 +57,16 @@ function ask(request: Buffer): Promise<string> {
   )
 }
 
-const invite = { meshId: 'm', secret: new Uint8Array(32), addresses: ['/ip4/1.2.3.4/tcp/1', 'a.example:1'] }
+const invite = {
+  meshId: 'm',
+  id: '0badcafe',
+  secret: new Uint8Array(32),
+  addresses: ['/ip4/1.2.3.4/tcp/1', 'a.example:1'],
+}
 
 export const local: Targets = {
   invites: target({
-    seeds: [invite, { ...invite, id: '0badcafe' }].map((each) => Buffer.from(encodeInvite(each))),
+    seeds: [Buffer.from(encodeInvite(invite))],
     envelope: envelopes.invite,
     share: 50,
     refusal: TransportError,

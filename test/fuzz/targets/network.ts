@@ -5,7 +5,6 @@ import { once } from 'node:events'
 import type { MessageStream } from '@libp2p/interface'
 import { Encoder } from 'cbor-x'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
-import { FEATURES } from '../../../mesh/features.ts'
 import type { BootId, LogKey, PeerId } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import { applyIssued } from '../../../mesh/registry/apply.ts'
@@ -218,7 +217,7 @@ const other = { peer: '12D3KooWB', boot: '12D3KooWB/1', store: 't' }
 const beginning = [
   ...[{}, other].map((who) => ({
     ...sample('admit'),
-    entry: { ...sample('admit').entry, ...who, features: FEATURES },
+    entry: { ...sample('admit').entry, ...who },
   })),
   sample('invite'),
   { ...sample('open'), keepers: [other] },
