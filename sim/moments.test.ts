@@ -199,3 +199,62 @@ test('moment M1: the backup also waits for calls whose actor is still starting',
   const { busy } = await at.mesh.await(at.runtimes.get(two)!.backups.moments.take())
   expect(busy).toEqual([one])
 })
+
+/** A mesh whose ledgers can take their time. */
+async function slowMesh(): Promise<ActorMesh> {
+  class Slow extends Ledger {
+    static readonly actorName = 'Ledger'
+    /** Adds a token to the other ledger, if there is one, and after a pause to itself. */
+    async ponder(token: string, ms: number, other?: string): Promise<void> {
+      if (other !== undefined) await this.context.actor(Ledger, other).add!(token)
+      await new Promise<void>((resolve) => void at.mesh.clock.set(ms, resolve))
+      this.add(token)
+    }
+  }
+  const at: ActorMesh = await meshOf(3, { types: [Slow, SyncedLedger] })
+  for (const name of ['a', 'b', 'c', 'd']) await at.place(name, at.ids[1]!, name)
+  return at
+}
+
+test.each([
+  { what: 'runs alone', ms: 20_000, other: undefined, afterMs: -500, isWhole: false },
+  { what: 'has called another actor', ms: 20_000, other: 'b', afterMs: -500, isWhole: false },
+  { what: 'ends in time', ms: 2500, other: 'b', afterMs: -100, isWhole: true },
+  { what: 'begins during the backup', ms: 20_000, other: 'b', afterMs: 200, isWhole: false },
+  { what: 'begins during the backup, and ends in time', ms: 2500, other: 'b', afterMs: 200, isWhole: true },
+])('moment M7: a long call holds up no other actor, if it $what', async ({ ms, other, afterMs, isWhole }) => {
+  const at = await slowMesh()
+  const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
+  at.mesh.clock.set(500 + afterMs, () => void at.send(zero, 'a', 'ponder', ['long', ms, other]))
+  await at.mesh.clock.run(400)
+  void at.send(zero, 'd', 'ponder', ['short', 500])
+  await at.mesh.clock.run(100)
+  const taken = at.runtimes.get(two)!.backups.moments.take()
+  const seen = watch(taken)
+  let longest = 0
+  for (let n = 0; !seen.settled; n++) {
+    const since = at.mesh.clock.now
+    await at.call(zero, 'c', 'add', `c${n}`)
+    longest = Math.max(longest, at.mesh.clock.now - since)
+  }
+  expect(longest).toBeLessThan(400)
+  expect((await taken).busy).toEqual(isWhole ? [] : [one])
+  expect(tokensIn(at, await taken, 'a').includes('long')).toBe(isWhole)
+})
+
+test('moment M1 M7: slow calls that overlap without end are in the backup as a whole', async () => {
+  const at = await slowMesh()
+  const [zero, , two] = at.ids as [PeerId, PeerId, PeerId]
+  let isOver = false
+  const client = async (name: string, ms: number): Promise<void> => {
+    for (let n = 0; !isOver; n++) await at.send(zero, name, 'ponder', [`${name}${n}`, ms, 'b'])
+  }
+  const clients = [client('a', 900), client('c', 1300), client('d', 1700)]
+  await at.mesh.clock.run(1000)
+  const moment = await at.mesh.await(at.runtimes.get(two)!.backups.moments.take())
+  expect(moment.busy).toEqual([])
+  const own = ['a', 'c', 'd'].flatMap((name) => tokensIn(at, moment, name).slice(1))
+  expect(tokensIn(at, moment, 'b').slice(1).toSorted()).toEqual(own.toSorted())
+  isOver = true
+  await at.mesh.await(Promise.all(clients))
+})

@@ -9,6 +9,8 @@
 // M4 a hold ends by itself after a time, even if the peer that asked for it is lost. A moment that took longer is not used.
 // M5 several backups at once ask the same peer first. It serves one of them, and the others hold nobody until that one is done.
 // M6 no host is held before all hosts have answered, so a peer that hangs holds up no calls.
+// M7 a long call holds up no others: the hosts wait for it while new calls still begin, and then hold those only briefly. They hold them
+//    for longer only in a second round, and only while calls are half done. Where slow calls of several actors overlap, nothing else helps.
 
 import { type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import { knownNames } from '../../mesh/peer-names.ts'
@@ -18,6 +20,7 @@ import { MeshUnavailableError } from '../api/errors.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { sleep, within } from '../timing.ts'
+import type { Unfinished } from './activation/activity.ts'
 import type { Home } from './host/home.ts'
 import { RequestIds } from './messages/request-ids.ts'
 
@@ -26,6 +29,12 @@ const ANSWER_SERVICE = 'moment-answer'
 
 /** Calls have this time to end. The moment does not wait for longer ones (M1). */
 const QUIET_MS = 3000
+/** Most calls end within this time, and callers that are held for so long notice little (M7). */
+const BRIEF_MS = 250
+/** The interval of checks whether running calls have ended. Most take no longer. */
+const LOOK_MS = 5
+/** Changes that were put off have this time to be written. */
+const WRITE_MS = 2000
 /** Callers notice no more than a slow call (M4). */
 const HOLD_MS = 5000
 /** Journals are kept for this time after the last request. */
@@ -34,7 +43,7 @@ export const KEEP_MS = 30_000
 const PATIENCE_MS = 60_000
 const AGAIN_MS = 500
 
-type Step = 'begin' | 'quiet' | 'hold' | 'go-on' | 'keep' | 'done'
+type Step = 'begin' | 'wait' | 'quiet' | 'drain' | 'hold' | 'go-on' | 'keep' | 'done'
 
 interface Question {
   readonly id: string
@@ -131,7 +140,12 @@ export class Moments {
     const peers = peersOf(mesh.registry)
     await this.#ask(peers[0]!, 'begin', QUIET_MS) // M5
     await Promise.all(peers.map((peer) => this.#ask(peer, 'begin', QUIET_MS))) // M6
-    const quiet = await Promise.all(peers.map((peer) => this.#ask(peer, 'quiet', 2 * QUIET_MS)))
+    const round = async (step: Step): Promise<readonly Answer[]> => {
+      await Promise.all(peers.map((peer) => this.#ask(peer, 'wait', 2 * QUIET_MS))) // M7
+      return Promise.all(peers.map((peer) => this.#ask(peer, step, 2 * QUIET_MS)))
+    }
+    const first = await round('quiet')
+    const quiet = first.every((answer) => answer.quiet) ? first : await round('drain')
     const since = clock.now()
     const held = await Promise.all(peers.map((peer) => this.#ask(peer, 'hold', HOLD_MS)))
     await mesh.catchUp(HOLD_MS)
@@ -207,17 +221,41 @@ export class Moments {
     const end = clock.setTimer(step === 'hold' ? HOLD_MS : 2 * QUIET_MS + HOLD_MS, goOn) // M4
     this.#held = { by, end }
     if (step === 'begin') return {}
-    if (step === 'quiet')
-      return {
-        quiet: await within(
-          clock,
-          host.quiet().then(() => true),
-          QUIET_MS,
-          false,
-        ),
-      }
-    mesh.keepJournals(by, KEEP_MS)
-    return { lengths: [...(await journals.hold())] }
+    if (step === 'wait') {
+      host.goOn()
+      await this.#whileAny(host, ({ forMs }, waitedMs) => forMs >= waitedMs && forMs < QUIET_MS)
+      return {}
+    }
+    if (step === 'hold') {
+      mesh.keepJournals(by, KEEP_MS)
+      return { lengths: [...(await journals.hold())] }
+    }
+    return { quiet: await this.#quiet(host, step === 'drain') }
+  }
+
+  /** M1. Resolves with true if all calls have ended, and their changes are written. */
+  async #quiet(host: Home['host'], drains: boolean): Promise<boolean> {
+    host.holdCalls()
+    await this.#whileAny(
+      host,
+      ({ forMs, isHalfDone }, waitedMs) =>
+        Math.max(forMs, waitedMs) < (drains && isHalfDone ? QUIET_MS : BRIEF_MS), // M7
+    )
+    const written = host.written().then(() => host.unfinished().length === 0)
+    return within(this.#init.clock, written, WRITE_MS, false)
+  }
+
+  async #whileAny(
+    host: Home['host'],
+    counts: (call: Unfinished, waitedMs: number) => boolean,
+  ): Promise<void> {
+    const { clock } = this.#init
+    const since = clock.now()
+    for (;;) {
+      const waitedMs = clock.now() - since
+      if (waitedMs >= QUIET_MS || !host.unfinished().some((call) => counts(call, waitedMs))) return
+      await sleep(clock, LOOK_MS)
+    }
   }
 }
 

@@ -426,7 +426,7 @@ export interface MeshNode {
   deleteActor(type: string, name: string): Promise<void>
   /**
    * Writes a backup of the whole mesh, as of one moment, into a file on this machine. {@link restoreBackup} makes a new
-   * mesh from it. New calls wait until the running ones have ended, for at most three seconds, and continue while the
+   * mesh from it. Running calls get three seconds to end. New calls wait only briefly, and continue while the
    * file is written. Rejects with MESH_UNAVAILABLE if a lost peer is not recovered within a minute, and with BAD_INPUT
    * if the file cannot be written.
    */

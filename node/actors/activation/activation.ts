@@ -21,7 +21,7 @@ import type { Newest } from '../messages/journal-frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ActivationLog } from './activation-log.ts'
 import { Activator, type ActivatorOwner } from './activator.ts'
-import type { Activity, RunDetails } from './activity.ts'
+import type { Activity, RunDetails, Unfinished } from './activity.ts'
 import type { LiveActor } from './live-actor.ts'
 import type { HomeServices } from './services.ts'
 import { expecting } from './suspects.ts'
@@ -95,9 +95,12 @@ export class Activation implements ActivatorOwner {
   get newest(): Newest | undefined {
     return this.isStaying ? this.log.newest : undefined
   }
-  /** Number of calls that run or wait, unless a problem keeps the actor from starting. */
-  get calls(): number {
-    return (this.#live?.calls ?? 0) + (this.problem === '' ? this.#waiting.size : 0)
+
+  /** Calls that wait for the object count as one, unless a problem keeps the actor from starting. */
+  unfinished(): readonly Unfinished[] {
+    if (this.#live !== undefined) return this.#live.unfinished()
+    if (this.problem !== '' || this.#waiting.size === 0) return []
+    return [{ forMs: this.#waiting.activity(this.#init.services.clock.now()).waitingMs, isHalfDone: false }]
   }
 
   /** Undefined while it has no calls. */

@@ -43,6 +43,14 @@ export interface ActivityDetails extends Activity {
   readonly unsaved: number
 }
 
+/** A call without an answer, for which a backup may wait (moment.ts). */
+export interface Unfinished {
+  /** How long its method has been running. */
+  readonly forMs: number
+  /** It has called other actors, or its change is being written. */
+  readonly isHalfDone: boolean
+}
+
 export const IDLE: Activity = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0, running: [] }
 
 interface Arrived {

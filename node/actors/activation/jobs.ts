@@ -10,7 +10,7 @@ import { Cancellation } from '../call/cancellation.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
-import { type Activity, type RunDetails, type Running, waitingOf } from './activity.ts'
+import { type Activity, type RunDetails, type Running, type Unfinished, waitingOf } from './activity.ts'
 import { isSend } from './callers.ts'
 import { Mailbox } from './mailbox.ts'
 import type { EndTrial } from './trials.ts'
@@ -172,6 +172,18 @@ export class Jobs {
     const hasReturned = ({ runsSince, waits }: Job): boolean => runsSince === undefined && waits !== undefined
     const { waiting: saving, waitingMs: savingMs } = waitingOf(jobs.filter(hasReturned), now)
     return { ...waitingOf(this.#queue, now), saving, savingMs, running }
+  }
+
+  /** The calls that have begun. If none has, one stands for those that wait. */
+  unfinished(): readonly Unfinished[] {
+    if (this.#jobs === undefined) return []
+    const now = this.#clock.now()
+    const begun = [...this.#jobs.values()].flatMap(({ runsSince, waits }) =>
+      waits
+        ? { forMs: now - (runsSince ?? now), isHalfDone: runsSince === undefined || waits.hasCalled }
+        : [],
+    )
+    return begun.length > 0 ? begun : [{ forMs: 0, isHalfDone: false }]
   }
 
   /** Those that run, the longest first. */

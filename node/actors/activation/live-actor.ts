@@ -35,7 +35,7 @@ import type { Executor } from '../execute/executor.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
 import { checkMethod } from '../type/type-info.ts'
-import type { Activity, RunDetails } from './activity.ts'
+import type { Activity, RunDetails, Unfinished } from './activity.ts'
 import { AnsweredCalls } from './answered-calls.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookLife } from './hooks.ts'
@@ -118,6 +118,10 @@ export class LiveActor {
 
   get activity(): Activity {
     return this.#jobs.activity()
+  }
+
+  unfinished(): readonly Unfinished[] {
+    return this.#jobs.unfinished()
   }
 
   runs(): readonly RunDetails[] {

@@ -8,10 +8,10 @@ import { nextLife } from '../../../mesh/registry/life-numbers.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError, UnknownTypeError } from '../../api/errors.ts'
-import { Debounce, Sweep, sleep, within } from '../../timing.ts'
+import { Debounce, Sweep, within } from '../../timing.ts'
 import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
-import { type Activity, type ActivityDetails, IDLE } from '../activation/activity.ts'
+import { type Activity, type ActivityDetails, IDLE, type Unfinished } from '../activation/activity.ts'
 import { isSend, standingOf } from '../activation/callers.ts'
 import type { HomeServices } from '../activation/services.ts'
 import type { WakeUps } from '../agenda/alarm-clock.ts'
@@ -44,9 +44,6 @@ const CLOSE_MS = 4000
 const CLOSE_HOOKS_MS = 3000
 /** The part of it for running calls. */
 const CLOSE_CALLS_MS = 1500
-
-/** The interval of checks whether running calls have ended. Most take no longer. */
-const QUIET_LOOK_MS = 5
 
 /** A check of 10,000 actors takes a millisecond, which does not matter at this interval. */
 const IDLE_LOOK_MOST_MS = 30_000
@@ -104,14 +101,18 @@ export class Host {
     return activation === undefined ? newestOf(this.#passive.get(key)) : activation.newest
   }
 
-  /**
-   * Until {@link goOn}, begins only calls for which actors here wait. Resolves when the running calls have ended and
-   * their changes are written.
-   */
-  async quiet(): Promise<void> {
+  /** Until {@link goOn}, accepts only calls that other calls make. */
+  holdCalls(): void {
     this.#isQuiet = true
-    while (this.#isQuiet && [...this.#activations.values()].some(({ calls }) => calls > 0))
-      await sleep(this.#init.clock, QUIET_LOOK_MS)
+  }
+
+  /** Empty if all calls here are answered, apart from those to actors that cannot start. */
+  unfinished(): readonly Unfinished[] {
+    return [...this.#activations.values()].flatMap((activation) => activation.unfinished())
+  }
+
+  /** Resolves when all changes so far are written, also those that were put off. */
+  async written(): Promise<void> {
     await Promise.all([...this.#activations.values()].map(({ log }) => log.written()))
   }
 
