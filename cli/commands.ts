@@ -17,6 +17,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<CommandSpec>>> = {
   actors: async () => (await import('./actors.ts')).actorsCommand,
   explain: async () => (await import('./explain.ts')).explainCommand,
   state: async () => (await import('./state.ts')).stateCommand,
+  'dead-letters': async () => (await import('./dead-letters.ts')).deadLettersCommand,
   call: async () => (await import('./call.ts')).callCommand,
   create: async () => (await import('./create.ts')).createCommand,
   stop: async () => (await import('./stop.ts')).stopCommand,

@@ -35,6 +35,7 @@ export type {
   CheckpointPolicy,
   CreateOptions,
   InstanceOptions,
+  RetryOptions,
 } from './api/actor-options.ts'
 export type { CallOptions, Durability, Receipt, Receipted } from './api/call-options.ts'
 export type {
@@ -45,6 +46,7 @@ export type {
   MethodRan,
   PeerRecovered,
 } from './api/channels.ts'
+export type { DeadLetter, DeadLetterQuery } from './api/dead-letters.ts'
 export {
   ActorDiedError,
   ActorError,
@@ -130,7 +132,7 @@ export type {
   Restored,
   SendOutcome,
 } from './api/node.ts'
-export type { Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
+export type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
 export type { ActorName, ActorStatus, PeerRef } from './api/status.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
 export { createNode, restoreBackup } from './on-demand.ts'

@@ -22,12 +22,36 @@ test('events about sends and alarms reach the app in its own terms', () => {
   events.on('alarm:failed', (event) => told.push(event))
   const error = new Error('no')
   const from = parseActorKey('Order/a/b')
-  events.ofActors.sendFailed?.({ from, type: 'Shelf', name: 'x', method: 'take', error })
-  events.ofActors.sendFailed?.({ from: undefined, type: 'Shelf', name: 'x', method: 'take', error })
+  events.ofActors.sendFailed?.({
+    from,
+    type: 'Shelf',
+    name: 'x',
+    method: 'take',
+    attempt: 1,
+    willRetry: false,
+    error,
+  })
+  events.ofActors.sendFailed?.({
+    from: undefined,
+    type: 'Shelf',
+    name: 'x',
+    method: 'take',
+    attempt: 1,
+    willRetry: false,
+    error,
+  })
   events.ofActors.alarmFailed?.({ actor: from, id: 'i', method: 'm', attempt: 1, willRetry: true, error })
   expect(told).toEqual([
-    { from: { type: 'Order', name: 'a/b' }, type: 'Shelf', name: 'x', method: 'take', error },
-    { from: undefined, type: 'Shelf', name: 'x', method: 'take', error },
+    {
+      from: { type: 'Order', name: 'a/b' },
+      type: 'Shelf',
+      name: 'x',
+      method: 'take',
+      attempt: 1,
+      willRetry: false,
+      error,
+    },
+    { from: undefined, type: 'Shelf', name: 'x', method: 'take', attempt: 1, willRetry: false, error },
     { type: 'Order', name: 'a/b', id: 'i', method: 'm', attempt: 1, willRetry: true, error },
   ])
   expect(unheard).toEqual([])

@@ -81,8 +81,7 @@ export class NodeEventSource {
   /** Emits the events of the actors here. */
   get ofActors(): RuntimeEvents {
     return {
-      sendFailed: ({ from, type, name, method, error }) =>
-        this.emit('send:failed', { from: from && nameOf(from), type, name, method, error }),
+      sendFailed: ({ from, ...event }) => this.emit('send:failed', { from: from && nameOf(from), ...event }),
       alarmFailed: ({ actor, id, method, attempt, willRetry, error }) =>
         this.emit('alarm:failed', { ...nameOf(actor), id, method, attempt, willRetry, error }),
       started: ({ restored, ...event }) => this.emit('actor:started', { ...here(event), restored }),

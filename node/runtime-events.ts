@@ -37,6 +37,9 @@ export interface SendFailed {
   readonly type: string
   readonly name: string
   readonly method: string
+  /** Counts from 1. */
+  readonly attempt: number
+  readonly willRetry: boolean
   readonly error: unknown
 }
 
@@ -61,6 +64,19 @@ export interface RuntimeLogger {
 }
 
 export const silent: RuntimeLogger = { info: () => {}, warn: () => {} }
+
+export const whatFollows = ({ willRetry }: { readonly willRetry: boolean }): string =>
+  willRetry ? 'It will be tried again' : 'It becomes a dead letter: see "mesh dead-letters"'
+
+export function reportSend(
+  logger: RuntimeLogger,
+  events: RuntimeEvents,
+  event: SendFailed,
+  follows = whatFollows(event),
+): void {
+  logger.warn({ ...event, err: event.error }, `a send failed. ${follows}`)
+  events.sendFailed?.(event)
+}
 
 const LOOK_MS = 20
 

@@ -36,7 +36,7 @@ export interface Tracer {
 export const tracing: { tracer: Tracer | undefined } = { tracer: undefined }
 
 /** See {@link Tracer.later}; empty if there is nothing to tell. */
-export function traceForLater(): [] | [TraceHeaders] {
-  const headers = tracing.tracer?.later()
-  return headers === undefined ? [] : [headers]
+export function traceForLater(): { readonly trace?: TraceHeaders } {
+  const trace = tracing.tracer?.later()
+  return trace === undefined ? {} : { trace }
 }

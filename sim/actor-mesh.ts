@@ -8,6 +8,7 @@ import type { MeshSettings } from '../mesh/settings.ts'
 import { KV_TYPE } from '../node/actors/kv/shard.ts'
 import type { Frame } from '../node/actors/messages/frames.ts'
 import { Runtime } from '../node/actors/runtime.ts'
+import { DEAD_LETTERS_TYPE } from '../node/actors/type/reserved.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import type { MeshHandle } from '../node/driver/mesh-handle.ts'
 import { describeKeys } from '../node/encryption-key.ts'
@@ -64,7 +65,7 @@ export class ActorMesh {
       (self) =>
         new SimMesh({
           seed: options.seed ?? 1,
-          types: [KV_TYPE, 'Ledger', 'SyncedLedger'],
+          types: [KV_TYPE, DEAD_LETTERS_TYPE, 'Ledger', 'SyncedLedger'],
           ...(options.settings ? { settings: options.settings } : {}),
           describe: (id) => ({ ...options.describe?.(id), ...describeKeys(ciphersOf(options, id)) }),
           onStart: (peer) => self.#start(peer),

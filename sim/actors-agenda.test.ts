@@ -163,7 +163,7 @@ test('callers Y1: after a stop and a new creation, old sends, alarms and late fr
   const { at, zero, one, two } = await pair()
   let late: SentFrame | undefined
   at.onFrame = (sent) => {
-    if (!isDelivery(sent)) return true
+    if (!isDelivery(sent) || (sent.frame.t === 'call' && sent.frame.actor !== 'Ledger/b')) return true
     late ??= sent
     return false
   }

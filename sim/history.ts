@@ -1,6 +1,7 @@
 // Compares the answers that callers of ledgers got with each other, and with the content of the ledgers at the end
 // (protocol I1, I10, guarantees G1 to G5).
 
+import type { DeadLetter } from '../node/api/dead-letters.ts'
 import { checkList, type ListOperation } from '../testnet/check/linearizability.ts'
 import { brief, type Listed, type Seen } from './ledger.ts'
 import { Lives } from './lives.ts'
@@ -22,8 +23,6 @@ export class LedgerHistory {
   /** Tokens that must never appear in the ledger. */
   readonly #never = new Map<string, Set<string>>()
   readonly #owed: Owed[] = []
-  /** Number of sends that senders reported as set aside, by sender and target. */
-  readonly #setAside = new Map<string, number>()
   #answered = 0
 
   /** Number of answered calls. */
@@ -42,10 +41,6 @@ export class LedgerHistory {
   /** An actor has answered a call, so this entry must take effect once. */
   owes(owed: Owed): void {
     this.#owed.push(owed)
-  }
-  setAside(by: string, to: string): void {
-    const pair = `${by} ${to}`
-    this.#setAside.set(pair, (this.#setAside.get(pair) ?? 0) + 1)
   }
   wrote(actor: string, token: string, { life, size }: Seen, start: number, end: number): void {
     this.#answered++
@@ -78,20 +73,22 @@ export class LedgerHistory {
   }
 
   /**
-   * Reports entries that did not take effect although all agendas are empty. Stopping an actor ends its agenda, so this
-   * is only for runs without stops. The other checks find entries that took effect twice.
+   * Reports entries that neither took effect nor are a dead letter, although all agendas are empty, and those with two
+   * letters. Stopping an actor ends its alarms, so this is only for runs without stops. The other checks find entries that
+   * took effect twice.
    */
-  checkOwed(final: ReadonlyMap<string, Listed>, kind: Owed['kind']): void {
+  checkOwed(final: ReadonlyMap<string, Listed>, kind: Owed['kind'], letters: readonly DeadLetter[]): void {
     for (const owed of this.#owed) {
       if (owed.kind !== kind || final.get(owed.by)?.life !== owed.life) continue
-      if (final.get(owed.to)?.tokens.includes(owed.what)) continue
-      const pair = `${owed.by} ${owed.to}`
-      const excused = kind === 'send' ? (this.#setAside.get(pair) ?? 0) : 0
-      if (excused > 0) {
-        this.#setAside.set(pair, excused - 1)
-        continue
-      }
-      this.wrong.push(`${owed.by} owes ${owed.to} the ${kind} ${owed.what}, and nothing is left of it`)
+      const own = letters.filter(
+        ({ args: [token] }) => token === owed.what || owed.what.startsWith(`${token}.`),
+      )
+      if (own.length > 1 || own.some(({ runs }) => runs > 1))
+        this.wrong.push(`${owed.what} became a dead letter twice`)
+      // Only these fail by themselves.
+      const isKept = own.some(({ method, code }) => method === 'addIfLucky' || code === 'SET_ASIDE')
+      if (!isKept && !final.get(owed.to)?.tokens.includes(owed.what))
+        this.wrong.push(`${owed.by} owes ${owed.to} the ${kind} ${owed.what}, and nothing is left of it`)
     }
   }
 

@@ -1,6 +1,7 @@
 // Actors that record all their calls, so that every answer shows what the actor had seen by then. history.ts compares
 // these answers.
 
+import { hash } from 'node:crypto'
 import { Actor } from '../node/api/actor.ts'
 import type { ActorOptionsInput, CheckpointPolicy } from '../node/api/actor-options.ts'
 
@@ -22,7 +23,10 @@ export interface Relayed extends Seen {
 }
 
 export class Ledger extends Actor<LedgerState> {
-  static readonly options: ActorOptionsInput = { readOnly: ['all', 'watch'] }
+  static readonly options: ActorOptionsInput = {
+    readOnly: ['all', 'watch'],
+    retry: { attempts: 2, delayMs: 200 },
+  }
   override state: LedgerState = { life: 0, tokens: [] }
   constructor() {
     super()
@@ -89,6 +93,21 @@ export class Ledger extends Actor<LedgerState> {
   async postAndThrow(token: string, type: string, name: string): Promise<never> {
     await this.context.actor(type, name).send.add!(`${token}.sent`)
     return this.addThenThrow(token)
+  }
+  /** Every other attempt throws. */
+  addIfLucky(token: string): Seen {
+    return hash('sha256', this.context.callId, 'buffer')[0]! % 2 === 0
+      ? this.add(token)
+      : this.addThenThrow(token)
+  }
+  /** Like `post` and `arm`, with work that may need a retry, or end as a dead letter. */
+  async postUnsure(token: string, type: string, name: string): Promise<Seen> {
+    await this.context.actor(type, name).send.addIfLucky!(`${token}.sent`)
+    return this.add(token)
+  }
+  armUnsure(token: string, ms: number): Seen {
+    this.schedule.after(ms, this.addIfLucky, `${token}.rung`)
+    return this.add(token)
   }
   /** Writes here, and again after a while. */
   arm(token: string, ms: number): Seen {

@@ -9,14 +9,55 @@
 //     floors that depend on the numbers (call-table.ts) keep rising.
 
 import type { ActorKey } from '../mesh-types.ts'
-import { bytes, list, number, oneOf, type Reader, text, tuple, where } from '../shapes.ts'
+import {
+  bytes,
+  count,
+  list,
+  number,
+  object,
+  oneOf,
+  optional,
+  type Reader,
+  record,
+  text,
+  tuple,
+  where,
+} from '../shapes.ts'
 import { kept } from './encode-with.ts'
 
 /** Names the trace of whoever wanted a call, for an app that makes traces: headers, as HTTP has them. */
 type Trace = Readonly<Record<string, string>>
 
+/** Who wanted a call first, if that was not the actor in whose agenda it is. */
+export interface Origin {
+  /** Left out: the app. */
+  readonly from?: ActorKey | undefined
+  /** The ID of the alarm, if it was one. */
+  readonly alarm?: string | undefined
+}
+
+/** What few sends have. */
+interface SendExtras {
+  readonly trace?: Trace | undefined
+  /** How often its method has thrown. */
+  readonly failures?: number | undefined
+  /** The time of the next attempt, in wall-clock milliseconds. */
+  readonly retryAt?: number | undefined
+  readonly origin?: Origin | undefined
+}
+
+/** What few alarms have. */
+interface AlarmExtras {
+  readonly trace?: Trace | undefined
+  /** Its time before it failed, from which an interval continues. */
+  readonly plannedAt?: number | undefined
+}
+
+/** Milliseconds between two runs, or the times of a calendar. 0: it runs once. */
+export type Rhythm = number | readonly [cron: string, timeZone: string]
+
 /** A call to another actor, made once the record that contains it is acknowledged. */
-export interface SendEntry {
+export interface SendEntry extends SendExtras {
   readonly n: number
   readonly target: ActorKey
   /**
@@ -29,28 +70,28 @@ export interface SendEntry {
   readonly args: Uint8Array
   /** Encoded arguments for the target's first start; empty: none. */
   readonly init: Uint8Array
-  readonly trace?: Trace | undefined
 }
 
 /** A call of the actor to itself. */
-export interface AlarmEntry {
+export interface AlarmEntry extends AlarmExtras {
   readonly id: string
   /** Wall-clock milliseconds. */
   readonly at: number
-  /** Milliseconds between two runs; 0: it runs once. */
-  readonly every: number
+  readonly every: Rhythm
   readonly method: string
   /** Encoded. */
   readonly args: Uint8Array
-  /** 0 until it begins (Q3). */
+  /** 0 until it begins (Q3), and again after each attempt that threw. */
   readonly n: number
   /** How often it has run and thrown. */
   readonly failures: number
-  readonly trace?: Trace | undefined
 }
 
 export type AgendaChange =
+  /** Adds a send, and replaces any other with its number. */
   | readonly ['send', ...entry: SendLine]
+  /** The send's method threw, and will be tried again at that time. */
+  | readonly ['threw', n: number, at: number]
   /** The send was answered. */
   | readonly ['answered', n: number]
   /** Sets an alarm, and replaces any other with its ID. `drawn`: the number from which the ID was made, else 0. */
@@ -68,42 +109,55 @@ type SendLine = readonly [
   method: string,
   args: Uint8Array,
   init: Uint8Array,
-  trace?: Trace,
+  extras?: SendExtras,
 ]
 type SetLine = readonly [
   id: string,
   at: number,
-  every: number,
+  every: Rhythm,
   method: string,
   args: Uint8Array,
   drawn: number,
-  trace?: Trace,
+  extras?: AlarmExtras,
 ]
 type AlarmLine = readonly [
   id: string,
   at: number,
-  every: number,
+  every: Rhythm,
   method: string,
   args: Uint8Array,
   n: number,
   failures: number,
-  trace?: Trace,
+  extras?: AlarmExtras,
 ]
 
 /** The agenda as a snapshot stores it: the last number that was given, and the entries. */
 export type AgendaData = readonly [last: number, sends: readonly SendLine[], alarms: readonly AlarmLine[]]
 
 const name = text()
-const send = [number, name, number, name, bytes, bytes]
 /** Not only finite ones: a sum of very long intervals may be infinite. */
-const time = where((value) => typeof value === 'number', 'a time')
-const alarm = [name, time, time, name, bytes, number]
-export const agendaData = tuple<AgendaData>(number, list(tuple(...send)), list(tuple(...alarm, number)))
+const time = where<number>((value) => typeof value === 'number', 'a time')
+const trace = optional(record(name, name))
+const origin = object<Origin>({ from: optional(text<ActorKey>()), alarm: optional(name) })
+const sendExtras = optional(
+  object<SendExtras>({ trace, failures: optional(count), retryAt: optional(time), origin: optional(origin) }),
+)
+const alarmExtras = optional(object<AlarmExtras>({ trace, plannedAt: optional(time) }))
+const calendar = tuple<[string, string]>(name, name)
+const rhythm: Reader<Rhythm> = (value) => (typeof value === 'number' ? value : calendar(value))
+const send = [number, name, number, name, bytes, bytes, sendExtras]
+const alarm = [name, time, rhythm, name, bytes, number]
+export const agendaData = tuple<AgendaData>(
+  number,
+  list(tuple(...send)),
+  list(tuple(...alarm, number, alarmExtras)),
+)
 
 const CHANGES: { readonly [Kind in AgendaChange[0]]: Reader<AgendaChange> } = {
   send: tuple(name, ...send),
+  threw: tuple(name, number, time),
   answered: tuple(name, number),
-  set: tuple(name, ...alarm),
+  set: tuple(name, ...alarm, alarmExtras),
   begun: tuple(name, name, number),
   failed: tuple(name, name, time),
   gone: tuple(name, name),
@@ -123,8 +177,19 @@ const EPOCHS_PER_GENERATION = 2 ** 22
 export const numbersFrom = (generation: number, epoch: number): number =>
   (generation * EPOCHS_PER_GENERATION + epoch) * NUMBERS_PER_EPOCH
 
-/** Most lines end without a trace. */
-const ending = (trace: Trace | undefined): [] | [Trace] => (trace === undefined ? [] : [trace])
+/** The end of a line. Most have no extras. */
+export const ending = <Extras extends object>(extras: Extras): [] | [Extras] =>
+  Object.values(extras).every((value) => value === undefined) ? [] : [extras]
+
+export const sendLine = ({ n, target, incarnation, method, args, init, ...extras }: SendEntry): SendLine => [
+  n,
+  target,
+  incarnation,
+  method,
+  args,
+  init,
+  ...ending(extras),
+]
 
 export class Agenda {
   #last = 0
@@ -138,8 +203,8 @@ export class Agenda {
     if (data === undefined) return agenda
     const [last, sends, alarms] = data
     for (const line of sends) agenda.#send(line)
-    for (const [id, at, every, method, args, n, failures, trace] of alarms)
-      agenda.#alarm({ id, at, every, method, args, n, failures, ...(trace && { trace }) })
+    for (const [id, at, every, method, args, n, failures, extras] of alarms)
+      agenda.#alarm({ id, at, every, method, args, n, failures, ...extras })
     agenda.#last = last
     return agenda
   }
@@ -149,16 +214,8 @@ export class Agenda {
     if (this.#last === 0 && this.alarmCount === 0) return undefined
     return [
       this.#last,
-      [...this.sends()].map(({ n, target, incarnation, method, args, init, trace }) => [
-        n,
-        target,
-        incarnation,
-        method,
-        args,
-        init,
-        ...ending(trace),
-      ]),
-      [...this.alarms()].map(({ id, at, every, method, args, n, failures, trace }) => [
+      [...this.sends()].map(sendLine),
+      [...this.alarms()].map(({ id, at, every, method, args, n, failures, ...extras }) => [
         id,
         at,
         every,
@@ -166,7 +223,7 @@ export class Agenda {
         args,
         n,
         failures,
-        ...ending(trace),
+        ...ending(extras),
       ]),
     ]
   }
@@ -185,7 +242,7 @@ export class Agenda {
   get alarmCount(): number {
     return this.#alarms?.size ?? 0
   }
-  /** In the order of their numbers. */
+  /** Those to one target are in the order in which they were added. */
   sends(): Iterable<SendEntry> {
     return this.#sends?.values() ?? []
   }
@@ -213,13 +270,19 @@ export class Agenda {
         this.#send(line)
         break
       }
+      case 'threw': {
+        const [, n, retryAt] = change
+        const entry = this.send(n)
+        if (entry) this.#sends?.set(n, { ...entry, retryAt, failures: (entry.failures ?? 0) + 1 })
+        break
+      }
       case 'answered':
         this.#drop(change[1])
         break
       case 'set': {
-        const [, id, at, every, method, args, drawn, trace] = change
+        const [, id, at, every, method, args, drawn, extras] = change
         this.#alarms?.delete(id) // the newest comes last
-        this.#alarm({ id, at, every, method, args: kept(args), n: 0, failures: 0, ...(trace && { trace }) })
+        this.#alarm({ id, at, every, method, args: kept(args), n: 0, failures: 0, ...extras })
         this.#raise(drawn)
         break
       }
@@ -231,7 +294,13 @@ export class Agenda {
       }
       case 'failed': {
         const [, id, at] = change
-        this.#change(id, (alarm) => ({ ...alarm, at, failures: alarm.failures + 1 }))
+        this.#change(id, (alarm) => ({
+          ...alarm,
+          at,
+          plannedAt: alarm.plannedAt ?? alarm.at,
+          n: 0,
+          failures: alarm.failures + 1,
+        }))
         break
       }
       case 'gone':
@@ -239,11 +308,11 @@ export class Agenda {
     }
   }
 
-  #send([n, target, incarnation, method, args, init, trace]: SendLine): void {
+  #send([n, target, incarnation, method, args, init, extras]: SendLine): void {
     this.#drop(n)
     this.#sends ??= new Map()
     const copied = { args: kept(args), init: kept(init) }
-    this.#sends.set(n, { n, target, incarnation, method, ...copied, ...(trace && { trace }) })
+    this.#sends.set(n, { n, target, incarnation, method, ...copied, ...extras })
     this.#sendBytes += args.length + init.length
     this.#raise(n)
   }

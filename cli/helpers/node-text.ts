@@ -117,9 +117,12 @@ export const EVENT_TEXT: {
       ? 'the mesh has no head at the moment'
       : `${head.peerId === self ? 'this peer' : head.name} is the head now (term ${term})`,
   fenced: () => FENCED_TEXT,
-  'send:failed': ({ from, type, name, method, error }) =>
-    `${from ? `${from.type}/${from.name} sent` : 'the app sent'} ${method} to ${type}/${name}, which failed: ${said(error)}`,
+  'send:failed': ({ from, type, name, method, attempt, willRetry, error }) =>
+    `${from ? `${from.type}/${from.name} sent` : 'the app sent'} ${method} to ${type}/${name}, which failed ${attemptText(attempt, willRetry)}: ${said(error)}`,
   'alarm:failed': ({ type, name, id, method, attempt, willRetry, error }) =>
-    `alarm ${id} of ${type}/${name}: ${method} failed (attempt ${attempt}${willRetry ? ', to be retried' : ', the last one'}): ${said(error)}`,
+    `alarm ${id} of ${type}/${name}: ${method} failed ${attemptText(attempt, willRetry)}: ${said(error)}`,
   warning: ({ text }) => `warning: ${text}`,
 }
+
+const attemptText = (attempt: number, willRetry: boolean): string =>
+  `(attempt ${attempt}${willRetry ? ', to be retried' : ', the last one'})`

@@ -186,13 +186,14 @@ describe('the end of an assignment (A1, A2, guarantees R4)', () => {
     expect(table.table.reports.at(-1)?.actors).toMatchObject([{ actor: key, outcome: 'waiting' }])
   })
 
-  test('what was stopping is stopped by recovery, never restarted', () => {
+  test('what was stopping goes on stopping at its next home, or is stopped if there is none', () => {
     const table = mesh()
     table.open('b', 'J')
     table.create('b')
     table.apply('a', { kind: 'stop', actor: key, incarnation: 1 })
-    expect(table.actor.status.kind).toBe('stopping')
     table.recover('b', { J: 3 }, 'c')
+    expect(table.actor).toMatchObject({ status: { kind: 'stopping' }, sources: [{ journal: 'J' }] })
+    table.recover('c', {})
     expect(table.actor).toMatchObject({ status: { kind: 'stopped' }, home: null, sources: [] })
   })
 

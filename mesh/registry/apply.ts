@@ -130,6 +130,8 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return failed(table, issuer, command)
     case 'started':
       return started(table, command)
+    case 'notice':
+      return notice(table, command)
     case 'trying':
       return trying(table, command)
     case 'tried':
@@ -360,6 +362,16 @@ function migrating(
     if (!actor || actor.home !== boot || actor.epoch !== epoch || version <= (actor.version ?? 0)) continue
     table.actors.set(key, { ...actor, version })
   }
+  return done
+}
+
+function notice(
+  table: RegistryTable,
+  { actor: key, epoch, text }: Command & { kind: 'notice' },
+): CommandResult {
+  const actor = table.actors.get(key)
+  if (actor?.epoch !== epoch) return reject('stale-epoch', `${key} has moved meanwhile`)
+  table.actors.set(key, { ...actor, notice: text || undefined })
   return done
 }
 

@@ -16,6 +16,15 @@ export function nextLife({ actors, forgotten }: RegistryState, key: ActorKey): L
   return { incarnation: incarnation + 1, epoch: epoch + 1 }
 }
 
+/** The incarnation that a send means now: the present one, or the next if that is over. 0 and below: it is not created yet. */
+export function livingIncarnation(registry: RegistryState | undefined, key: ActorKey): number {
+  if (registry === undefined) return 0
+  const entry = registry.actors.get(key)
+  if (entry === undefined) return 1 - nextLife(registry, key).incarnation
+  const isOver = entry.status.kind === 'stopped' || entry.status.kind === 'dead'
+  return isOver ? entry.incarnation + 1 : entry.incarnation
+}
+
 /** Removes the name from the table. */
 export function forgetName(table: RegistryTable, key: ActorKey, { incarnation, epoch }: LifeNumbers): void {
   const { names } = table.forgotten

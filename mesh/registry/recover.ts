@@ -116,7 +116,13 @@ function withoutHome(
   lostAt: number | undefined,
 ): ActorEntry {
   const { key } = actor
-  if (actor.status.kind === 'stopping') return end(table, actor)
+  if (actor.status.kind === 'stopping') {
+    // It may have undelivered sends, so its end needs a home. But it does not wait for one.
+    const moved = movedIn(table, { ...actor, ...leftBehind(actor, journals), status: actor.status }, home)
+    if (moved.home === null) return end(table, actor)
+    table.actors.set(key, moved)
+    return moved
+  }
   const restarts = actor.restarts + 1
   const counted = failedOnce(
     { ...(lostAt === undefined ? actor : blamed(actor, lostAt)), home: null, restarts },
@@ -175,7 +181,8 @@ function outcomeOf({ status, home }: ActorEntry): ActorReport['outcome'] {
 }
 
 function describe({ status, sources, home, options }: ActorEntry, loss: string): string {
-  if (status.kind === 'stopped') return 'it was about to stop'
+  if (status.kind === 'stopped')
+    return 'it was about to stop, and no peer could deliver its last sends, if it had any'
   if (status.kind === 'dead') return status.cause
   const newest = sources[0]
   const state = newest

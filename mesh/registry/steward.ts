@@ -170,9 +170,7 @@ export class Steward {
         }
       }
       case 'recover': {
-        const actors = [...state.actors.values()].filter(
-          ({ home, status }) => home === command.boot && status.kind !== 'stopping',
-        )
+        const actors = [...state.actors.values()].filter(({ home }) => home === command.boot)
         return {
           ...command,
           homes: Object.fromEntries(homes.place(actors)) as Record<ActorKey, BootId>,

@@ -115,6 +115,8 @@ export interface ActorEntry {
   readonly failures?: Failures | undefined
   /** Work that is retried because a host was lost with it, or that is set aside: trials.ts. */
   readonly trials?: readonly Trial[] | undefined
+  /** What it wants people to know, also while it sleeps. Every peer shows it as a warning. */
+  readonly notice?: string | undefined
   readonly status:
     | { readonly kind: 'running' }
     /** Its host drains it (or drops it, if it was killed), appends its release record, and reports it. Then it gets a new home. */
@@ -412,6 +414,8 @@ export type Command =
       readonly steady: boolean
       readonly actors: readonly { readonly actor: ActorKey; readonly epoch: number }[]
     }
+  /** Replaces the notice of an actor in that epoch. Empty: it has none. */
+  | { readonly kind: 'notice'; readonly actor: ActorKey; readonly epoch: number; readonly text: string }
   /** Retried work begins once this is committed. `tried` ends it; with `lostAt`, its thread was lost then. */
   | { readonly kind: 'trying'; readonly boot: BootId; readonly works: readonly ActorWork[] }
   | {

@@ -212,7 +212,7 @@ describe('sends', () => {
     await mesh.clock.untilTrue(() => sends.length > 0)
   })
 
-  test('a target that was stopped drops the entry with a report; its successor gets nothing of it', async () => {
+  test('a send to a target that was stopped fails with a report; its successor gets nothing of it', async () => {
     const { mesh, sender, sends, got, sent } = await stage()
     await mesh.clock.until(sender.send('x', 'old'))
     await sent()
@@ -383,7 +383,7 @@ describe('alarms', () => {
     expect((await mesh.clock.until(sender.rung())).length).toBeLessThanOrEqual(after + 4)
   })
 
-  test('an alarm whose method throws is retried, reported each time, and dropped after five attempts', async () => {
+  test('an alarm whose method throws is retried, reported each time, and leaves the schedule after five attempts', async () => {
     const { mesh, sender, alarms } = await stage()
     await mesh.clock.until(sender.fail(100, 2))
     await mesh.clock.run(30_000)

@@ -26,6 +26,7 @@ import { sleep } from '../timing.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { Activity } from './activation/activity.ts'
 import { decodeInit } from './activation/system-calls.ts'
+import { DEAD_LETTERS } from './agenda/failed-work.ts'
 import type { HoldAlarm } from './agenda/services.ts'
 import { SettledClock } from './agenda/settled-clock.ts'
 import { Backups } from './backup.ts'
@@ -39,6 +40,7 @@ import { Repeats } from './call/repeats.ts'
 import type { Target } from './call/target.ts'
 import { makeTarget } from './call/target.ts'
 import { Daemons, daemonsIn } from './daemons.ts'
+import { DeadLetters, deadLetterStoreOn } from './dead-letters.ts'
 import { Ending } from './ending.ts'
 import type { Executor, OpenExecutor, WatchRun } from './execute/executor.ts'
 import type { LocalExecutorInit } from './execute/local-executor.ts'
@@ -107,6 +109,8 @@ export class Runtime {
   readonly #client: Client
   /** The mesh's key-value store; its shards live on peers like other actors. */
   readonly kv: KeyValueStore
+  /** Sends and alarms that have failed for good. */
+  readonly deadLetters: DeadLetters
   /** Backups of the whole mesh. */
   readonly backups: Backups
   /** What people can see of single actors. */
@@ -133,7 +137,11 @@ export class Runtime {
     this.#cipher = init.ciphers?.length ? new Keyring(init.ciphers, () => mesh.registry?.keyId) : undefined
     this.#pause = init.pause ?? (() => sleep(clock, 0))
     this.#harness = init.harness
-    this.#types = new ActorTypes(init.types, [kvShardOn(clock)], init.harness)
+    this.#types = new ActorTypes(
+      init.types,
+      [kvShardOn(clock), deadLetterStoreOn({ mesh, clock })],
+      init.harness,
+    )
     const cache = new BlockCache(RESTORE_CACHE_BYTES)
     this.#indexes = new JournalIndexes(store, (journal, index, block) => cache.set(journal, index, block))
     this.#reader = new JournalReader({ mesh, store, clock, indexes: this.#indexes, cache })
@@ -179,10 +187,7 @@ export class Runtime {
         closed: () => this.#closed,
         checkOpen: () => this.#checkOpen(),
         ended: (actor) => this.#refs.bounded.answered(actor),
-        sendFailed: (event) => {
-          this.#logger.warn({ ...event, err: event.error }, 'a send failed')
-          this.#events.sendFailed?.(event)
-        },
+        sendFailed: (...send) => this.deadLetters.keepSend(...send),
       },
       this.#limits,
     )
@@ -192,6 +197,20 @@ export class Runtime {
       makeRef: this.#makeRef,
       clock,
       closed: () => this.#closed,
+    })
+    this.deadLetters = new DeadLetters({
+      mesh,
+      makeRef: this.#makeRef,
+      logger: this.#logger,
+      events: this.#events,
+      closed: () => this.#closed,
+      call: (method, args, timeoutMs) =>
+        this.#call(
+          this.#target(typeOfActor(DEAD_LETTERS), nameOfActor(DEAD_LETTERS), []),
+          method,
+          args,
+          timeoutMs === undefined ? {} : { timeoutMs },
+        ),
     })
     this.backups = new Backups({
       mesh,
@@ -455,6 +474,7 @@ export class Runtime {
       this.#home.host.registryChanged()
       this.#client.registryChanged()
       this.#daemons.registryChanged()
+      this.deadLetters.registryChanged()
     })
     this.#mesh.onSealed((journal) => {
       if (this.#closed) return

@@ -18,9 +18,21 @@ export type CheckpointPolicy =
   | 'manual'
   | { readonly everyMs?: number; readonly everyCalls?: number }
 
+/** How a method that throws is tried again, if a send or an alarm called it. The defaults pause for 1, 4, 16 and 64 seconds. */
+export interface RetryOptions {
+  /** With the first one. After the last one, the work is a dead letter. Default 5; 1: no retry; `Infinity`: no end. */
+  readonly attempts?: number
+  /** The first pause, in milliseconds. Default 1000. */
+  readonly delayMs?: number
+  /** Each pause is this many times as long as the one before. Default 4. */
+  readonly factor?: number
+  /** The longest pause, in milliseconds. Default: an hour, or `delayMs` if that is longer. */
+  readonly maxDelayMs?: number
+}
+
 /**
  * The options of an actor type. They are fixed when an actor is created, except for `readOnly`, `reads`, `checkpoint`,
- * `checkpointPerMethod`, `history`, `idleMs`, `isolation` and `maxTaskRetries`.
+ * `checkpointPerMethod`, `history`, `idleMs`, `isolation`, `maxTaskRetries` and `retry`.
  */
 export interface ActorOptionsInput {
   /**
@@ -85,6 +97,8 @@ export interface ActorOptionsInput {
         /** Limit of the JavaScript heap in megabytes, without typed arrays. Default: as Node.js sets it. At least 16. */
         readonly memoryMb?: number
       }
+  /** For sends to this type, and for its alarms. A sender on a peer without the class uses the defaults. */
+  readonly retry?: RetryOptions
   /** Methods that never change the state. They run alongside other calls. */
   readonly readOnly?: readonly string[]
   /** `linearizable` (default), or `local`: read-only methods answer at once from the last durable state, which can be old. */
@@ -114,6 +128,7 @@ export type InstanceOptions = Omit<
   | 'maxTaskRetries'
   | 'readOnly'
   | 'reads'
+  | 'retry'
 >
 
 /** Options of `createActor`. */

@@ -6,6 +6,7 @@ import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ActorClass, ActorClasses, ActorRef, AnyActor, AnyRef } from './actor.ts'
 import type { CreateOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
+import type { DeadLetter, DeadLetterQuery } from './dead-letters.ts'
 import type { PeerFigures } from './figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from './inspection.ts'
 import type { KeyValueStore } from './kv.ts'
@@ -306,6 +307,10 @@ export interface SendOutcome extends ActorName {
   /** The actor that sent it; undefined if the app did. */
   readonly from: ActorName | undefined
   readonly method: string
+  /** Counts from 1. */
+  readonly attempt: number
+  /** False: it has failed for good, and becomes a dead letter. */
+  readonly willRetry: boolean
   /** The error of the method, or the reason why it was not called. */
   readonly error: unknown
 }
@@ -316,7 +321,7 @@ export interface AlarmOutcome extends ActorName {
   readonly method: string
   /** Counts from 1. */
   readonly attempt: number
-  /** False: the mesh does not retry it. An interval runs again at its next time. */
+  /** False: it has failed for good, and becomes a dead letter. An interval runs again at its next time. */
   readonly willRetry: boolean
   readonly error: unknown
 }
@@ -384,6 +389,15 @@ export interface MeshNode {
    * to do. Rejects with BAD_INPUT if there is no such actor.
    */
   explainActor(type: string, name: string): Promise<ActorExplained>
+  /** The sends and alarms of the whole mesh that have failed for good, oldest first. Rejects like a call. */
+  deadLetters(query?: DeadLetterQuery): Promise<readonly DeadLetter[]>
+  /**
+   * Sends these dead letters again, with new attempts. Resolves when that is durable. One that fails again returns with
+   * another ID. Rejects with BAD_INPUT, and does nothing, if an ID is unknown.
+   */
+  retryDeadLetters(ids: readonly number[]): Promise<void>
+  /** Deletes these dead letters. Rejects like {@link retryDeadLetters}. */
+  dropDeadLetters(ids: readonly number[]): Promise<void>
   /**
    * Makes a string with which one peer can join within a day, unless `options` say otherwise. Treat it like a password.
    * Rejects with MESH_UNAVAILABLE if the mesh has no head.

@@ -3,8 +3,11 @@
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
 import type { ScheduledCall } from './schedule-types.ts'
 
-/** In milliseconds: a time of the wall clock, or a time from now, once or repeatedly. */
-export type AlarmTime = { readonly at: number } | { readonly afterMs: number; readonly repeats?: true }
+/** In milliseconds: a time of the wall clock, or a time from now, once or repeatedly. Or the times of a calendar. */
+export type AlarmTime =
+  | { readonly at: number }
+  | { readonly afterMs: number; readonly repeats?: true }
+  | { readonly cron: string; readonly timeZone: string }
 
 /** The alarms of an actor, as its running call can change them. */
 export interface AlarmsView {

@@ -5,8 +5,11 @@ export interface ScheduledCall {
   readonly id: string
   /** The next time. */
   readonly at: Date
-  /** Undefined if it runs once. */
+  /** Undefined unless it is an interval. */
   readonly everyMs: number | undefined
+  /** The expression and the time zone, if it was set by `cron`. */
+  readonly cron?: string
+  readonly timeZone?: string
   readonly method: string
   readonly args: readonly unknown[]
   /** How often its method has thrown since it was due. */
@@ -19,10 +22,17 @@ export interface ScheduleOptions {
   readonly id?: string
 }
 
+/** Options of `cron`. */
+export interface CronOptions {
+  /** A name such as `'Europe/Berlin'`. Default `'UTC'`, because peers may be in different zones. */
+  readonly timeZone?: string
+}
+
 /**
  * The alarms of one actor. `method` is a name, or the method itself (`this.schedule.after(1000, this.tick, 5)`), which
  * has its arguments checked. Each returns the ID. Times follow the host's clock, and late alarms run at once. The
- * method can run more than once, but changes the state once. They throw BAD_INPUT, UNKNOWN_METHOD, AGENDA_FULL (1000
+ * method can run more than once, but changes the state once. A repeating alarm that is set again keeps its rhythm, and
+ * is not added a second time. They throw BAD_INPUT, UNKNOWN_METHOD, AGENDA_FULL (1000
  * per actor) or TOO_LARGE (64 KiB of arguments).
  */
 export interface Schedule<A> {
@@ -47,6 +57,23 @@ export interface Schedule<A> {
     ...args: Args
   ): string
   every(ms: number, method: keyof A & string, ...args: unknown[]): string
+  /**
+   * Repeatedly, at the times of a cron expression: minute, hour, day, month and weekday, after optional seconds. A daily
+   * time that summer time skips or repeats runs once. If several runs were missed, one makes up for them.
+   */
+  cron<Args extends readonly unknown[]>(
+    expression: string,
+    options: CronOptions,
+    method: (...args: Args) => unknown,
+    ...args: Args
+  ): string
+  cron(expression: string, options: CronOptions, method: keyof A & string, ...args: unknown[]): string
+  cron<Args extends readonly unknown[]>(
+    expression: string,
+    method: (...args: Args) => unknown,
+    ...args: Args
+  ): string
+  cron(expression: string, method: keyof A & string, ...args: unknown[]): string
   with(options: ScheduleOptions): Schedule<A>
   /** Whether there was an alarm with that ID. */
   cancel(id: string): boolean

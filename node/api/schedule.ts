@@ -1,8 +1,9 @@
 // `this.schedule`: alarms and intervals of the actor whose method is running.
 
 import { StateError } from './errors.ts'
+import { checkNames } from './option-names.ts'
 import { type AlarmsView, type AlarmTime, runningCall } from './running-call.ts'
-import type { Schedule, ScheduledCall, ScheduleOptions } from './schedule-types.ts'
+import type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './schedule-types.ts'
 
 type Method = string | ((...args: never[]) => unknown)
 
@@ -23,6 +24,12 @@ class ActorSchedule {
   }
   every(ms: number, method: Method, ...args: unknown[]): string {
     return this.#set({ afterMs: ms, repeats: true }, method, args)
+  }
+  cron(expression: string, ...rest: unknown[]): string {
+    const hasOptions = typeof rest[0] === 'object' && rest[0] !== null
+    const [options, method, ...args] = (hasOptions ? rest : [{}, ...rest]) as [CronOptions, Method]
+    checkNames(options, { timeZone: true }, 'options')
+    return this.#set({ cron: String(expression), timeZone: String(options.timeZone || 'UTC') }, method, args)
   }
   with(options: ScheduleOptions): ActorSchedule {
     return new ActorSchedule(this.#owner, { ...this.#options, ...options })

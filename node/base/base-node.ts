@@ -5,6 +5,7 @@ import type { Report } from '../../mesh/registry/types.ts'
 import type { ActorClass, ActorRef, AnyActor, AnyRef, DeactivateReason } from '../api/actor.ts'
 import type { CreateOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
+import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import type { Daemon, MemberStatus, NodeEvents, NodeStatus } from '../api/node.ts'
@@ -97,6 +98,16 @@ export abstract class BaseNode {
   }
   explainActor(type: string, name: string): Promise<ActorExplained> {
     return this.#parts.actorView.explain(type, name)
+  }
+
+  deadLetters(query?: DeadLetterQuery): Promise<readonly DeadLetter[]> {
+    return this.#parts.runtime.deadLetters.list(query)
+  }
+  retryDeadLetters(ids: readonly number[]): Promise<void> {
+    return this.#parts.runtime.deadLetters.end('retry', ids)
+  }
+  dropDeadLetters(ids: readonly number[]): Promise<void> {
+    return this.#parts.runtime.deadLetters.end('drop', ids)
   }
 
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void> {

@@ -109,6 +109,16 @@ export class ControlClient {
     return this.#send('POST /v1/explain', { type, name }, DEFAULT_CALL_MS)
   }
 
+  deadLetters(
+    query: ControlMethods['POST /v1/dead-letters']['request'],
+  ): Promise<ControlMethods['POST /v1/dead-letters']['response']> {
+    return this.#send('POST /v1/dead-letters', query, DEFAULT_CALL_MS + CALL_MARGIN_MS)
+  }
+
+  async endDeadLetters(how: 'retry' | 'drop', ids: readonly number[]): Promise<void> {
+    await this.#send(`POST /v1/dead-letters/${how}`, { ids }, DEFAULT_CALL_MS + CALL_MARGIN_MS)
+  }
+
   /** Resolves with the number of the new record. */
   async restore(type: string, name: string, record: number): Promise<number> {
     const wait = DEFAULT_CALL_MS + CALL_MARGIN_MS

@@ -36,6 +36,9 @@ export type ControlledNode = Pick<
   | 'figures'
   | 'actorState'
   | 'explainActor'
+  | 'deadLetters'
+  | 'retryDeadLetters'
+  | 'dropDeadLetters'
   | 'invite'
   | 'invites'
   | 'withdrawInvite'
@@ -83,6 +86,11 @@ const kill = object<ControlMethods['POST /v1/kill']['request']>({ ...target, res
 const history = object<HistoryRequest>({ ...target, limit: optional(positive), before: optional(positive) })
 const state = object<ControlMethods['POST /v1/state']['request']>({ ...target, record: optional(positive) })
 const restore = object<ControlMethods['POST /v1/restore']['request']>({ ...target, record: positive })
+const letterQuery = object<ControlMethods['POST /v1/dead-letters']['request']>({
+  actor: optional(filled),
+  limit: optional(positive),
+})
+const letters = object<ControlMethods['POST /v1/dead-letters/retry']['request']>({ ids: list(positive) })
 const file = object<ControlMethods['POST /v1/backup']['request']>({ file: filled })
 const restoreActor = object<ControlMethods['POST /v1/restore-actor']['request']>({ ...target, file: filled })
 const fork = object<ForkRequest>({ ...target, as: filled, record: optional(positive) })
@@ -100,6 +108,13 @@ const expel = object<ControlMethods['POST /v1/expel']['request']>({
 })
 const rescue = object<ControlMethods['POST /v1/rescue']['request']>({ acceptLoss: flag })
 const recover = object<ControlMethods['POST /v1/recover']['request']>({ target: filled, acceptLoss: flag })
+
+const ARGUMENTS_LENGTH = 200
+
+function argumentsText(args: readonly unknown[]): string {
+  const all = JSON.stringify(toReadable(args)).slice(1, -1)
+  return all.length <= ARGUMENTS_LENGTH ? all : `${all.slice(0, ARGUMENTS_LENGTH)}…`
+}
 
 function handlers(node: ControlledNode, actors: string | undefined): Handlers {
   return {
@@ -160,6 +175,19 @@ function handlers(node: ControlledNode, actors: string | undefined): Handlers {
     'POST /v1/explain': (body) => {
       const { type, name } = bodyOf(actor, body)
       return node.explainActor(type, name)
+    },
+    'POST /v1/dead-letters': async (body) =>
+      (await node.deadLetters(bodyOf(letterQuery, body))).map((letter) => ({
+        ...letter,
+        args: argumentsText(letter.args),
+      })),
+    'POST /v1/dead-letters/retry': async (body) => {
+      await node.retryDeadLetters(bodyOf(letters, body).ids)
+      return {}
+    },
+    'POST /v1/dead-letters/drop': async (body) => {
+      await node.dropDeadLetters(bodyOf(letters, body).ids)
+      return {}
     },
     'POST /v1/restore': async (body) => {
       const { type, name, record } = bodyOf(restore, body)

@@ -2,6 +2,7 @@
 // their stable code, so that the command line can choose its exit code and say what to do.
 
 import type { Report } from '../../mesh/registry/types.ts'
+import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
 import type { PeerFigures } from '../api/figures.ts'
 import type { ActorHistory } from '../api/history.ts'
 import type { ActorExplained, ActorState } from '../api/inspection.ts'
@@ -122,6 +123,16 @@ export interface ControlMethods {
     readonly request: { readonly type: string; readonly name: string }
     readonly response: ActorExplained
   }
+  /** `args` as a line of JSON, shortened: all of them could be larger than an answer may be. */
+  'POST /v1/dead-letters': {
+    readonly request: DeadLetterQuery
+    readonly response: readonly (Omit<DeadLetter, 'args'> & { readonly args: string })[]
+  }
+  'POST /v1/dead-letters/retry': {
+    readonly request: { readonly ids: readonly number[] }
+    readonly response: Record<string, never>
+  }
+  'POST /v1/dead-letters/drop': ControlMethods['POST /v1/dead-letters/retry']
   'POST /v1/restore': {
     readonly request: { readonly type: string; readonly name: string; readonly record: number }
     readonly response: { readonly record: number }

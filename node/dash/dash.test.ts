@@ -12,6 +12,7 @@ import { Actor, createNode } from '../index.ts'
 const PATIENCE = { timeout: 60_000 }
 
 class Note extends Actor<{ text: string; edits: number }> {
+  static readonly options = { retry: { attempts: 1 } }
   override state = { text: '<img src=x onerror=alert(1)>\u001b[31m', edits: 0 }
   write(text: string): number {
     this.state.text = text
@@ -157,6 +158,19 @@ describe.skipIf(executable === undefined)('in a browser', () => {
     await open('Actors')
     await page.getByRole('link', { name: 'Note/b' }).click()
     await see('It answers, but a call is set aside')
+    expect(wrong).toEqual([])
+  })
+
+  test('a dead letter is shown with its cause, and dropped after a question', PATIENCE, async () => {
+    await node.actor('Note', 'a').send.fail!()
+    await open('Overview')
+    const row = page.getByRole('listitem').filter({ hasText: 'send from the app' })
+    await row.getByText('RangeError: no <b>ink</b>').waitFor()
+    await row.getByRole('button', { name: 'Retry' }).waitFor()
+    await row.getByRole('button', { name: 'Drop' }).click()
+    await page.getByRole('button', { name: 'Yes' }).click()
+    await row.waitFor({ state: 'detached' })
+    expect(changes.at(-1)).toMatch(/drop dead letters \d+, asked from/)
     expect(wrong).toEqual([])
   })
 

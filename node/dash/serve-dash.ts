@@ -59,6 +59,7 @@ const READS: ReadonlySet<string> = new Set([
   'POST /v1/history',
   'POST /v1/state',
   'POST /v1/explain',
+  'POST /v1/dead-letters',
 ])
 /** What changes something, and is logged. */
 const CHANGES: ReadonlySet<string> = new Set([
@@ -66,6 +67,8 @@ const CHANGES: ReadonlySet<string> = new Set([
   'POST /v1/restore',
   'POST /v1/fork',
   'POST /v1/kill',
+  'POST /v1/dead-letters/retry',
+  'POST /v1/dead-letters/drop',
 ])
 
 /** A call takes this long at most, as on the command line. */
@@ -157,14 +160,16 @@ async function bodyOf(request: IncomingMessage): Promise<unknown> {
 
 /** Names what was done and to whom, and no argument: those may be secret. */
 function inWords(path: string, body: unknown, from = 'this machine'): string {
-  const { type, name, method, record, as } = (body ?? {}) as Readonly<Record<string, unknown>>
+  const { type, name, method, record, as, ids } = (body ?? {}) as Readonly<Record<string, unknown>>
+  const [, route, how] = path.split('/')
+  if (route === 'dead-letters') return `dashboard: ${how} dead letters ${ids}, asked from ${from}`
   const what = {
     call: `call ${method} of`,
     restore: `restore record ${record} of`,
     fork: `make ${as} of`,
     kill: 'restart',
   }
-  return `dashboard: ${what[path.slice(3) as keyof typeof what]} ${type}/${name}, asked from ${from}`
+  return `dashboard: ${what[route as keyof typeof what]} ${type}/${name}, asked from ${from}`
 }
 
 const sendJson = (response: ServerResponse, status: number, body: unknown): void =>

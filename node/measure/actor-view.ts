@@ -9,7 +9,9 @@ import type { WaitingRecovery } from '../../mesh/recovery.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import type { Saved } from '../actors/activation/activation-log.ts'
 import { type ActivityDetails, IDLE } from '../actors/activation/activity.ts'
+import { DEAD_LETTERS } from '../actors/agenda/failed-work.ts'
 import type { Runtime } from '../actors/runtime.ts'
+import type { DeadLetter } from '../api/dead-letters.ts'
 import { BadInputError } from '../api/errors.ts'
 import type { MethodFigures } from '../api/figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
@@ -30,10 +32,11 @@ const RECOVERY = 'recovery'
 const FIGURES = 'figures'
 /** Actors that wait for each other in a row: more would not help anybody. */
 const MOST_STEPS = 6
+const DEAD_LETTERS_MS = 2000
 
 export interface ActorViewInit {
   readonly driver: MeshDriver
-  readonly runtime: Pick<Runtime, 'inspection'>
+  readonly runtime: Pick<Runtime, 'inspection' | 'deadLetters'>
   readonly questions: PeerQuestions
   readonly clock: Pick<Clock, 'wall'>
   readonly statusOf: (actor: ActorKey) => ActorStatus | undefined
@@ -135,9 +138,17 @@ export class ActorView {
       nameOf,
       reports: driver.registry?.reports ?? [],
       methods: await this.#methodsOf(chain[0]!),
+      deadLetters: await this.#deadLettersOf(actor),
       now: this.#init.clock.wall(),
     })
     return { ...explained, sentences: explained.sentences.map((sentence) => withNames(sentence, nameOf)) }
+  }
+
+  /** None if the actor that keeps them does not answer: the trouble to explain may be just that. */
+  async #deadLettersOf(actor: ActorKey): Promise<readonly DeadLetter[]> {
+    const { driver, runtime } = this.#init
+    if (driver.registry?.actors.get(DEAD_LETTERS)?.notice === undefined) return []
+    return runtime.deadLetters.list({ actor }, DEAD_LETTERS_MS).catch(() => [])
   }
 
   /** What the host of an actor has counted for its type. */

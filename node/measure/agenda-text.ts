@@ -22,7 +22,8 @@ export function agendaText(agenda: Agenda): readonly string[] {
 }
 
 function alarmText({ id, method, at, every, failures }: AlarmEntry): string {
-  const again = every > 0 ? `, and then every ${every / 1000} s` : ''
+  const rhythm = typeof every === 'number' ? `every ${every / 1000} s` : `at "${every[0]}" in ${every[1]}`
+  const again = every === 0 ? '' : `, and then ${rhythm}`
   const failed = failures > 0 ? ` It has failed ${count(failures, 'time')}.` : ''
   return `The alarm "${id}" runs ${method} at ${new Date(Math.max(0, at)).toISOString()}${again}.${failed}`
 }

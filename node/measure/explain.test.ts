@@ -52,6 +52,7 @@ const known = (chain: readonly SeenActor[], more: Partial<Known> = {}): Known =>
   nameOf: (peer) => peer,
   reports: [],
   methods: [],
+  deadLetters: [],
   now: 100_000,
   ...more,
 })

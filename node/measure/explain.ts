@@ -4,6 +4,7 @@ import type { PeerId } from '../../mesh/ids.ts'
 import { majority } from '../../mesh/quorum.ts'
 import type { ActorEntry, Report } from '../../mesh/registry/types.ts'
 import { START_MOST_MS } from '../actors/activation/restarts.ts'
+import type { DeadLetter } from '../api/dead-letters.ts'
 import type { MethodFigures } from '../api/figures.ts'
 import type { ActorExplained, CallsNow } from '../api/inspection.ts'
 import type { ActorStatus } from '../api/status.ts'
@@ -37,6 +38,8 @@ export interface Known {
   readonly reports: readonly Report[]
   /** What its host has counted for the methods of its type. */
   readonly methods: readonly MethodFigures[]
+  /** Those to it and from it. */
+  readonly deadLetters: readonly DeadLetter[]
   /** Wall-clock milliseconds. */
   readonly now: number
 }
@@ -44,6 +47,8 @@ export interface Known {
 /** Shorter runs and waits are usual. */
 const LONG_MS = 1000
 const MOST_NAMED = 5
+const RETRY_OR_DROP =
+  'Correct the cause of a dead letter. Then "mesh dead-letters retry <id>" runs it again; "mesh dead-letters drop <id>" deletes it.'
 
 interface Answering {
   readonly answers: boolean
@@ -69,12 +74,17 @@ export function explain(known: Known): ActorExplained {
       first.sentence,
       ...behind.map(({ sentence }) => sentence),
       ...circle,
+      ...deadLetters(known),
       ...failures(self!, known),
       ...place(self!, known),
       ...copies(self!, known),
       ...history(self!, known),
     ],
-    advice: [...(root.advice ? [root.advice] : []), ...moreKeepers(self!, known)],
+    advice: [
+      ...(root.advice ? [root.advice] : []),
+      ...(known.deadLetters.length > 0 ? [RETRY_OR_DROP] : []),
+      ...moreKeepers(self!, known),
+    ],
     status,
     ...(calls && { calls }),
   }
@@ -181,6 +191,17 @@ function tries({ failures, options }: ActorEntry): string {
   const end =
     options.maxRestarts < 0 ? '' : ` After ${count(Math.max(1, left + 1), 'more failure')} it ends for good.`
   return `This was tried ${count(failed, 'time')}, and is tried again within ${roughly(START_MOST_MS)}.${end}`
+}
+
+function deadLetters({ deadLetters: all, now }: Known): readonly string[] {
+  const older = all.length - MOST_NAMED
+  const newest = all
+    .slice(-MOST_NAMED)
+    .map(
+      ({ id, kind, type, name, method, attempts, at, cause }) =>
+        `Dead letter ${id}: the ${kind} ${type}/${name}.${method} failed for good after ${count(attempts, 'attempt')}, ${roughly(Math.max(0, now - at))} ago: ${ended(cause)}`,
+    )
+  return older > 0 ? [...newest, `It has ${count(older, 'older dead letter')}.`] : newest
 }
 
 /** Errors are counted by type, so they may be those of other actors there. */

@@ -6,6 +6,7 @@ import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { isSetAside } from '../../mesh/registry/trials.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import { setAside } from '../actors/activation/trials.ts'
+import { DEAD_LETTERS } from '../actors/agenda/failed-work.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { live, missingRegistryKeepers } from '../driver/presence.ts'
 import type { Trouble } from './lasting-troubles.ts'
@@ -83,6 +84,14 @@ export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Tro
         over: `${actors} do not wait any more`,
       })
   }
+  const letters = registry?.actors.get(DEAD_LETTERS)?.notice
+  if (letters !== undefined)
+    troubles.push({
+      key: 'dead letters',
+      code: 'DEAD_LETTERS',
+      text: letters,
+      over: 'there are no dead letters any more',
+    })
   return [...troubles, ...waitingActors(driver)].map((trouble) => ({
     ...trouble,
     text: withNames(trouble.text, nameOf),

@@ -224,6 +224,7 @@ export const commands: Variants<Command, 'kind'> = {
   migrating: { boot, version: count, actors },
   failed: { actor, epoch: count, cause: longText, again: flag, counts: flag, unfit: yes },
   started: { boot, steady: flag, actors },
+  notice: { actor, epoch: count, text: longText },
   trying: { boot, works },
   tried: { boot, lostAt: optional(number), works },
   useKey: { keyId: anyKeyId },

@@ -102,11 +102,17 @@ async function play(world: World): Promise<void> {
   const endsMs = profile.agenda ? AGENDAS_MS : profile.callTimeoutMs + 10_000
   await mesh.until('every call has ended', () => work.pending(mesh) === 0, endsMs)
   await agendas(world)
+  const letters = profile.agenda
+    ? await mesh.await(
+        work.runtimes.get(world.live[0]!.id)!.deadLetters.list({}, ANSWERED_MS),
+        ANSWERED_MS * 2,
+      )
+    : []
   const final = await answers(world)
   world.work.history.check(final, world.now)
   const ended = work.history.lives.ended > 0
-  if (!ended) work.history.checkOwed(final, 'send')
-  if (!ended && !world.counts['clock-jump']) work.history.checkOwed(final, 'alarm')
+  if (!ended) work.history.checkOwed(final, 'send', letters)
+  if (!ended && !world.counts['clock-jump']) work.history.checkOwed(final, 'alarm', letters)
   await tidy(world)
   await quiet(world)
 }

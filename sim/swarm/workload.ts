@@ -71,12 +71,6 @@ export class Workload {
       startThread: threads.start,
       limits: { idleMs, ...(isSliced && { largeBytes: 0, sliceBytes: 24 }) },
       ...(cipher && { ciphers: [cipher] }),
-      events: {
-        sendFailed: ({ from, type, name, error }) => {
-          if (from && (error as MeshError).code === 'SET_ASIDE')
-            this.history.setAside(from, actorKey(type, name))
-        },
-      },
     })
     this.runtimes.set(peer.id, runtime)
     const alive = (): boolean => mesh.peers.get(peer.id) === peer
@@ -243,7 +237,7 @@ export class Workload {
       const seen = await call(method, token, ...args)
       if (seen === undefined) return
       history.wrote(actor.key, token, seen, start, now())
-      const kind = method === 'post' ? 'send' : 'alarm'
+      const kind = method.startsWith('post') ? 'send' : 'alarm'
       // If an alarm of another ledger caused a change in a loose one, only that other ledger knows of it. The change is
       // no more durable than its answer.
       const certain = owed.filter(([to, what]) => !this.#isLoose(to) || !what.endsWith('.other'))
@@ -253,7 +247,8 @@ export class Workload {
     // Alarms that call each other in a circle would wait for each other until their time is up.
     const mayCall = this.actors.indexOf(actor) < this.actors.indexOf(other)
     const { type, name } = other
-    if (draw < 0.6) await put([[other, `${token}.sent`]], 'post', type, name)
+    if (draw < 0.6) await put([[other, `${token}.sent`]], draw < 0.45 ? 'post' : 'postUnsure', type, name)
+    else if (draw < 0.7) await put([[actor, `${token}.rung`]], 'armUnsure', delayMs)
     else if (draw < 0.8 || !mayCall) await put([[actor, `${token}.rung`]], 'arm', delayMs)
     else {
       const owed = [

@@ -8,6 +8,7 @@ import type { Keeper } from '../../mesh/log-types.ts'
 import { majority } from '../../mesh/quorum.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import { KV_TYPE } from '../../node/actors/kv/shard.ts'
+import { DEAD_LETTERS_TYPE } from '../../node/actors/type/reserved.ts'
 import { nameOf, SimMesh, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import type { Fate } from '../../testnet/in-process/network.ts'
 import { seededRandom } from '../../testnet/random.ts'
@@ -88,7 +89,7 @@ export class World {
     this.mesh = new SimMesh({
       seed,
       settings: profile.settings,
-      types: [KV_TYPE, 'DaemonLedger', 'Ledger', 'SyncedLedger'],
+      types: [KV_TYPE, DEAD_LETTERS_TYPE, 'DaemonLedger', 'Ledger', 'SyncedLedger'],
       wire: profile.wire,
       describe: (id) => {
         const cipher = this.#cipherOf(id)

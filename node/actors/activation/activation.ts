@@ -10,6 +10,8 @@ import type { ActorLog, Position } from '../../../checkpoint/records/actor-log.t
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
+import { within } from '../../timing.ts'
+import { deliverLastSends } from '../agenda/last-sends.ts'
 import { callerGone } from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
 import { besideCalls } from '../call/scope.ts'
@@ -40,6 +42,8 @@ type IsOld = (position: Pick<Position, 'journal'>) => boolean
 
 const MOVING: Answer = { kind: 'retry', why: 'the actor is moving' }
 const CLOSED = 'its host was closed'
+/** An actor that ends waits this long for its log. */
+const LAST_READ_MS = 10_000
 
 export class Activation implements ActivatorOwner {
   readonly entry: ActorEntry
@@ -281,14 +285,29 @@ export class Activation implements ActivatorOwner {
 
   /**
    * Ends the actor here, with an acknowledged release record. Resolves with undefined if there is nothing to write, or if
-   * `keepState` is false and nothing was written under this epoch.
+   * `keepState` is false and the actor is not in memory.
    */
   async release(keepState: boolean, reason: DeactivateReason | undefined): Promise<Position | undefined> {
     await this.#part(reason)
-    const log = keepState ? await this.log.load() : this.log.now
+    const log = await (keepState ? this.log.load() : this.#logWithSends())
     if (log === undefined) return undefined
+    if (!keepState) await deliverLastSends(this.entry, log, this.#init.services.agenda, () => this.#check())
     if (keepState) this.#downgrade(log)
     return await log.release()
+  }
+
+  /** The log of an actor that ends, unless it is passivated: then it has no sends. Its end is also the remedy for an unreadable log. */
+  async #logWithSends(): Promise<ActorLog | undefined> {
+    const { passive, services } = this.#init
+    if (passive !== undefined) return this.log.now
+    const log = await within(services.clock, this.log.load(), LAST_READ_MS, 'unreadable' as const)
+    if (log !== 'unreadable') return log
+    services.warn(
+      this.entry,
+      'an actor ends unread. If it had undelivered sends, they are lost',
+      new Error(this.problem),
+    )
+    return undefined
   }
 
   /** Converts the state for an older class, if only peers with that can be the next home. */

@@ -9,6 +9,7 @@ import type { CallerId } from '../../../mesh/ids.ts'
 import { CallExpiredError } from '../../api/errors.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer } from '../messages/frames.ts'
+import { attemptOf } from './callers.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OPEN, type OutputGate } from './output-gate.ts'
 
@@ -39,7 +40,7 @@ export class AnsweredCalls {
 
   /** False if the call is new. */
   answer(frame: CallFrame, reply: Reply): boolean {
-    const unrecorded = this.#log.unrecorded?.lookup(frame.id)
+    const unrecorded = this.#log.unrecorded?.lookup(attemptOf(frame))
     if (unrecorded?.kind === 'settled') {
       const answer = answerIn(unrecorded.result, frame) // live-actor L4
       this.#gate.answer(frame, answer, unrecorded.sequence, OPEN, reply)
@@ -60,12 +61,12 @@ export class AnsweredCalls {
   }
 
   /** live-actor L4 */
-  addUnrecorded({ id, floors }: CallFrame, base: number, answer: Answer): void {
+  addUnrecorded(frame: CallFrame, base: number, answer: Answer): void {
     this.#log.unrecorded ??= new CallTable()
     const { unrecorded } = this.#log
     const own = answer.kind === 'result' ? { ...answer, result: kept(answer.result) } : answer
-    const { caller, n, path } = id
-    unrecorded.settle({ caller, n, path, floors, result: () => encode(own) }, base)
+    const { caller, n, path } = attemptOf(frame)
+    unrecorded.settle({ caller, n, path, floors: frame.floors, result: () => encode(own) }, base)
     if (unrecorded.callers < this.#sweepAt) return
     unrecorded.forget(this.#isGone)
     this.#sweepAt = Math.max(MIN_CALLERS_TO_SWEEP, 2 * unrecorded.callers)

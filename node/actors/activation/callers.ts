@@ -7,6 +7,7 @@
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { actorOfCaller, type CallerId, isBoot } from '../../../mesh/ids.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
+import type { CallFrame } from '../messages/frames.ts'
 
 export type Standing = 'live' | 'over' | 'unknown'
 
@@ -26,6 +27,10 @@ export function standingOf(registry: RegistryState, caller: CallerId): Standing 
 
 /** A call from an actor's agenda itself, not one that it caused. Nobody waits for its result. */
 export const isSend = ({ caller, path }: CallId): boolean => path === '' && !isBoot(caller)
+
+/** The ID of one attempt of a call. Unrecorded answers, and the calls that its method makes, go by it (outbox S7). */
+export const attemptOf = ({ id, failures = 0 }: Pick<CallFrame, 'id' | 'failures'>): CallId =>
+  failures === 0 ? id : { ...id, path: `${id.path}#${failures}` }
 
 /**
  * Whether a caller in a call table is refused for ever. A host's registry is at least as new as the one that its

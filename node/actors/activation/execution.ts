@@ -20,8 +20,9 @@ import {
 import { explain, tooLarge } from '../execute/method-errors.ts'
 import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
+import { checkMethod } from '../type/type-info.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
-import { isSend } from './callers.ts'
+import { attemptOf, isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
 import { GRACE_MS, type Job, type Jobs } from './jobs.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
@@ -140,6 +141,7 @@ export class Execution {
     const { frame, alarm } = job
     if (frame.system) return this.#runSystemCall(job)
     if (alarm === undefined) return info.readOnly.has(frame.method) ? this.#read(job) : this.#write(job)
+    checkMethod(info, frame.method, 'alarm') // an earlier class has set it
     if (isWanted(log.agenda, alarm)) return this.#write(job)
     jobs.answer(job, { kind: 'retry', why: 'the alarm was cancelled' }) // alarms M3
     return undefined
@@ -204,7 +206,8 @@ export class Execution {
   ): Outcome | Promise<Outcome> {
     const { jobs, services, executor } = this.#init
     const { deadline, cancellation } = job
-    const { id, floors, method, args, chain: callers, actor } = job.frame
+    const { floors, method, args, chain: callers, actor } = job.frame
+    const id = attemptOf(job.frame)
     const chain = [...callers, actor]
     const goesOn = (): boolean => !jobs.isOver && job.runsSince !== undefined
     const waits = services.waits(actor)

@@ -51,7 +51,7 @@ export async function runHook(
 ): Promise<HookChange> {
   const limitMs = name === 'onActivate' ? ACTIVATE_MS : DEACTIVATE_MS
   // At the end of an object, nobody would carry out new entries.
-  const draft = name === 'onActivate' ? agenda.draft(undefined) : undefined
+  const draft = name === 'onActivate' ? agenda.draftOfStart() : undefined
   const waits = services.waits(entry.key)
   waiting.hook = waits
   const cancellation = new Cancellation()

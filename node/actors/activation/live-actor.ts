@@ -29,7 +29,7 @@ import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { outside } from '../../api/running-call.ts'
 import { sleep, within } from '../../timing.ts'
 import { AgendaRunner } from '../agenda/agenda-runner.ts'
-import { ALARM_RETRY_MS } from '../agenda/limits.ts'
+import { MOVE_PAUSE_MS } from '../agenda/limits.ts'
 import type { Holder } from '../call/cycles.ts'
 import type { Executor } from '../execute/executor.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
@@ -245,9 +245,9 @@ export class LiveActor {
 
   #refusalOf(frame: CallFrame): Answer | undefined {
     const { info, services } = this.#init
-    const { method, system, series } = frame
+    const { method, system, series, alarm } = frame
     try {
-      checkMethod(info, method, series ? 'stream' : system ? 'system' : 'call')
+      checkMethod(info, method, series ? 'stream' : system ? 'system' : alarm ? 'alarm' : 'call')
     } catch (error) {
       return errorAnswer(error)
     }
@@ -284,7 +284,7 @@ export class LiveActor {
     const { entry, info, services } = this.#init
     const elsewhere = services.elsewhere.moveFor(entry, info, frame.method)
     if (elsewhere !== undefined) {
-      await sleep(services.clock, ALARM_RETRY_MS)
+      await sleep(services.clock, MOVE_PAUSE_MS)
       return { kind: 'retry', why: elsewhere }
     }
     return new Promise((reply) => {

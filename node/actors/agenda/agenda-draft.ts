@@ -1,6 +1,21 @@
 // A running call's view of its actor's agenda. Its changes become part of the call's record, or are dropped if the method throws.
+//
+// Code sets the same alarms again and again, most of all in onActivate, which runs whenever an alarm wakes the actor.
+//
+//  D1 A repeating alarm that is set again with the same rhythm keeps its next time.
+//  D2 onActivate puts off no alarm that is due.
+//  D3 Alarms without an ID do not multiply. One that repeats, or that onActivate sets, is not added if an equal one is there.
+//     Otherwise a repeating one of onActivate replaces what an earlier start has set for the same method.
 
-import type { Agenda, AgendaChange, AlarmEntry } from '../../../checkpoint/records/agenda.ts'
+import {
+  type Agenda,
+  type AgendaChange,
+  type AlarmEntry,
+  ending,
+  type Rhythm,
+  type SendEntry,
+  sendLine,
+} from '../../../checkpoint/records/agenda.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { AgendaFullError, BadInputError, TooLargeError } from '../../api/errors.ts'
@@ -10,6 +25,7 @@ import { traceForLater } from '../../tracing.ts'
 import type { Target } from '../call/target.ts'
 import { encodeArguments } from '../call/target.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
+import { isBegun } from './alarms.ts'
 import {
   MAX_AHEAD_MS,
   MAX_ALARM_BYTES,
@@ -19,6 +35,12 @@ import {
   MAX_SENDS,
   MIN_INTERVAL_MS,
 } from './limits.ts'
+import { isSameRhythm, nextTime } from './rhythm.ts'
+
+/** The IDs that are made for repeating alarms of onActivate begin with it (D3). */
+const OF_START = '#start'
+
+type Wanted = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
 
 export interface AgendaDraftInit {
   readonly agenda: Agenda
@@ -39,11 +61,14 @@ export class AgendaDraft {
   readonly #init: AgendaDraftInit
   /** The alarms that were changed, in their new form. Made on demand, because few calls change any. */
   #changed: Map<string, AlarmEntry | undefined> | undefined
+  /** Only in onActivate: the IDs that it has set so far. */
+  readonly #setAtStart: Set<string> | undefined
   #sends = 0
   #sendBytes = 0
 
   /** `first`: a change of the agenda that the call makes in any case, if it succeeds. */
-  constructor(init: AgendaDraftInit, first?: AgendaChange) {
+  constructor(init: AgendaDraftInit, first?: AgendaChange, isStart = false) {
+    this.#setAtStart = isStart ? new Set() : undefined
     this.#init = init
     this.info = init.info
     if (first !== undefined) this.#change(first)
@@ -56,8 +81,14 @@ export class AgendaDraft {
 
   /** Throws AgendaFullError. */
   send(target: Target, method: string, args: Uint8Array): void {
-    const { agenda, info, take, lifeOf } = this.#init
-    const bytes = this.#sendBytes + args.length + target.init.length
+    const { key, init } = target
+    this.add({ target: key, incarnation: this.#init.lifeOf(target), method, args, init, ...traceForLater() })
+  }
+
+  /** Adds a send in any form that an agenda can hold. Throws AgendaFullError. */
+  add(entry: Omit<SendEntry, 'n'>): void {
+    const { agenda, info, take } = this.#init
+    const bytes = this.#sendBytes + entry.args.length + entry.init.length
     if (agenda.sendCount + this.#sends >= MAX_SENDS || agenda.sendBytes + bytes > MAX_SEND_BYTES) {
       throw new AgendaFullError(
         `${info.name} has ${agenda.sendCount + this.#sends} undelivered sends of ${agenda.sendBytes + this.#sendBytes} bytes, and the limits are ${MAX_SENDS} and ${MAX_SEND_BYTES}. Send less at a time, or call and await the answers`,
@@ -65,7 +96,7 @@ export class AgendaDraft {
     }
     this.#sends++
     this.#sendBytes = bytes
-    this.#change(['send', take(), target.key, lifeOf(target), method, args, target.init, ...traceForLater()])
+    this.#change(['send', ...sendLine({ ...entry, n: take() })])
   }
 
   /** Returns the ID. Throws BadInputError, UnknownMethodError, TooLargeError or AgendaFullError. */
@@ -73,9 +104,7 @@ export class AgendaDraft {
     const { agenda, info, take, wall } = this.#init
     checkMethod(info, method, 'alarm')
     const now = wall()
-    const at = 'at' in when ? when.at : now + when.afterMs
-    const every = 'afterMs' in when && when.repeats ? when.afterMs : undefined
-    checkTime(info, at - now, every)
+    const { at, every } = timeOf(info, when, now)
     const args = encodeArguments(values, `${info.name}.${method}`)
     if (args.length > MAX_ALARM_BYTES) {
       throw new TooLargeError(
@@ -83,16 +112,48 @@ export class AgendaDraft {
       )
     }
     if (id !== undefined) checkId(id)
-    const isNew = id === undefined || this.#find(id) === undefined
+    const wanted = { at, every, method, args }
+    const known = id ?? this.#idFor(wanted)
+    const isNew = known === undefined || this.#find(known) === undefined
     if (isNew && this.#count() >= MAX_ALARMS) {
       throw new AgendaFullError(
         `${info.name} has ${MAX_ALARMS} alarms, which is its limit (${agenda.alarmCount} before this call). Give alarms that replace each other the same id, or keep a list in the state and use one alarm`,
       )
     }
-    const drawn = id === undefined ? take() : 0
-    const own = id ?? `#${drawn}`
-    this.#change(['set', own, at, every ?? 0, method, args, drawn, ...traceForLater()])
+    const drawn = known === undefined ? take() : 0
+    const own = known ?? `${this.#setAtStart && every !== 0 ? OF_START : '#'}${drawn}`
+    const kept = this.#keepsItsTime(own, every, now)
+    this.#setAtStart?.add(own)
+    // An alarm that stays as it is also keeps its number and its failures.
+    if (kept !== undefined && !isNew && isSame(kept, wanted)) return own
+    const time = kept === undefined ? at : (kept.plannedAt ?? kept.at)
+    this.#change(['set', own, time, every, method, args, drawn, ...ending(traceForLater())])
     return own
+  }
+
+  /** The ID of the alarm that one without an ID stands for (D3). */
+  #idFor(wanted: Wanted): string | undefined {
+    const atStart = this.#setAtStart
+    const repeats = wanted.every !== 0
+    if (!repeats && atStart === undefined) return undefined
+    // onActivate may have cancelled them a moment ago.
+    const all = [...(atStart === undefined ? this.#all() : this.#init.agenda.alarms())]
+    const free = all.filter(
+      ({ id, method }) => id.startsWith('#') && method === wanted.method && !atStart?.has(id),
+    )
+    const equal = free.find((alarm) => isSame(alarm, wanted))
+    if (equal !== undefined || atStart === undefined || !repeats) return equal?.id
+    return free.find(({ id }) => id.startsWith(OF_START))?.id
+  }
+
+  /** The alarm with that ID, if its time stays when it is set again. */
+  #keepsItsTime(id: string, every: Rhythm, now: number): AlarmEntry | undefined {
+    const isStart = this.#setAtStart !== undefined
+    const before = this.#find(id) ?? (isStart ? this.#init.agenda.alarm(id) : undefined)
+    if (before === undefined) return undefined
+    const isDue = before.at <= now || isBegun(before) || before.failures > 0
+    if (isStart && isDue) return before // D2
+    return every !== 0 && isSameRhythm(before.every, every) ? before : undefined // D1
   }
 
   /** Whether there was one. */
@@ -104,18 +165,22 @@ export class AgendaDraft {
 
   /** By time. */
   list(): readonly ScheduledCall[] {
-    const untouched = [...this.#init.agenda.alarms()].filter(({ id }) => !this.#alarms.has(id))
-    return [...untouched, ...this.#alarms.values()]
-      .flatMap((alarm) => alarm ?? [])
+    return this.#all()
       .sort((a, b) => a.at - b.at)
       .map(({ id, at, every, method, args, failures }) => ({
         id,
         at: new Date(at),
-        everyMs: every === 0 ? undefined : every,
+        everyMs: typeof every === 'number' && every > 0 ? every : undefined,
+        ...(typeof every !== 'number' && { cron: every[0], timeZone: every[1] }),
         method,
         args: decodeUser(args, this.#init.makeRef) as readonly unknown[],
         failures,
       }))
+  }
+
+  #all(): AlarmEntry[] {
+    const untouched = [...this.#init.agenda.alarms()].filter(({ id }) => !this.#alarms.has(id))
+    return [...untouched, ...this.#alarms.values()].flatMap((alarm) => alarm ?? [])
   }
 
   #find(id: string): AlarmEntry | undefined {
@@ -139,6 +204,25 @@ export class AgendaDraft {
     this.#alarms.delete(id)
     this.#alarms.set(id, { id, at, every, method, args, n: 0, failures: 0 })
   }
+}
+
+const isSame = (a: Wanted, b: Wanted): boolean =>
+  a.method === b.method && isSameRhythm(a.every, b.every) && Buffer.compare(a.args, b.args) === 0
+
+/** The first time of an alarm, and its rhythm. Throws BadInputError. */
+function timeOf(info: TypeInfo, when: AlarmTime, now: number): Pick<AlarmEntry, 'at' | 'every'> {
+  if ('cron' in when) {
+    const every = [when.cron, when.timeZone] as const
+    const at = nextTime(every, now, now)
+    if (at !== undefined) return { at, every }
+    throw new BadInputError(
+      `the schedule ${JSON.stringify(when.cron)} of ${info.name} would never run: check its days and months`,
+    )
+  }
+  const at = 'at' in when ? when.at : now + when.afterMs
+  const every = 'afterMs' in when && when.repeats ? when.afterMs : undefined
+  checkTime(info, at - now, every)
+  return { at, every: every ?? 0 }
 }
 
 function checkTime({ name }: TypeInfo, aheadMs: number, every: number | undefined): void {

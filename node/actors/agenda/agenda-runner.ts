@@ -63,6 +63,15 @@ export class AgendaRunner {
 
   /** For one call. The draft of an alarm's run begins with the change of the alarm itself. */
   draft(alarm: AlarmEntry | undefined): AgendaDraft {
+    return new AgendaDraft(this.#neededDrafts, alarm && afterRun(alarm, this.#services.clock.wall()))
+  }
+
+  /** For onActivate. */
+  draftOfStart(): AgendaDraft {
+    return new AgendaDraft(this.#neededDrafts, undefined, true)
+  }
+
+  get #neededDrafts(): AgendaDraftInit {
     const { clock, makeRef, lifeOf } = this.#services
     this.#drafts ??= {
       agenda: this.#init.log.agenda,
@@ -72,7 +81,7 @@ export class AgendaRunner {
       wall: () => clock.wall(),
       lifeOf,
     }
-    return new AgendaDraft(this.#drafts, alarm && afterRun(alarm, clock.wall()))
+    return this.#drafts
   }
 
   /** Changes of the agenda that the next record must contain in addition to the call's own. */
@@ -90,7 +99,7 @@ export class AgendaRunner {
     for (const change of changes) {
       if (change[0] === 'send') this.#neededNumbers.openSend(change[1], change[2])
       else if (change[0] === 'begun') this.#neededNumbers.openAlarm(change[2])
-      alarms ||= change[0] !== 'send' && change[0] !== 'answered'
+      alarms ||= change[0] !== 'send' && change[0] !== 'answered' && change[0] !== 'threw'
     }
     void log.whenDurable(log.sequence).then(
       () => this.#acknowledged(changes, closing),
@@ -126,8 +135,9 @@ export class AgendaRunner {
     const { agenda } = this.#init.log
     return changes.flatMap((change) => {
       if (change[0] === 'answered') return change[1]
-      if (change[0] !== 'gone' && change[0] !== 'set') return []
-      return agenda.alarm(change[1])?.n || []
+      if (change[0] !== 'gone' && change[0] !== 'set' && change[0] !== 'failed') return []
+      const n = agenda.alarm(change[1])?.n ?? 0
+      return n === 0 || changes.some(([kind, letter]) => kind === 'send' && letter === n) ? [] : n // outbox S6
     })
   }
 
@@ -161,10 +171,12 @@ export class AgendaRunner {
   }
 
   get #neededAlarms(): Alarms {
-    const { entry, log, journal } = this.#init
+    const { entry, info, log, journal } = this.#init
     this.#alarms ??= new Alarms({
       services: this.#services,
       actor: entry.key,
+      incarnation: entry.incarnation,
+      retry: info.retry,
       log,
       open: this.#neededNumbers,
       commit: (changes) => this.#commit(changes),

@@ -9,20 +9,27 @@
 //  M4 Alarms follow the host's wall clock once that has settled (settled-clock.ts). A clock that stays wrong makes them
 //     early or late. But an interval or a retry is never further away than its own length, whatever clock set it. And a
 //     run that has begun is due at once, here and at the next home.
+//  M5 A run that throws gives its number back. So its retry is a new call, and gets no answers of the failed one. When the
+//     attempts are used up, or the next time of the alarm comes first, one record ends the run and makes its dead letter.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { Agenda, AgendaChange, AlarmEntry } from '../../../checkpoint/records/agenda.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Answer } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
-import { ALARM_ATTEMPTS, ALARM_RETRY_MS } from './limits.ts'
+import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
+import { causeOf, retryInMs } from './failed-work.ts'
+import { MAX_SENDS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
+import { nextTime } from './rhythm.ts'
 import type { AgendaServices } from './services.ts'
 import { STEP_MS } from './settled-clock.ts'
 
 export interface AlarmsInit {
   readonly services: AgendaServices
   readonly actor: ActorKey
+  readonly incarnation: number
+  readonly retry: RetryPolicy
   readonly log: ActorLog
   readonly open: OpenNumbers
   /** Commits changes of the agenda, and reports them back like all others. */
@@ -85,7 +92,7 @@ export class Alarms {
     const wall = services.clock.wall()
     const first = log.agenda.first()
     if (first === undefined || first.at <= wall) return first
-    for (const alarm of log.agenda.alarms()) if (isBegun(alarm) || isTooFar(alarm, wall)) return alarm // M4
+    for (const alarm of log.agenda.alarms()) if (isBegun(alarm) || this.#isTooFar(alarm, wall)) return alarm // M4
     return undefined
   }
 
@@ -93,7 +100,7 @@ export class Alarms {
   async #runOne(due: AlarmEntry): Promise<boolean> {
     const { log, open, commit, confirm, run, services } = this.#init
     const wall = services.clock.wall()
-    if (due.every > 0 && !isBegun(due) && isTooFar(due, wall)) {
+    if (typeof due.every === 'number' && due.failures === 0 && !isBegun(due) && this.#isTooFar(due, wall)) {
       await commit([setTo(due, wall + due.every)]) // M4
       return true
     }
@@ -107,37 +114,48 @@ export class Alarms {
     return true
   }
 
+  /** M5 */
   async #failed(alarm: AlarmEntry, error: unknown): Promise<void> {
-    const { services, actor, commit } = this.#init
-    const { id, method, failures } = alarm
-    const isLast = alarm.every > 0 || failures + 1 >= ALARM_ATTEMPTS
-    const again = services.clock.wall() + retryMs(failures)
-    await commit([isLast ? afterRun(alarm, services.clock.wall()) : ['failed', id, again]])
-    const event = { actor, id, method, attempt: failures + 1, willRetry: !isLast, error }
+    const { services, actor, retry, commit } = this.#init
+    const { id, method, every, at, plannedAt = at } = alarm
+    const attempt = alarm.failures + 1
+    const wall = services.clock.wall()
+    const again = wall + (retryInMs(retry, attempt, error) ?? Number.POSITIVE_INFINITY)
+    const willRetry = again < (nextTime(every, plannedAt, wall) ?? Number.POSITIVE_INFINITY)
+    await commit(
+      willRetry ? [['failed', id, again]] : [afterRun(alarm, wall), ...this.#deadLetter(alarm, error)],
+    )
+    const event = { actor, id, method, attempt, willRetry, error }
     void Promise.resolve(event).then(services.alarmFailed) // an error of a listener must not end the agenda
+  }
+
+  /** An interval would fill the agenda without end while nobody takes its letters. Then the earlier ones speak for it. */
+  #deadLetter({ id, n, every, method, args, failures }: AlarmEntry, error: unknown): readonly AgendaChange[] {
+    const { services, actor, incarnation, log } = this.#init
+    if (every !== 0 && log.agenda.sendCount >= MAX_SENDS) return []
+    const call = { target: actor, incarnation, method, args, init: new Uint8Array() }
+    const origin = { from: actor, alarm: id }
+    return [services.deadLetter(n, { origin, ...call, attempts: failures + 1, ...causeOf(error) })]
+  }
+
+  /** It was set by a clock that was ahead of the present one. */
+  #isTooFar({ at, every, failures }: AlarmEntry, wall: number): boolean {
+    const intervalMs = typeof every === 'number' && every > 0 ? every : Number.POSITIVE_INFINITY
+    return at > wall + (failures > 0 ? pauseAfter(this.#init.retry, failures) : intervalMs) + STEP_MS
   }
 }
 
-const retryMs = (failures: number): number => ALARM_RETRY_MS * 4 ** failures
-
 /** Its method is running, or was running when its home was lost. */
-const isBegun = ({ n, failures }: AlarmEntry): boolean => n > 0 && failures === 0
-
-/** It was set by a clock that was ahead of the present one. */
-function isTooFar({ at, every, failures }: AlarmEntry, wall: number): boolean {
-  const intervalMs = every > 0 ? every : failures > 0 ? retryMs(failures - 1) : Number.POSITIVE_INFINITY
-  return at > wall + intervalMs + STEP_MS
-}
+export const isBegun = ({ n }: AlarmEntry): boolean => n > 0
 
 /** Whether the entry is still the one that began: neither cancelled nor replaced (M3). */
 export const isWanted = (agenda: Agenda, { id, n }: AlarmEntry): boolean => agenda.alarm(id)?.n === n
 
 /** The change after a run: the alarm is removed, or gets its next time in the future (M2). */
 export function afterRun(alarm: AlarmEntry, wall: number): AgendaChange {
-  const { id, at, every } = alarm
-  if (every === 0) return ['gone', id]
-  const missed = Math.max(0, Math.floor((wall - at) / every))
-  return setTo(alarm, at + (missed + 1) * every)
+  const { id, every, at, plannedAt = at } = alarm
+  const next = nextTime(every, plannedAt, wall)
+  return next === undefined ? ['gone', id] : setTo(alarm, next)
 }
 
 const setTo = ({ id, every, method, args }: AlarmEntry, at: number): AgendaChange => [

@@ -17,16 +17,14 @@ export const MAX_ID_LENGTH = 256
 
 /** An answered send is removed by the actor's next record, or after this time by a record of its own. */
 export const SETTLE_MS = 200
-/** To how many targets one actor's sends are on their way at a time. */
-export const MAX_TARGETS_AT_ONCE = 64
 /** The pause between two attempts to deliver a send to an unreachable target. */
 export const DELIVERY_PAUSE_FIRST_MS = 100
 export const DELIVERY_PAUSE_MOST_MS = 10_000
 
-/** Attempts of a one-time alarm whose method throws. */
-export const ALARM_ATTEMPTS = 5
-/** The pause after a failed attempt, which grows fourfold: 1, 4, 16 and 64 seconds, so that other actors can recover meanwhile. */
-export const ALARM_RETRY_MS = 1000
+/** An alarm that waits for its actor to move to a peer with its method looks again after this time. */
+export const MOVE_PAUSE_MS = 1000
+/** An actor that is being stopped delivers its sends until none has been answered for this long. */
+export const LAST_SENDS_MS = 5000
 
 /** Metrics count an alarm as late this long after its time. */
 export const ALARM_LATE_MS = 1000

@@ -7,7 +7,10 @@ export class OpenNumbers {
   readonly #agenda: Agenda
   readonly #first: () => number
   #next = 0
-  /** Numbers of sends, ascending, because they are opened in this order. */
+  /**
+   * Numbers of sends, ascending, because they are opened in this order. The dead letter of an alarm may come late, and its
+   * number is still among those of the alarms.
+   */
   #sends: Map<number, ActorKey> | undefined
   #byTarget: Map<ActorKey, Set<number>> | undefined
   #alarms: Set<number> | undefined
@@ -16,7 +19,7 @@ export class OpenNumbers {
   constructor(agenda: Agenda, generation: () => number, epoch: number) {
     this.#agenda = agenda
     this.#first = () => numbersFrom(generation(), epoch)
-    for (const { n, target } of agenda.sends()) this.openSend(n, target)
+    for (const { n, target } of [...agenda.sends()].sort((a, b) => a.n - b.n)) this.openSend(n, target)
     for (const { n } of agenda.alarms()) if (n > 0) this.openAlarm(n)
   }
 
@@ -26,7 +29,9 @@ export class OpenNumbers {
     return this.#next
   }
 
+  /** A number that is open already keeps its place, and gets another target. */
   openSend(n: number, target: ActorKey): void {
+    this.#leaveTarget(n)
     this.#sends ??= new Map()
     this.#sends.set(n, target)
     this.#byTarget ??= new Map()
@@ -40,9 +45,13 @@ export class OpenNumbers {
 
   close(n: number): void {
     this.#alarms?.delete(n)
+    this.#leaveTarget(n)
+    this.#sends?.delete(n)
+  }
+
+  #leaveTarget(n: number): void {
     const target = this.#sends?.get(n)
     if (target === undefined) return
-    this.#sends?.delete(n)
     const numbers = this.#byTarget?.get(target)
     numbers?.delete(n)
     if (numbers?.size === 0) this.#byTarget?.delete(target)

@@ -6,16 +6,22 @@
 //     deliveries of former homes (guarantees G3), and keeps them while the incarnation may repeat them.
 //  S3 A number counts as open in the floors until the record that removes its entry is acknowledged. So if another home
 //     delivers the entry again, it gets the first answer, and never `expired`.
-//  S4 Each target gets one entry at a time, in the order of their numbers. No record of the target mentions an error.
-//     So after an error, the next entry waits until the failed one is removed for good. Otherwise a repetition could
-//     take effect later.
+//  S4 Each target gets one entry at a time, in the order in which they were added, and no target waits for another. No
+//     record of the target mentions an error. So after an error, the next entry waits until the failed one has succeeded,
+//     or is a dead letter for good. Otherwise a repetition could take effect later.
 //  S5 An entry is meant for one incarnation of its target. Another incarnation is another actor.
+//  S6 An entry that fails for good becomes a dead letter in the record that removes it. The letter keeps its number, so
+//     that number stays open. It may be lower than those of earlier letters, so their floor is the lowest of all.
+//  S7 A retry is another attempt under the same number: the target's state changes once, whichever attempt succeeds. But
+//     it gets no remembered error, neither of the target nor of the actors that the target calls.
 
 import type { AgendaChange, SendEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallFloors } from '../../../checkpoint/records/call-table.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
-import { Backoff, Debounce, NO_LIMIT_MS, sleep } from '../../timing.ts'
-import { DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS, MAX_TARGETS_AT_ONCE, SETTLE_MS } from './limits.ts'
+import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../timing.ts'
+import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
+import { causeOf, DEAD_LETTERS, retryInMs } from './failed-work.ts'
+import { DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS, SETTLE_MS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import type { AgendaServices } from './services.ts'
 
@@ -35,15 +41,17 @@ export interface OutboxInit {
 
 export class Outbox {
   readonly #init: OutboxInit
-  /** Entries that may be sent, by target. If the target is in `#serving`, the first one is on its way. */
+  /** Entries that may be sent, by target. The first one of each is on its way, or waits for its retry. */
   readonly #queues = new Map<ActorKey, SendEntry[]>()
-  readonly #serving = new Set<ActorKey>()
+  /** Ends all pauses. */
+  readonly #stopping: Signal
   #answered: number[] = []
   readonly #settle: Debounce
   #stopped = false
 
   constructor(init: OutboxInit) {
     this.#init = init
+    this.#stopping = new Signal(init.services.clock)
     this.#settle = new Debounce(init.services.clock, SETTLE_MS, () => void this.#commit().catch(() => {}))
   }
 
@@ -55,9 +63,8 @@ export class Outbox {
   /** Takes an entry whose record is acknowledged (S1). */
   add(entry: SendEntry): void {
     const queue = this.#queues.get(entry.target)
-    if (queue === undefined) this.#queues.set(entry.target, [entry])
+    if (queue === undefined) void this.#serve(entry.target, [entry])
     else queue.push(entry)
-    this.#work()
   }
 
   /** Returns the changes for the next record: the entries that were answered. */
@@ -72,49 +79,60 @@ export class Outbox {
   stop(): void {
     if (this.#stopped) return
     this.#stopped = true
+    this.#stopping.raise()
     this.#commit().catch(() => {})
   }
 
-  #work(): void {
-    for (const target of this.#queues.keys()) {
-      if (this.#stopped || this.#serving.size >= MAX_TARGETS_AT_ONCE) return
-      if (this.#serving.has(target)) continue
-      this.#serving.add(target)
-      void this.#serve(target).finally(() => {
-        this.#serving.delete(target)
-        if (this.#queues.get(target)?.length === 0) this.#queues.delete(target)
-        this.#work()
-      })
-    }
-  }
-
   /** Ends when the target's queue is empty, or when the actor has ended here. */
-  async #serve(target: ActorKey): Promise<void> {
-    const queue = this.#queues.get(target)!
+  async #serve(target: ActorKey, queue: SendEntry[]): Promise<void> {
+    this.#queues.set(target, queue)
     try {
       for (let entry = queue[0]; entry !== undefined && !this.#stopped; entry = queue[0]) {
-        const error = await this.#deliver(entry)
-        if (this.#stopped) break
+        await this.#carryOut(entry)
         queue.shift() // S4
-        this.#answered.push(entry.n)
-        if (error === undefined) {
-          this.#settle.ask()
-          continue
-        }
-        await this.#commit() // S4
-        this.#report(entry, error)
       }
     } catch {
-      queue.length = 0 // the actor has ended here, and its next home has the entries
+      // The actor has ended here, and its next home has the entries.
     }
+    this.#queues.delete(target)
+  }
+
+  /** Resolves when the entry was answered, or is a dead letter. Rejects if the actor has ended here. */
+  async #carryOut(entry: SendEntry): Promise<void> {
+    const { services, actor } = this.#init
+    const { n, target, init, method, origin = { from: actor } } = entry
+    const policy = services.target(target, init).info?.retry ?? DEFAULT_RETRY
+    let { failures = 0, retryAt } = entry
+    for (;;) {
+      // The time may be that of another clock.
+      if (retryAt !== undefined)
+        await this.#stopping.wait(Math.min(retryAt - services.clock.wall(), pauseAfter(policy, failures)))
+      const error = await this.#deliver({ ...entry, failures })
+      if (this.#stopped) return
+      if (error === undefined) break
+      failures++
+      const pauseMs =
+        target === DEAD_LETTERS ? pauseAfter(policy, failures) : retryInMs(policy, failures, error)
+      retryAt = pauseMs === undefined ? undefined : services.clock.wall() + pauseMs
+      const change: AgendaChange =
+        retryAt === undefined ? deadLetterOf(this.#init, entry, failures, error) : ['threw', n, retryAt] // S6
+      await this.#commit(change) // S4
+      const about = { from: origin.from, type: typeOfActor(target), name: nameOfActor(target), method }
+      const event = { ...about, attempt: failures, willRetry: retryAt !== undefined, error }
+      void Promise.resolve(event).then(services.sendFailed) // an error of a listener must not end the agenda
+      if (retryAt === undefined || this.#stopped) return
+    }
+    this.#answered.push(n)
+    this.#settle.ask()
   }
 
   /** Resolves with the error of the call, or with undefined for a result. Rejects if the actor has ended here. */
   async #deliver(entry: SendEntry): Promise<unknown> {
     const { services, actor, caller, open, deliveredUpTo } = this.#init
     const pause = new Backoff(DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS)
-    const { n, target, incarnation, method, args, init, trace } = entry
-    const floors = (): CallFloors => ({ own: open.lowestTo(target), all: open.lowest() }) // S3
+    const { n, target, incarnation, method, args, init, trace, failures, origin } = entry
+    const own = (): number => (target === DEAD_LETTERS ? open.lowest() : open.lowestTo(target)) // S6
+    const floors = (): CallFloors => ({ own: own(), all: open.lowest() }) // S3
     const call = {
       target: services.target(target, init),
       incarnation,
@@ -127,6 +145,8 @@ export class Outbox {
       signal: undefined,
       lost: n <= deliveredUpTo ? 1 : 0,
       trace,
+      failures, // S7
+      ...(origin?.alarm !== undefined && { alarm: true as const }),
     }
     for (;;) {
       if (this.#stopped) throw new Error(`${actor} has left this peer`)
@@ -134,19 +154,24 @@ export class Outbox {
         const { error } = await services.deliver(call, () => this.#stopped)
         return error
       } catch {
-        await sleep(services.clock, pause.next()) // there was no answer, so the same number is sent again
+        if (!this.#stopped) await this.#stopping.wait(pause.next()) // there was no answer, so the same number is sent again
       }
     }
   }
 
-  async #commit(): Promise<void> {
-    const changes = this.settled()
+  async #commit(...more: readonly AgendaChange[]): Promise<void> {
+    const changes = [...this.settled(), ...more]
     if (changes.length > 0) await this.#init.commit(changes)
   }
+}
 
-  #report({ target, method }: SendEntry, error: unknown): void {
-    const { services, actor } = this.#init
-    const event = { from: actor, type: typeOfActor(target), name: nameOfActor(target), method, error }
-    void Promise.resolve(event).then(services.sendFailed) // an error of a listener must not end the agenda
-  }
+/** The change that replaces the entry by its dead letter (S6). */
+export function deadLetterOf(
+  { services, actor }: Pick<OutboxInit, 'services' | 'actor'>,
+  { n, target, incarnation, method, args, init, origin = { from: actor } }: SendEntry,
+  attempts: number,
+  error: unknown,
+): AgendaChange {
+  const life = origin.alarm === undefined ? {} : { incarnation }
+  return services.deadLetter(n, { origin, target, ...life, method, args, init, attempts, ...causeOf(error) })
 }

@@ -1,5 +1,6 @@
 // Everything that agendas need from outside their actor.
 
+import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Clock } from '../../ports.ts'
@@ -7,6 +8,7 @@ import type { AlarmFailed, SendFailed } from '../../runtime-events.ts'
 import type { Delivered } from '../call/client.ts'
 import type { OutgoingCallInit } from '../call/outgoing-call.ts'
 import type { Target } from '../call/target.ts'
+import type { FailedWork } from './failed-work.ts'
 
 /** Lets a test mesh hold back an alarm that is due at this time of the wall clock. Undefined: it may run now. */
 export type HoldAlarm = (at: number) => Promise<void> | undefined
@@ -28,6 +30,8 @@ export interface AgendaServices {
   /** Sets when the actor's next alarm is due, in wall-clock milliseconds; undefined: it has none. */
   readonly wakeAt: (actor: ActorKey, at: number | undefined) => void
   readonly holdAlarm?: HoldAlarm | undefined
+  /** The change that makes a dead letter of the send, or the run of an alarm, with that number. */
+  readonly deadLetter: (n: number, work: FailedWork) => AgendaChange
   readonly sendFailed: (event: SendFailed) => void
   readonly alarmFailed: (event: AlarmFailed) => void
 }

@@ -4,11 +4,11 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
-import type { SendFailed } from '../../runtime-events.ts'
 import type { CallNumbers } from './call-numbers.ts'
 import type { Creation } from './creation.ts'
 import type { Exchange } from './exchange.ts'
 import type { Repeats } from './repeats.ts'
+import type { Target } from './target.ts'
 
 export interface CallServices {
   readonly mesh: MeshHandle
@@ -24,5 +24,6 @@ export interface CallServices {
   readonly checkOpen: () => void
   /** A call from here to that actor has ended, with or without a result. */
   readonly ended: (actor: ActorKey) => void
-  readonly sendFailed: (event: SendFailed) => void
+  /** A send of the app has failed. `args` are encoded. */
+  readonly sendFailed: (target: Target, method: string, args: Uint8Array, error: unknown) => void
 }

@@ -235,14 +235,13 @@ export class Client {
       this.#checkMethod(target, method, 'call')
       return scope.changing('send').send(target, method, this.#encode(target, method, args))
     }
-    const { type, name } = target
     const prepared = this.#prepare(undefined, 'call', target, method, args, {
       ...options,
       timeoutMs: NO_LIMIT_MS,
     })
     const call = { ...prepared, trace: tracing.tracer?.later() }
     this.#start(undefined, call, nothing, (error) =>
-      this.#services.sendFailed({ from: undefined, type, name, method, error: about(target.key, error) }),
+      this.#services.sendFailed(target, method, call.args, about(target.key, error)),
     )
   }
 
@@ -253,7 +252,8 @@ export class Client {
     return new Promise((resolve, reject) =>
       this.#send(call, this.#deliveries, (result, error) => {
         if (result !== undefined) resolve({ error: undefined })
-        else if (call.isFinal) resolve({ error: about(init.target.key, error) })
+        else if (call.isFinal || error instanceof BadInputError)
+          resolve({ error: about(init.target.key, error) })
         else reject(error)
       }),
     )

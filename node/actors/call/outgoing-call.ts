@@ -72,6 +72,9 @@ export interface OutgoingCallInit extends Outgoing {
   readonly durability?: Durability | undefined
   readonly receipt?: true | undefined
   readonly trace?: TraceHeaders | undefined
+  /** As in {@link CallFrame}. */
+  readonly failures?: number | undefined
+  readonly alarm?: true
   /** Number of hosts that may have been lost with earlier attempts by other callers. */
   readonly lost?: number
 }
@@ -368,7 +371,7 @@ export class OutgoingCall implements Waiting, Listener {
 
   #send(entry: LifeNumbers, home: BootId, isNew: boolean): boolean {
     const { exchange, clock, numbers } = this.#services
-    const { target, method, args, chain, system, durability, receipt, trace } = this.#init
+    const { target, method, args, chain, system, durability, receipt, trace, failures, alarm } = this.#init
     this.#identity ??= this.#init.identity ?? numbers.take(target.key)
     const { epoch, incarnation } = entry
     const now = clock.now()
@@ -406,6 +409,8 @@ export class OutgoingCall implements Waiting, Listener {
       ...(durability && { durability }),
       ...(receipt && { receipt }),
       ...(trace && { trace }),
+      ...(failures ? { failures } : {}),
+      ...(alarm && { alarm }),
       ...(this.#lost > 0 && { lost: this.#lost }),
     }
     if (this.#knownOutage) this.#knownOutage.why = undefined // this peer itself may answer at once that it cannot

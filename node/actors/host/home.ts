@@ -1,16 +1,17 @@
 // Everything that belongs to one boot of this peer: its host and its journals. When the peer is fenced, it drops all
 // of this and makes a new one.
 
+import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import { nextLife } from '../../../mesh/registry/life-numbers.ts'
-import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
+import { livingIncarnation } from '../../../mesh/registry/life-numbers.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { ActorClass, ActorContext, AnyRef } from '../../api/actor.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
-import type { RuntimeEvents, RuntimeLogger } from '../../runtime-events.ts'
+import { type RuntimeEvents, type RuntimeLogger, reportSend, whatFollows } from '../../runtime-events.ts'
 import type { RuntimeLimits } from '../../runtime-limits.ts'
 import { isOver } from '../activation/callers.ts'
 import { Elsewhere } from '../activation/elsewhere.ts'
@@ -18,6 +19,7 @@ import { Restarts } from '../activation/restarts.ts'
 import { Trials } from '../activation/trials.ts'
 import { Versions } from '../activation/versions.ts'
 import { WakeUps } from '../agenda/alarm-clock.ts'
+import { DEAD_LETTERS } from '../agenda/failed-work.ts'
 import type { AgendaServices } from '../agenda/services.ts'
 import type { Target } from '../call/target.ts'
 import { type LookForCycle, Waits } from '../call/waits.ts'
@@ -127,26 +129,24 @@ function agendaServices(
     clock,
     makeRef,
     generation: () => mesh.registry?.lostOrders.length ?? 0,
-    lifeOf: ({ key }) => lifeOf(mesh.registry, key),
+    lifeOf: ({ key }) => livingIncarnation(mesh.registry, key),
     target,
     deliver,
     holdAlarm,
     wakeAt: (actor, at) => wakeUps.set(actor, at),
-    sendFailed: (event) => {
-      logger.warn({ ...event, err: event.error }, 'a send failed')
-      events.sendFailed?.(event)
-    },
+    deadLetter: (n, work) => [
+      'send',
+      n,
+      DEAD_LETTERS,
+      livingIncarnation(mesh.registry, DEAD_LETTERS),
+      'keep',
+      encode([work]),
+      new Uint8Array(),
+    ],
+    sendFailed: (event) => reportSend(logger, events, event),
     alarmFailed: (event) => {
-      logger.warn({ ...event, err: event.error }, 'the method of an alarm failed')
+      logger.warn({ ...event, err: event.error }, `the method of an alarm failed. ${whatFollows(event)}`)
       events.alarmFailed?.(event)
     },
   }
-}
-
-function lifeOf(registry: RegistryState | undefined, key: ActorKey): number {
-  const entry = registry?.actors.get(key)
-  if (registry === undefined) return 0
-  if (entry === undefined) return 1 - nextLife(registry, key).incarnation
-  const isOver = entry.status.kind === 'stopped' || entry.status.kind === 'dead'
-  return isOver ? entry.incarnation + 1 : entry.incarnation
 }

@@ -54,6 +54,10 @@ export interface CallFrame extends ActorVersion {
   readonly receipt?: true | undefined
   /** How many hosts or threads were lost with the call; missing if none. */
   readonly lost?: number | undefined
+  /** How many earlier attempts of this send have thrown; missing if none (outbox S7). */
+  readonly failures?: number | undefined
+  /** It is the retry of an alarm's dead letter, so the method may be one that only the actor itself can call. */
+  readonly alarm?: true | undefined
   /** The trace to which the call belongs, if its caller's app makes traces. */
   readonly trace?: TraceHeaders | undefined
   /** How long the caller will still wait. Nested calls need not take longer. */
@@ -199,6 +203,8 @@ const frame = variants<Frame, 't'>('t', {
     system: yes,
     durability: optional(durability),
     receipt: yes,
+    failures: optional(count),
+    alarm: yes,
     lost: optional(count),
     trace: optional(record(text(MAX_HEADER), text(MAX_HEADER))),
     leftMs: amount(),

@@ -29,8 +29,20 @@ export function pack(body: unknown): Uint8Array | undefined {
   return receipt === undefined ? packFields(RESULT, [frame.token], [], result) : undefined
 }
 
-const isUsual = ({ id, chain, series, system, durability, receipt, trace }: CallFrame): boolean =>
-  id.path === '' && chain.length === 0 && (series ?? system ?? durability ?? receipt ?? trace) === undefined
+const isUsual = ({
+  id,
+  chain,
+  series,
+  system,
+  durability,
+  receipt,
+  trace,
+  failures,
+  alarm,
+}: CallFrame): boolean =>
+  id.path === '' &&
+  chain.length === 0 &&
+  (series ?? system ?? durability ?? receipt ?? trace ?? failures ?? alarm) === undefined
 
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new FieldReader(bytes)

@@ -5,6 +5,7 @@ import type { ActorOptionsInput } from '../../api/actor-options.ts'
 
 /** Records everything that it was sent, in order. */
 export class Inbox extends Actor<{ got: string[] }> {
+  static readonly options: ActorOptionsInput = { retry: { attempts: 1 } }
   override state = { got: [] as string[] }
   put(text: string): number {
     this.state.got.push(text)

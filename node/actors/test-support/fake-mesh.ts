@@ -29,6 +29,7 @@ import { Fenced, type OpenJournal } from '../../driver/mesh-handle.ts'
 import type { ServiceFrame } from '../../ports.ts'
 import { KV_TYPE } from '../kv/shard.ts'
 import { Runtime, type RuntimeInit } from '../runtime.ts'
+import { DEAD_LETTERS_TYPE } from '../type/reserved.ts'
 import { FakeLog } from './fake-log.ts'
 import { FakePeer } from './fake-peer.ts'
 import { seeded } from './seeded.ts'
@@ -77,7 +78,7 @@ export class FakeMesh {
       this,
       self,
       bootId(self, this.#id()),
-      [KV_TYPE, ...types.map((type) => type.actorName ?? type.name)],
+      [KV_TYPE, DEAD_LETTERS_TYPE, ...types.map((type) => type.actorName ?? type.name)],
       store,
     )
     const recovered: FakeNode['recovered'] = []

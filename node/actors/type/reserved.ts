@@ -5,6 +5,8 @@ import { BadInputError } from '../../api/errors.ts'
 /** All names of the mesh's own types begin with it. */
 const PREFIX = 'mesh:'
 
+export const DEAD_LETTERS_TYPE = `${PREFIX}dead-letters`
+
 /** Marks the mesh's own classes. Apps cannot name this symbol. */
 export const BUILT_IN: unique symbol = Symbol('built-in')
 
@@ -22,7 +24,7 @@ export const isReserved = (type: string): boolean => type.startsWith(PREFIX)
 export function refuseReserved(type: string): void {
   if (!isReserved(type)) return
   throw new BadInputError(
-    `actor types whose names begin with ${PREFIX} are the mesh's own: use node.kv for the key-value store`,
+    `actor types whose names begin with ${PREFIX} are the mesh's own: use node.kv for the key-value store, and node.deadLetters() for dead letters`,
   )
 }
 

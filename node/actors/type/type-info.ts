@@ -12,6 +12,7 @@ import { type Isolation, isolationOf } from './isolation.ts'
 import { type KeptHistory, keptHistoryOf } from './kept-history.ts'
 import { checkLabels, placementOf } from './placement.ts'
 import { BUILT_IN, isReserved, SYSTEM_CALLS } from './reserved.ts'
+import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 import { nameOf } from './type-names.ts'
 
 export interface TypeInfo {
@@ -40,6 +41,8 @@ export interface TypeInfo {
   readonly history: KeptHistory | undefined
   /** -1: until the time-out. */
   readonly maxTaskRetries: number
+  /** For sends and alarms whose method throws. */
+  readonly retry: RetryPolicy
   /** Each peer has its own actor of this type. */
   readonly daemon: boolean
   /** 0: never passivated. Undefined: the runtime's default. */
@@ -100,6 +103,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     relaxed: relaxedOf(name, input, allMethods),
     history: keptHistoryOf(name, input),
     maxTaskRetries: limit(name, 'maxTaskRetries', input.maxTaskRetries ?? -1, -1),
+    retry: retryPolicyOf(name, input.retry),
     daemon: input.daemon === true,
     idleMs: idleMsOf(name, input),
   }
@@ -187,6 +191,7 @@ const OPTIONS: Readonly<Record<keyof ActorOptionsInput, 'of an actor' | 'of the 
   checkpoint: 'of the class',
   checkpointPerMethod: 'of the class',
   history: 'of the class',
+  retry: 'of the class',
 }
 
 /** The options of one actor that was created with its own ones. Throws BadInputError. */

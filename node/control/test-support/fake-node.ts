@@ -3,6 +3,7 @@
 
 import type { ActorClass } from '../../api/actor.ts'
 import type { CreateOptions } from '../../api/actor-options.ts'
+import type { DeadLetter } from '../../api/dead-letters.ts'
 import type { PeerFigures } from '../../api/figures.ts'
 import type { ActorHistory, ForkOptions, RestoreOptions } from '../../api/history.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../api/inspection.ts'
@@ -203,6 +204,10 @@ export class FakeNode implements MeshNode {
     const sentences = [`${type}/${name} answers calls.`]
     return { type, name, answers: true, sentences, advice: ['Start 1 more peer.'], status: FAKE_ACTORS[0]! }
   }
+  currentLetters: readonly DeadLetter[] = []
+  deadLetters = async (): Promise<readonly DeadLetter[]> => this.currentLetters
+  retryDeadLetters = async (ids: readonly number[]): Promise<void> => void this.asked.push(`retry ${ids}`)
+  dropDeadLetters = async (ids: readonly number[]): Promise<void> => void this.asked.push(`drop ${ids}`)
   invite = (): Promise<string> => Promise.resolve('mesh2-fake-invite')
   invites = (): readonly never[] => []
   withdrawInvite = (): never => notFaked()

@@ -2,6 +2,8 @@
 
 import { useEffect, useRef, useState } from 'preact/hooks'
 import { statusClass } from './actors.js'
+import { Confirm } from './confirm.js'
+import { DeadLetters } from './dead-letters.js'
 import { html } from './html.js'
 import { ask } from './mesh.js'
 import { differences, Tree } from './tree.js'
@@ -78,6 +80,7 @@ export function Actor({ mesh, type, name }) {
       ${state?.agenda?.length === 0 && html`<p class="soft">None</p>`}
       <ul class="plain">${state?.agenda?.map((text) => html`<li>${text}</li>`)}</ul>
     </section>
+    <${DeadLetters} mesh=${mesh} actor=${`${type}/${name}`} />
     <${CallForm} type=${type} name=${name} setAsked=${setAsked} done=${look} />
     <section ref=${records}>
       <h2>History</h2>
@@ -185,29 +188,4 @@ function CallForm({ type, name, setAsked, done }) {
     </form>
     ${outcome && html`<pre class=${outcome.isBad ? 'bad' : ''} role="status">${outcome.text}</pre>`}
   </section>`
-}
-
-/** Asks before something changes. */
-function Confirm({ question, close, done }) {
-  const dialog = useRef(null)
-  const [error, setError] = useState(undefined)
-  useEffect(() => {
-    setError(undefined)
-    if (question) dialog.current.showModal()
-    else dialog.current.close()
-  }, [question])
-  const act = async () => {
-    try {
-      await question.act()
-      close()
-      done()
-    } catch (failure) {
-      setError(failure.message)
-    }
-  }
-  return html`<dialog ref=${dialog} onClose=${close}>
-    <p>${question?.text}</p>
-    ${error && html`<p class="bad" role="alert">${error}</p>`}
-    <div class="row"><button onClick=${act}>Yes</button><button onClick=${close}>No</button></div>
-  </dialog>`
 }

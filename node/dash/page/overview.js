@@ -1,6 +1,7 @@
 // The first view: which method fails or is slow, which actor is stuck, and what to do.
 
 import { Chart } from './chart.js'
+import { DeadLetters } from './dead-letters.js'
 import { html } from './html.js'
 import { ratesOf, recentMethods, warningsOf } from './mesh.js'
 import { duration, plural, rate } from './words.js'
@@ -96,6 +97,7 @@ export function Overview({ mesh }) {
         ${stuck.length > 20 && html`<li><a href="#/actors">${stuck.length - 20} more</a></li>`}
       </ul>
     </section>
+    <${DeadLetters} mesh=${mesh} />
     <div class="columns">
       <${Top} title="Slowest methods" methods=${methods} by=${({ ms }) => ms}
         cells=${({ ms }) => [duration(ms)]} since=${`on average, ${since}`} />

@@ -112,6 +112,7 @@ export const commands = [
   { kind: 'useKey', keyId: 'c0ffee' },
   { kind: 'rekey', keyId: 'c0ffee', actors: [{ actor: 'A/b', incarnation: 1, init: Uint8Array.of(1) }] },
   { kind: 'dropKey', keyId: 'decade' },
+  { kind: 'notice', actor: 'A/b', epoch: 1, text: '1 dead letter' },
   { kind: 'migrating', boot, version: 2, actors: [{ actor: 'A/b', epoch: 1 }] },
   { kind: 'invite', id: '0badcafe', uses: 2, at: 5, endsAt: 9 },
   { kind: 'redeem', id: '0badcafe', peer: '12D3KooWC', name: 'c', at: 6 },

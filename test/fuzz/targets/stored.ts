@@ -100,12 +100,14 @@ const calls: CallTableData = [[boot, 1, 1, [[1, '', none, 1]]]]
 const agenda: AgendaData = [
   2,
   [[1, life.actor, 0, 'm', none, none]],
-  [['a', 9, 0, 'm', none, 0, 0, { a: 'b' }]],
+  [['a', 9, 0, 'm', none, 0, 0, { trace: { a: 'b' }, plannedAt: 8 }]],
 ]
 const changes: readonly AgendaChange[] = [
   ['send', 3, life.actor, 0, 'm', none, none],
+  ['threw', 3, 10],
   ['answered', 1],
   ['set', 'b', 9, 0, 'm', none, 0],
+  ['set', 'c', 9, ['0 2 * * *', 'UTC'], 'm', none, 0],
   ['begun', 'a', 4],
   ['failed', 'a', 10],
   ['gone', 'b'],

@@ -1,0 +1,67 @@
+// The sends of an actor that is being stopped or deleted. They were promised with calls that are answered, and nobody
+// accepts them once the actor is over (callers Y1). So its end waits until each is delivered, or is a dead letter. No code
+// of the actor is needed for that.
+
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
+import { actorCaller } from '../../../mesh/ids.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { ActorDiedError } from '../../api/errors.ts'
+import { Signal } from '../../timing.ts'
+import { DEAD_LETTERS } from './failed-work.ts'
+import { LAST_SENDS_MS } from './limits.ts'
+import { OpenNumbers } from './open-numbers.ts'
+import { deadLetterOf, Outbox } from './outbox.ts'
+import type { AgendaServices } from './services.ts'
+
+/** Resolves when the agenda has no sends. Its runner must have stopped. `check` throws if the actor has ended here. */
+export async function deliverLastSends(
+  entry: ActorEntry,
+  log: ActorLog,
+  services: AgendaServices,
+  check: () => void,
+): Promise<void> {
+  const { agenda } = log
+  const actor = entry.key
+  while (agenda.sendCount > 0) {
+    await log.whenDurable(log.sequence) // outbox S1, S3
+    await deliverForAWhile(entry, log, services)
+    check()
+    const error = new ActorDiedError(
+      `${actor} was stopped or deleted before this send was answered. Its method may have run, so look at the target before you retry it`,
+    )
+    const left = [...agenda.sends()].filter(({ target }) => target !== DEAD_LETTERS)
+    const letters = left.map((send) => deadLetterOf({ services, actor }, send, send.failures ?? 0, error))
+    if (letters.length > 0) await log.commitAgenda(letters)
+  }
+}
+
+/** Resolves when no sends are left, or none was answered for {@link LAST_SENDS_MS}. */
+async function deliverForAWhile(
+  { key, incarnation, epoch }: ActorEntry,
+  log: ActorLog,
+  services: AgendaServices,
+): Promise<void> {
+  const { agenda } = log
+  const open = new OpenNumbers(agenda, services.generation, epoch)
+  const emptied = new Signal(services.clock)
+  const commit = async (changes: readonly AgendaChange[]): Promise<void> => {
+    await log.commitAgenda(changes)
+    for (const [kind, n] of changes) {
+      if (kind === 'answered') open.close(n)
+      const letter = kind === 'send' ? agenda.send(n) : undefined
+      if (letter === undefined) continue
+      open.openSend(letter.n, letter.target)
+      outbox.add(letter)
+    }
+    if (agenda.sendCount === 0) emptied.raise()
+  }
+  const caller = actorCaller(key, incarnation)
+  const outbox = new Outbox({ services, actor: key, caller, open, commit, deliveredUpTo: 0 })
+  for (const send of agenda.sends()) outbox.add(send)
+  for (let before = Number.POSITIVE_INFINITY; agenda.sendCount > 0 && agenda.sendCount < before; ) {
+    before = agenda.sendCount
+    await emptied.wait(LAST_SENDS_MS)
+  }
+  outbox.stop()
+}

@@ -1,0 +1,304 @@
+// Dead letters: sends and alarms that have failed for good. One ordinary actor, whose class every peer has, keeps them for
+// the whole mesh. So they are as durable as any state, encrypted and in backups like it, and they outlive the actors that
+// they are from. A retry is a send of that actor, which becomes a dead letter again if it fails.
+//
+// The actor puts a sentence about its letters into the registry. So every peer can warn of them without waking it.
+
+import { original } from 'mutative'
+import { decodeUser } from '../../checkpoint/records/codec.ts'
+import type { MakeRef } from '../../checkpoint/records/reference.ts'
+import { hasMethod } from '../../mesh/abilities.ts'
+import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
+import { livingIncarnation } from '../../mesh/registry/life-numbers.ts'
+import { Actor, type ActorClass } from '../api/actor.ts'
+import type { ActorOptionsInput } from '../api/actor-options.ts'
+import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
+import { ActorError, AgendaFullError, BadInputError, CallCancelledError, MeshError } from '../api/errors.ts'
+import { checkNames } from '../api/option-names.ts'
+import { outside } from '../api/running-call.ts'
+import type { ActorName } from '../api/status.ts'
+import type { MeshHandle } from '../driver/mesh-handle.ts'
+import type { Clock } from '../ports.ts'
+import { type RuntimeEvents, type RuntimeLogger, reportSend } from '../runtime-events.ts'
+import { Debounce, NO_LIMIT_MS } from '../timing.ts'
+import type { AgendaDraft } from './agenda/agenda-draft.ts'
+import { causeOf, DEAD_LETTERS, type FailedWork, retryInMs } from './agenda/failed-work.ts'
+import { MAX_SEND_BYTES, MAX_SENDS } from './agenda/limits.ts'
+import { currentScope } from './call/scope.ts'
+import type { Target } from './call/target.ts'
+import { BUILT_IN, type BuiltInActor, CHANGED, DEAD_LETTERS_TYPE } from './type/reserved.ts'
+import { DEFAULT_RETRY } from './type/retry-policy.ts'
+
+/** Changes within this time share one command to the registry. */
+const NOTICE_MS = 100
+
+interface Letter extends FailedWork {
+  readonly id: number
+  readonly runs: number
+  readonly at: number
+}
+
+interface State {
+  lastId: number
+  /** Size of all arguments. */
+  bytes: number
+  /** By ID, the oldest first. */
+  letters: Map<number, Letter>
+}
+
+interface Surroundings {
+  readonly mesh: MeshHandle
+  readonly clock: Clock
+}
+
+const sizeOf = ({ args, init }: FailedWork): number => args.length + init.length
+
+class DeadLetterStore extends Actor<State> implements BuiltInActor {
+  static readonly actorName = DEAD_LETTERS_TYPE
+  static readonly [BUILT_IN] = true
+  static readonly options: ActorOptionsInput = {
+    durability: 'synced',
+    readOnly: ['list'],
+    retry: { maxDelayMs: 60_000 },
+  }
+  override state: State = { lastId: 0, bytes: 0, letters: new Map() }
+  readonly #around: Surroundings
+  readonly #publishing: Debounce
+  #notice = ''
+  #isEnding = false
+
+  constructor(around: Surroundings) {
+    super()
+    this.#around = around
+    this.#publishing = new Debounce(around.clock, NOTICE_MS, () => void this.#publish())
+  }
+
+  /** Its last host may have been lost before the registry had the notice. */
+  protected override onActivate(): void {
+    this.#note()
+    outside(() => this.#publishing.ask())
+  }
+
+  /** It holds as many as can be retried at once. Beyond that it throws, and the letter stays in the agenda of its sender. */
+  keep(work: FailedWork): void {
+    const { state } = this
+    const before =
+      work.origin.alarm === undefined ? undefined : this.#all().find((each) => isSameAlarm(each, work))
+    if (before !== undefined) this.#remove(before)
+    if (state.letters.size >= MAX_SENDS || state.bytes + sizeOf(work) > MAX_SEND_BYTES)
+      throw new AgendaFullError(
+        `the mesh keeps at most ${MAX_SENDS} dead letters with ${MAX_SEND_BYTES} bytes of arguments. Retry or drop some: see "mesh dead-letters"`,
+      )
+    const id = before?.id ?? ++state.lastId
+    state.letters.set(id, { ...work, id, runs: (before?.runs ?? 0) + 1, at: this.#around.clock.wall() })
+    state.bytes += sizeOf(work)
+    this.#note()
+  }
+
+  /** Makes the further attempts of a send of the app, which has no agenda of its own. */
+  adopt(work: FailedWork, pauseMs: number): void {
+    if (!this.#trySend(work, { failures: work.attempts, retryAt: this.#around.clock.wall() + pauseMs }))
+      this.keep(work)
+  }
+
+  list({ actor, limit = MAX_SENDS }: DeadLetterQuery): readonly Letter[] {
+    const isAbout = ({ target, origin }: Letter): boolean => target === actor || origin.from === actor
+    return (actor === undefined ? this.#all() : this.#all().filter(isAbout)).slice(-limit)
+  }
+
+  retry(ids: readonly number[]): void {
+    for (const letter of this.#take(ids)) this.#send(letter)
+    this.#note()
+  }
+
+  drop(ids: readonly number[]): void {
+    this.#take(ids)
+    this.#note()
+  }
+
+  /** Retries the letters whose method was missing, if that boot has it: a release that renamed it was taken back. */
+  retryWith(boot: BootId): void {
+    const peer =
+      [...(this.#around.mesh.registry?.peers.values() ?? [])].find((each) => each.boot === boot) ?? {}
+    const isBack = ({ code, target, method }: Letter): boolean =>
+      code === 'UNKNOWN_METHOD' && hasMethod(peer, typeOfActor(target), method)
+    const sent = this.#all().filter((letter) => isBack(letter) && this.#trySend(letter))
+    this.drop(sent.map(({ id }) => id))
+  }
+
+  /** Called outside of calls, after each record, and when this object ends. */
+  [CHANGED](isEnding: boolean): void {
+    this.#isEnding ||= isEnding
+    this.#publishing.ask()
+  }
+
+  /** The letters from before this call, without a draft for each. */
+  #all(): readonly Letter[] {
+    return [...original(this.state).letters.values()]
+  }
+
+  /** Removes the letters, and returns them in the order in which they failed. */
+  #take(ids: readonly number[]): readonly Letter[] {
+    const { letters } = original(this.state)
+    const unknown = ids.find((id) => !letters.has(id))
+    if (unknown !== undefined)
+      throw new BadInputError(
+        `there is no dead letter ${JSON.stringify(unknown)}, so nothing was done. Somebody may have retried or dropped it: "mesh dead-letters" lists the present ones`,
+      )
+    const wanted = new Set(ids)
+    const taken = this.#all().filter(({ id }) => wanted.has(id))
+    for (const letter of taken) this.#remove(letter)
+    return taken
+  }
+
+  #remove(letter: Letter): void {
+    this.state.letters.delete(letter.id)
+    this.state.bytes -= sizeOf(letter)
+  }
+
+  #send({ origin, target, incarnation, method, args, init }: FailedWork, later = {}): void {
+    // This class never runs in a worker, so it has the draft itself.
+    const agenda = currentScope()!.changing('send') as AgendaDraft
+    const life = incarnation ?? livingIncarnation(this.#around.mesh.registry, target)
+    agenda.add({ origin, target, incarnation: life, method, args, init, ...later })
+  }
+
+  /** False if the agenda is full. */
+  #trySend(work: FailedWork, later = {}): boolean {
+    try {
+      this.#send(work, later)
+      return true
+    } catch (error) {
+      if (error instanceof AgendaFullError) return false
+      throw error
+    }
+  }
+
+  /** The last step of each change, when nothing can throw any more. */
+  #note(): void {
+    const { letters } = this.state
+    const id = [...letters.keys()].at(-1)
+    // The registry is on every disk, and a cause can contain parts of an encrypted state.
+    const isSecret = this.#around.mesh.registry?.keyId !== undefined
+    this.#notice = id === undefined ? '' : noticeOf(letters.size, letters.get(id)!, isSecret)
+  }
+
+  async #publish(): Promise<void> {
+    const { mesh } = this.#around
+    const { epoch } = this.context
+    const entry = mesh.registry?.actors.get(DEAD_LETTERS)
+    const text = this.#notice
+    if (this.#isEnding || entry?.epoch !== epoch || (entry.notice ?? '') === text) return
+    await mesh.command({ kind: 'notice', actor: DEAD_LETTERS, epoch, text }).catch(() => {}) // no head at present
+    this.#publishing.ask()
+  }
+}
+
+/** An interval that fails each time has one letter, not thousands. */
+const isSameAlarm = (a: FailedWork, b: FailedWork): boolean =>
+  a.origin.alarm === b.origin.alarm &&
+  a.target === b.target &&
+  a.incarnation === b.incarnation &&
+  a.method === b.method &&
+  Buffer.compare(a.args, b.args) === 0
+
+function noticeOf(count: number, { origin, target, method, cause }: Letter, isSecret: boolean): string {
+  const what = `${origin.alarm === undefined ? 'a send to' : 'an alarm of'} ${target}`
+  const which = count === 1 ? '1 dead letter:' : `${count} dead letters. The newest:`
+  const why = isSecret ? '' : ` (${cause})`
+  return `${which} ${what} failed for good in ${method.slice(0, 200)}${why}. "mesh dead-letters" lists, retries and drops them`.toWellFormed()
+}
+
+/** The class, for one runtime. */
+export const deadLetterStoreOn = (around: Surroundings): ActorClass =>
+  class extends DeadLetterStore {
+    constructor() {
+      super(around)
+    }
+  }
+
+export interface DeadLettersInit {
+  readonly mesh: MeshHandle
+  readonly makeRef: MakeRef
+  readonly logger: RuntimeLogger
+  readonly events: RuntimeEvents
+  readonly closed: () => boolean
+  /** Calls the actor that keeps them. */
+  readonly call: (method: string, args: readonly unknown[], timeoutMs?: number) => Promise<unknown>
+}
+
+/** The dead letters of the mesh, from one peer. */
+export class DeadLetters {
+  readonly #init: DeadLettersInit
+  /** The last boot that has offered its methods. */
+  #offered: BootId | undefined
+
+  constructor(init: DeadLettersInit) {
+    this.#init = init
+  }
+
+  async list(query: DeadLetterQuery = {}, timeoutMs?: number): Promise<readonly DeadLetter[]> {
+    const { mesh, call, makeRef } = this.#init
+    checkNames(query, { actor: true, limit: true }, 'query')
+    if (query.limit !== undefined && !(query.limit >= 1))
+      throw new BadInputError(`limit is ${query.limit}: give a number of at least 1`)
+    // A question must not create the actor.
+    if (mesh.registry?.actors.has(DEAD_LETTERS) !== true) await mesh.catchUp(timeoutMs)
+    if (mesh.registry?.actors.has(DEAD_LETTERS) !== true) return []
+    const letters = (await call('list', [query], timeoutMs)) as readonly Letter[]
+    return letters.map(
+      ({ id, origin: { from, alarm }, target, method, args, cause, code, attempts, runs, at }) => ({
+        id,
+        kind: alarm === undefined ? 'send' : 'alarm',
+        ...nameOf(target),
+        method,
+        args: decodeUser(args, makeRef) as readonly unknown[],
+        from: from && nameOf(from),
+        ...(alarm !== undefined && { alarm }),
+        cause,
+        code,
+        attempts,
+        runs,
+        at,
+      }),
+    )
+  }
+
+  async end(how: 'retry' | 'drop', ids: readonly number[]): Promise<void> {
+    if (!Array.isArray(ids))
+      throw new BadInputError('give a list of the IDs of dead letters, such as [letter.id]')
+    if (ids.length > 0) await this.#init.call(how, [ids])
+  }
+
+  /** A send of the app has failed. The mesh keeps it, or the log says that it is lost. */
+  keepSend({ key, type, name, info, init }: Target, method: string, args: Uint8Array, error: unknown): void {
+    const { logger, events, closed, call } = this.#init
+    const hadNoEffect = error instanceof ActorError || (error instanceof MeshError && error.executed === 'no')
+    const pauseMs = hadNoEffect ? retryInMs(info?.retry ?? DEFAULT_RETRY, 1, error) : undefined
+    const event = { from: undefined, type, name, method, attempt: 1, willRetry: false, error }
+    if (error instanceof CallCancelledError)
+      return reportSend(logger, events, event, 'The app has cancelled it')
+    const lost = 'It is lost, unless its method has run'
+    if (closed()) return reportSend(logger, events, event, `${lost}: this node was closed first`)
+    const work: FailedWork = { origin: {}, target: key, method, args, init, attempts: 1, ...causeOf(error) }
+    const kept =
+      pauseMs === undefined ? call('keep', [work], NO_LIMIT_MS) : call('adopt', [work, pauseMs], NO_LIMIT_MS)
+    kept.catch((why: unknown) =>
+      reportSend(logger, events, event, `${lost}: the mesh could not keep it. ${causeOf(why).cause}`),
+    )
+    reportSend(logger, events, { ...event, willRetry: pauseMs !== undefined })
+  }
+
+  /** Each boot offers its methods once, for letters that lack them. */
+  registryChanged(): void {
+    const { mesh, call } = this.#init
+    if (this.#offered === mesh.boot || !mesh.admitted) return
+    if (mesh.registry?.actors.get(DEAD_LETTERS)?.notice === undefined) return
+    this.#offered = mesh.boot
+    outside(() => call('retryWith', [mesh.boot])).catch(() => {
+      this.#offered = undefined
+    })
+  }
+}
+
+const nameOf = (actor: ActorKey): ActorName => ({ type: typeOfActor(actor), name: nameOfActor(actor) })

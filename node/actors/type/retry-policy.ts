@@ -1,0 +1,35 @@
+// How often, and after which pauses, a method that throws is tried again for a send or an alarm.
+
+import type { RetryOptions } from '../../api/actor-options.ts'
+import { BadInputError } from '../../api/errors.ts'
+import { checkNames } from '../../api/option-names.ts'
+import { MAX_TIMEOUT_MS } from '../../timing.ts'
+
+export type RetryPolicy = Required<RetryOptions>
+
+/** Pauses of 1, 4, 16 and 64 seconds: most of what a method needs is away only for the length of a failover. */
+export const DEFAULT_RETRY: RetryPolicy = { attempts: 5, delayMs: 1000, factor: 4, maxDelayMs: 3_600_000 }
+
+/** Throws BadInputError. */
+export function retryPolicyOf(type: string, given: RetryOptions = {}): RetryPolicy {
+  const where = `${type}.options.retry`
+  if (typeof given !== 'object' || given === null)
+    throw new BadInputError(`${where} is ${given}, but must be an object, such as { attempts: 10 }`)
+  checkNames(given, DEFAULT_RETRY, where)
+  const checked = (name: keyof RetryPolicy, most: number, usual = DEFAULT_RETRY[name]): number => {
+    const value = given[name] ?? usual
+    if (typeof value === 'number' && value >= 1 && value <= most) return value
+    throw new BadInputError(`${where}.${name} is ${value}, but must be a number from 1 to ${most}`)
+  }
+  const delayMs = checked('delayMs', MAX_TIMEOUT_MS)
+  return {
+    attempts: Math.floor(checked('attempts', Number.POSITIVE_INFINITY)),
+    delayMs,
+    factor: checked('factor', 1000),
+    maxDelayMs: checked('maxDelayMs', MAX_TIMEOUT_MS, Math.max(delayMs, DEFAULT_RETRY.maxDelayMs)),
+  }
+}
+
+/** The pause after that many failed attempts, in milliseconds. */
+export const pauseAfter = ({ delayMs, factor, maxDelayMs }: RetryPolicy, failures: number): number =>
+  Math.min(maxDelayMs, delayMs * factor ** (failures - 1))

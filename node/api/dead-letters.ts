@@ -1,0 +1,32 @@
+// The public types of dead letters.
+
+import type { ActorName } from './status.ts'
+
+/** A send or an alarm that has failed for good. `type` and `name` are those of the actor whose method should have run. */
+export interface DeadLetter extends ActorName {
+  /** For `retryDeadLetters` and `dropDeadLetters`. */
+  readonly id: number
+  readonly kind: 'send' | 'alarm'
+  readonly method: string
+  readonly args: readonly unknown[]
+  /** The actor that sent or scheduled it; undefined if the app sent it. */
+  readonly from: ActorName | undefined
+  /** The ID of the alarm. */
+  readonly alarm?: string
+  /** The name and the message of the last error, and its code. */
+  readonly cause: string
+  readonly code: string | undefined
+  readonly attempts: number
+  /** How many equal runs of an alarm it stands for. A retry makes one. */
+  readonly runs: number
+  /** When the last of them became a dead letter, in milliseconds since 1970. */
+  readonly at: number
+}
+
+/** Selects dead letters. */
+export interface DeadLetterQuery {
+  /** Only those to or from this actor, as `<type>/<name>`. */
+  readonly actor?: string
+  /** Only the newest ones. */
+  readonly limit?: number
+}

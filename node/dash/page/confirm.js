@@ -1,0 +1,28 @@
+// The question before anything is changed.
+
+import { useEffect, useRef, useState } from 'preact/hooks'
+import { html } from './html.js'
+
+export function Confirm({ question, close, done }) {
+  const dialog = useRef(null)
+  const [error, setError] = useState(undefined)
+  useEffect(() => {
+    setError(undefined)
+    if (question) dialog.current.showModal()
+    else dialog.current.close()
+  }, [question])
+  const act = async () => {
+    try {
+      await question.act()
+      close()
+      done()
+    } catch (failure) {
+      setError(failure.message)
+    }
+  }
+  return html`<dialog ref=${dialog} onClose=${close}>
+    <p>${question?.text}</p>
+    ${error && html`<p class="bad" role="alert">${error}</p>`}
+    <div class="row"><button onClick=${act}>Yes</button><button onClick=${close}>No</button></div>
+  </dialog>`
+}

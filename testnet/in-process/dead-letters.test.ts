@@ -1,0 +1,237 @@
+import { beforeEach, expect, onTestFinished, test } from 'vitest'
+import { Actor } from '../../node/api/actor.ts'
+import type { ActorOptionsInput } from '../../node/api/actor-options.ts'
+import type { MeshNode } from '../../node/api/node.ts'
+import { createTestMesh } from './index.ts'
+
+/** The world outside of the mesh. */
+const outside = { failures: 0, runs: 0, node: undefined as MeshNode | undefined }
+beforeEach(() => Object.assign(outside, { failures: 0, runs: 0 }) && undefined)
+
+class Mailer extends Actor<{ sent: string[] }> {
+  static readonly options: ActorOptionsInput = {}
+  override state = { sent: [] as string[] }
+  protected override onActivate() {
+    if (this.context.name.startsWith('down')) throw new Error('its database is down')
+  }
+  mail(to: string) {
+    outside.runs++
+    if (to === 'nobody' || outside.failures-- > 0) throw new Error('503')
+    this.state.sent.push(to)
+  }
+  sent() {
+    return this.state.sent
+  }
+}
+
+class Order extends Actor {
+  async tell(mailer: string, ...all: string[]) {
+    for (const to of all) await this.context.actor(Mailer, mailer).send.mail(to)
+  }
+  async tellThrough(order: string, to: string) {
+    await this.context.actor(Order, order).send.ask(to)
+  }
+  async ask(to: string) {
+    await this.context.actor(Mailer, 'main').mail(to)
+  }
+  remind(ms: number, to: string) {
+    this.schedule.after(ms, this._remind, to)
+  }
+  async _remind(to: string) {
+    await this.ask(to)
+  }
+  nag(ms: number) {
+    this.schedule.every(ms, this.ask, 'ada')
+  }
+  async finish(...mailers: string[]) {
+    for (const mailer of mailers) await this.tell(mailer, 'first', 'last')
+    await outside.node!.deleteActor('Order', this.context.name)
+  }
+}
+
+async function stage(actors: Record<string, typeof Mailer | typeof Order> = { Mailer, Order }) {
+  const mesh = await createTestMesh({ peers: 3, actors, log: () => {} })
+  onTestFinished(() => mesh.close())
+  outside.node = mesh.node
+  const warnings = () =>
+    mesh.peers.map((peer) =>
+      mesh
+        .peer(peer)
+        .status()
+        .warnings.filter((text) => text.includes('dead letter'))
+        .join(),
+    )
+  const sent = (name = 'main') => mesh.actor<Mailer>(actors['Mailer'] as typeof Mailer, name).sent()
+  return { mesh, node: mesh.node, order: mesh.actor(Order, 'one'), sent, warnings }
+}
+
+test('outbox S6: a send that fails for good is a dead letter, which all peers show, through sleep, moves and crashes', async () => {
+  const { mesh, node, order, sent, warnings } = await stage()
+  expect(await node.deadLetters()).toEqual([])
+  outside.failures = 5
+  await order.tell('main', 'ada', 'bob')
+  await mesh.advance('1 hour')
+  expect(await sent()).toEqual(['bob'])
+  for (const peer of mesh.peers) await mesh.restart(peer)
+  await mesh.crash(...mesh.peers)
+  await Promise.all(mesh.peers.map((peer) => mesh.restart(peer)))
+  await mesh.advance('1 hour')
+  for (const text of warnings())
+    expect(text).toMatch(/^1 dead letter: a send to Mailer\/main .* mail \(Error: 503\)/)
+  const letters = await node.deadLetters()
+  const from = { type: 'Order', name: 'one' }
+  expect(letters).toMatchObject([
+    { kind: 'send', type: 'Mailer', method: 'mail', args: ['ada'], from, attempts: 5 },
+  ])
+  expect((await node.explainActor('Order', 'one')).sentences.join()).toMatch(/Dead letter 1: .*Error: 503/)
+
+  await node.retryDeadLetters([1])
+  await expect(node.retryDeadLetters([1])).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await mesh.advance('5 seconds')
+  expect(await sent()).toEqual(['bob', 'ada'])
+  expect(warnings()).toEqual(['', '', ''])
+})
+
+test('a letter that fails again returns with its sender, and a dropped one is gone', async () => {
+  const { mesh, node, order, warnings } = await stage()
+  await order.tell('main', 'nobody')
+  await mesh.advance('5 minutes')
+  await node.retryDeadLetters([1])
+  await mesh.advance('5 minutes')
+  expect(await node.deadLetters({ actor: 'Order/one' })).toMatchObject([{ id: 2, args: ['nobody'] }])
+  await expect(node.dropDeadLetters([2, 7])).rejects.toThrow('there is no dead letter 7')
+  await node.dropDeadLetters([2])
+  await mesh.advance('5 seconds')
+  expect([await node.deadLetters(), warnings()]).toEqual([[], ['', '', '']])
+})
+
+test('outbox S6: a letter arrives after one with a higher number', async () => {
+  const { mesh, node, order } = await stage()
+  await mesh.actor(Mailer, 'gone').sent()
+  await node.stopActor('Mailer', 'gone')
+  await order.tell('main', 'nobody')
+  await order.tell('gone', 'ada')
+  await mesh.advance('5 minutes')
+  expect((await node.deadLetters()).map(({ name, attempts }) => [name, attempts])).toEqual([
+    ['gone', 1],
+    ['main', 5],
+  ])
+})
+
+test('outbox S7, alarms M5: a retry is a new attempt, also for the actors that its method calls', async () => {
+  const { mesh, node, order, sent } = await stage()
+  for (const begin of [
+    () => order.tell('main', 'a'),
+    () => order.tellThrough('two', 'b'),
+    () => order.remind(10, 'c'),
+  ]) {
+    outside.failures = 2
+    await begin()
+    await mesh.advance('1 minute')
+  }
+  expect([await sent(), outside.runs, await node.deadLetters()]).toEqual([['a', 'b', 'c'], 9, []])
+})
+
+test('a type sets its retries, and a failover keeps their count', async () => {
+  class Patient extends Mailer {
+    static override readonly options = { retry: { attempts: 3, delayMs: 600_000, factor: 1 } }
+  }
+  const { mesh, node, order } = await stage({ Mailer: Patient, Order })
+  await order.tell('main', 'nobody')
+  await mesh.advance('15 minutes')
+  await mesh.crash(mesh.hostOf(order))
+  expect([outside.runs, await node.deadLetters()]).toEqual([2, []])
+  await mesh.advance('15 minutes')
+  expect([outside.runs, await node.deadLetters()]).toMatchObject([3, [{ attempts: 3 }]])
+})
+
+test.each([{ attempts: 0 }, { delayMs: Number.NaN }, { tries: 3 }, 3])(
+  'the retry policy %j is refused',
+  async (retry) => {
+    class Wrong extends Mailer {
+      static override readonly options = { retry } as ActorOptionsInput
+    }
+    await expect(stage({ Mailer: Wrong })).rejects.toThrow('Mailer.options.retry')
+  },
+)
+
+test('a send of the app is retried by the mesh, and then kept, also if its peer is gone', async () => {
+  const { mesh, node, sent } = await stage()
+  outside.failures = 1
+  await mesh.peer(0).actor(Mailer, 'main').send.mail('ada')
+  await mesh.peer(0).actor(Mailer, 'other').send.mail('nobody')
+  await mesh.advance(500)
+  await mesh.crash(0)
+  await mesh.advance('5 minutes')
+  expect(await sent()).toEqual(['ada'])
+  expect(await node.deadLetters()).toMatchObject([{ from: undefined, args: ['nobody'], attempts: 5 }])
+})
+
+test('alarms M5: an alarm that fails for good is a dead letter, whose retry reaches only the actor that set it', async () => {
+  const { mesh, node, order, sent } = await stage()
+  outside.failures = 10
+  await order.remind(10, 'ada')
+  await mesh.advance('5 minutes')
+  await mesh.actor(Order, 'two').remind(10, 'bob')
+  await mesh.advance('5 minutes')
+  expect(await node.deadLetters()).toMatchObject([
+    { kind: 'alarm', name: 'one', method: '_remind' },
+    { name: 'two' },
+  ])
+  await node.deleteActor('Order', 'two')
+  await node.retryDeadLetters([1, 2])
+  await mesh.advance('5 seconds')
+  expect(await sent()).toEqual(['ada'])
+  expect(await node.deadLetters()).toMatchObject([{ kind: 'alarm', name: 'two', code: 'ACTOR_DIED' }])
+})
+
+test('an interval is retried until its next time, keeps its rhythm, and has one letter for all failed runs', async () => {
+  const { mesh, node, order, sent } = await stage()
+  outside.failures = 9
+  await order.nag(10_000)
+  await mesh.advance('39 seconds')
+  expect(await node.deadLetters()).toMatchObject([{ attempts: 3, runs: 3 }])
+  await mesh.advance('2 seconds')
+  expect(await sent()).toEqual(['ada'])
+})
+
+test('work whose method a release has renamed is a dead letter, and runs when the method is back', async () => {
+  class Renamed extends Actor {}
+  const { mesh, node, order, sent } = await stage()
+  await order.remind(3_600_000, 'ada')
+  for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Mailer, Order: Renamed } })
+  await mesh.advance('2 hours')
+  expect(await node.deadLetters()).toMatchObject([{ method: '_remind', code: 'UNKNOWN_METHOD', attempts: 1 }])
+  await mesh.restart(1, { actors: { Mailer, Order } })
+  await mesh.advance('1 minute')
+  expect([await sent(), await node.deadLetters()]).toEqual([['ada'], []])
+})
+
+test('the last sends of an actor that deletes itself are delivered, or dead letters', async () => {
+  const { mesh, node, order, sent } = await stage()
+  await order.finish('main', 'down')
+  await mesh.advance('1 minute')
+  expect(node.actors().filter(({ type }) => type === 'Order')).toEqual([])
+  expect(await sent()).toEqual(['first', 'last'])
+  expect(await node.deadLetters()).toMatchObject([
+    { name: 'down', args: ['first'] },
+    { name: 'down', args: ['last'] },
+  ])
+})
+
+test('an actor whose host is lost while it is being deleted ends at another home, after its last sends', async () => {
+  const { mesh, node, order } = await stage()
+  await order.finish('down')
+  await mesh.crash(mesh.hostOf(order))
+  await mesh.advance('1 minute')
+  expect(node.actors().filter(({ type }) => type === 'Order')).toEqual([])
+  expect((await node.deadLetters()).map(({ args }) => args)).toEqual([['first'], ['last']])
+})
+
+test('outbox S4: unavailable targets hold up no other send', async () => {
+  const { mesh, order, sent } = await stage()
+  for (let n = 0; n < 100; n++) await order.tell(`down${n}`, 'ada')
+  await order.tell('main', 'ada')
+  await mesh.advance('1 second')
+  expect(await sent()).toEqual(['ada'])
+})

@@ -1,0 +1,123 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { Actor } from '../../node/api/actor.ts'
+import type { Schedule } from '../../node/api/schedule-types.ts'
+import { createTestMesh } from './index.ts'
+
+const HOUR = 3_600_000
+const DAY = 24 * HOUR
+
+type Plan = (schedule: Schedule<{ run: unknown }>) => unknown
+
+/** A new class each time, as in a new release. */
+const jobWith = (plan: Plan) =>
+  class Job extends Actor<{ runs: number[] }> {
+    override state = { runs: [] as number[] }
+    protected override onActivate() {
+      plan(this.schedule)
+    }
+    again() {
+      plan(this.schedule)
+    }
+    run() {
+      this.state.runs.push(Date.now())
+    }
+    look() {
+      return { runs: this.state.runs, alarms: this.schedule.list() }
+    }
+  }
+
+async function stage(plan: Plan, now = '2031-03-15T12:00:00Z') {
+  const Job = jobWith(plan)
+  const mesh = await createTestMesh({ peers: 3, actors: { Job }, now: new Date(now), log: () => {} })
+  onTestFinished(() => mesh.close())
+  return { mesh, job: mesh.actor(Job, 'one') }
+}
+
+const inBerlin = (at: number): string =>
+  new Date(at).toLocaleString('sv', { timeZone: 'Europe/Berlin' }).slice(5, 16)
+
+test('a nightly job runs 30 times in 30 nights, through daily deployments, a failover and a change to summer time', async () => {
+  const nightly: Plan = (schedule) => schedule.cron('30 2 * * *', { timeZone: 'Europe/Berlin' }, 'run')
+  const { mesh, job } = await stage(nightly)
+  await job.look()
+  for (let day = 0; day < 30; day++) {
+    const noon = mesh.now
+    for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Job: jobWith(nightly) } })
+    if (day === 7) await mesh.crash(mesh.hostOf(job))
+    await mesh.advance(noon + DAY - mesh.now)
+  }
+  const nights = Array.from({ length: 30 }, (_, n) =>
+    new Date(Date.UTC(2031, 2, 16 + n)).toISOString().slice(5, 10),
+  )
+  const { runs, alarms } = await job.look()
+  // The night of the change has no 02:30.
+  expect(runs.map(inBerlin)).toEqual(
+    nights.map((night) => `${night} ${night === '03-30' ? '03:00' : '02:30'}`),
+  )
+  expect(alarms).toMatchObject([{ cron: '30 2 * * *', timeZone: 'Europe/Berlin', everyMs: undefined }])
+}, 120_000)
+
+test('a time that the end of summer time repeats runs once', async () => {
+  const { mesh, job } = await stage(
+    (schedule) => schedule.cron('30 2 * * *', { timeZone: 'Europe/Berlin' }, 'run'),
+    '2031-10-24T12:00:00Z',
+  )
+  await job.look()
+  await mesh.advance('3 days')
+  expect((await job.look()).runs.map(inBerlin)).toEqual(['10-25 02:30', '10-26 02:30', '10-27 02:30'])
+})
+
+let starts = 0
+test.each<[string, Plan]>([
+  ['with an ID', (schedule) => schedule.with({ id: 'job' }).every(HOUR, 'run')],
+  ['without an ID', (schedule) => schedule.every(HOUR, 'run')],
+  ['with other arguments each time', (schedule) => schedule.every(HOUR, 'run', Date.now())],
+  ['with another length each time', (schedule) => schedule.every(HOUR + ++starts, 'run')],
+  ['by the calendar', (schedule) => schedule.cron('0 * * * *', 'run')],
+  [
+    'after cancelling it',
+    (schedule) => [schedule.cancel('job'), schedule.with({ id: 'job' }).every(HOUR, 'run')],
+  ],
+])('agenda-draft D2, D3: an interval that onActivate sets %s rings, and stays one', async (_, plan) => {
+  const { mesh, job } = await stage(plan)
+  await job.look()
+  await mesh.advance(5.5 * HOUR)
+  const { runs, alarms } = await job.look()
+  expect([runs.length, alarms.length]).toEqual([5, 1])
+})
+
+test.each<[string, Plan]>([
+  ['with an ID', (schedule) => schedule.with({ id: 'job' }).after(HOUR, 'run')],
+  ['without an ID', (schedule) => schedule.after(HOUR, 'run')],
+])('agenda-draft D2: the start for a one-time alarm %s does not put it off', async (_, plan) => {
+  const { mesh, job } = await stage(plan)
+  await job.look()
+  await mesh.advance(1.5 * HOUR)
+  expect((await job.look()).runs).toHaveLength(1)
+})
+
+test('agenda-draft D1: intervals that a method sets again keep their rhythms, and different ones stay apart', async () => {
+  const { mesh, job } = await stage((schedule) => [
+    schedule.every(HOUR, 'run'),
+    schedule.every(2 * HOUR, 'run'),
+  ])
+  for (let time = 0; time < 7; time++) {
+    await job.again()
+    await mesh.advance('20 minutes')
+  }
+  const { runs, alarms } = await job.look()
+  expect([runs.length, alarms.length]).toEqual([3, 2])
+})
+
+test.each<[Plan, string]>([
+  [(schedule) => schedule.cron('nightly', 'run'), 'is no schedule: write for example'],
+  [(schedule) => schedule.cron('0 2 * * *', { timeZone: 'Mars' }, 'run'), '"Mars" is no schedule'],
+  [(schedule) => schedule.cron('0 2 * * *', { timezone: 'UTC' } as never, 'run'), 'The options are timeZone'],
+  [(schedule) => schedule.cron('0 0 30 2 *', 'run'), 'would never run'],
+])('a wrong calendar is refused: %#', async (plan, message) => {
+  let isStarted = false
+  const { job } = await stage((schedule) => isStarted && plan(schedule))
+  await job.look()
+  isStarted = true
+  await expect(job.again()).rejects.toThrow(message)
+})
