@@ -134,6 +134,12 @@ test.each([
   })
 })
 
+test('restart', async () => {
+  const node = await fakeNode()
+  expect((await cli(['restart', 'Counter/a'], { node })).out).toBe('Counter/a starts again with its state\n')
+  expect(node.asked).toEqual(['restart Counter/a'])
+})
+
 test('kill and delete', async () => {
   const node = await fakeNode()
   expect((await cli(['kill', 'Counter/a'], { node })).out).toBe('Counter/a is killed, and starts again\n')
@@ -270,6 +276,7 @@ test.each([
   ['create', 'A/a'],
   ['stop', 'A/a'],
   ['kill', 'A/a'],
+  ['restart', 'A/a'],
   ['delete', 'A/a'],
   ['history', 'A/a'],
   ['backup', 'a.backup'],

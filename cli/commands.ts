@@ -22,6 +22,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<CommandSpec>>> = {
   create: async () => (await import('./create.ts')).createCommand,
   stop: async () => (await import('./stop.ts')).stopCommand,
   kill: async () => (await import('./kill.ts')).killCommand,
+  restart: async () => (await import('./restart.ts')).restartCommand,
   delete: async () => (await import('./delete.ts')).deleteCommand,
   history: async () => (await import('./history.ts')).historyCommand,
   backup: async () => (await import('./backup.ts')).backupCommand,

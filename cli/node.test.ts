@@ -160,12 +160,12 @@ test('Ctrl-C hands over and leaves if there are other peers', async () => {
   expect(run.out()).toContain('handing 1 actor over to 1 other peer')
 })
 
-test('Ctrl-C closes the only peer, which keeps everything', async () => {
+test('Ctrl-C lets the only peer leave, too, so that it finishes its calls', async () => {
   const { run, node } = await started()
   node.currentMembers = FAKE_MEMBERS.slice(0, 1)
   run.signal()
   expect(await run.exit).toBe(0)
-  expect(node.asked).toEqual(['close'])
+  expect(node.asked).toEqual(['leave'])
 })
 
 test('a second Ctrl-C ends the process at once, but a signal that arrives twice counts once', async () => {

@@ -23,6 +23,7 @@ interface Options extends CommonOptions {
   readonly deny?: readonly string[]
   readonly join?: readonly string[]
   readonly joinTimeout?: number
+  readonly leaveTimeout?: number
   readonly invite?: string
   readonly inviteFile?: string
   readonly secretFile?: string
@@ -37,12 +38,15 @@ interface Options extends CommonOptions {
   readonly metrics?: string
 }
 
+/** Process managers kill a process after 10 s to 90 s, and a node takes up to 4 s more to close. */
+const LEAVE_TIMEOUT_MS = 5000
+
 export const nodeCommand: CommandSpec = {
   usage: 'node',
   summary: 'Run a peer: found a mesh, or join one.',
   details: `With an empty data directory and nothing to join, the peer founds a new mesh. With an invite (in MESH_INVITE, or by --invite-file) or --join it joins. Started again with its data directory, it comes back to its mesh and needs neither.
 
-Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the last peer just stops and keeps everything. A second Ctrl-C stops at once, as a crash would: nothing acknowledged is lost by it.`,
+Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers and leaves; the last peer just stops and keeps everything. A second Ctrl-C stops at once, as a crash would: nothing acknowledged is lost by it.`,
   options: (command) => {
     command
       .option('--actors <module>', 'a .js or .ts module; its exports that extend Actor can run here')
@@ -73,6 +77,11 @@ Ctrl-C (or SIGTERM) hands its actors over to the other peers and leaves; the las
         '--join-timeout <duration>',
         'time limit for a first join; by default the peer waits for the others, and says so',
         (text) => parseDuration(text, '--join-timeout'),
+      )
+      .option(
+        '--leave-timeout <duration>',
+        'time for running calls and the hand-over when the peer stops (default: 5s)',
+        (text) => parseDuration(text, '--leave-timeout'),
       )
       .option('--secret-file <file>', 'a file with the secret of the mesh')
       .option(
@@ -130,6 +139,7 @@ function nodeOptions(options: Options, log: NodeLog, cwd: string): NodeOptions {
     host: options.host,
     keep: options.keep,
     joinTimeoutMs: options.joinTimeout ?? Number.POSITIVE_INFINITY,
+    settings: { leaveTimeoutMs: options.leaveTimeout ?? LEAVE_TIMEOUT_MS },
     ...(options.secretFile !== undefined && {
       secret: readSecret('--secret-file', resolve(cwd, options.secretFile), log),
     }),

@@ -22,7 +22,7 @@ function runProgram(argv: readonly string[]): Promise<string> {
 
 test('immortal-actor.ts: the eleventh value comes on top of the ten before its host stopped', async () => {
   expect(await runProgram([path('./immortal-actor.ts')])).toMatch(
-    /^10 values processed on peer-\d; peer-\d stops now\nprocessed 11, total 66, restarts 1\n$/,
+    /^10 values processed on peer-\d; peer-\d stops now\nprocessed 11, total 66, restored: true\n$/,
   )
 })
 

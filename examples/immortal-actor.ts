@@ -47,8 +47,8 @@ export async function main(): Promise<MyState> {
     const survivor = mesh.nodes.find((node) => node !== host)!
     const again = survivor.actor(ImmortalActor, 'one')
     const result = await again.process(11)
-    const { restarts } = await again.story()
-    print(`processed ${result.processed}, total ${result.total}, restarts ${restarts}`)
+    const { restored } = await again.story()
+    print(`processed ${result.processed}, total ${result.total}, restored: ${restored}`)
     return result
   } finally {
     await mesh.end()

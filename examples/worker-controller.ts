@@ -49,7 +49,7 @@ export class Worker extends Actor<WorkerState> {
   }
 }
 
-/** Dies with its host, which is Ray's default. */
+/** Is not started again after the loss of its host, which is Ray's default. */
 export class MortalWorker extends Worker {
   static readonly options: ActorOptionsInput = { maxRestarts: 0, maxTaskRetries: 0 }
 }

@@ -11,6 +11,7 @@ import type { Abilities } from './abilities.ts'
 import { FEATURES } from './features.ts'
 import { type BootId, bootId, storeId } from './ids.ts'
 import type { ProbeResult } from './input.ts'
+import type { StoreFacts } from './log-types.ts'
 import type { PeerDescription } from './membership/types.ts'
 import type { Parts } from './parts.ts'
 import { keyIdsOf } from './placement/candidates.ts'
@@ -36,6 +37,8 @@ export class Admission {
   readonly #parts: AdmissionParts
   /** Boots under which this store may have been admitted: the last known one, and those tried since. */
   #boots: readonly BootId[]
+  /** Reported to the registry, which may not have heard of it (recover E2). */
+  readonly #stopped: BootId | undefined
   #onDisk: BootId | undefined
   #asking = false
   #admittedAs: string | undefined
@@ -47,7 +50,8 @@ export class Admission {
   /** This disk may be the copy of one that is in use. */
   #isDoubtful: boolean
 
-  constructor(parts: AdmissionParts, boots: readonly BootId[]) {
+  constructor(parts: AdmissionParts, { boots, stopped }: Pick<StoreFacts, 'boots' | 'stopped'>) {
+    this.#stopped = stopped
     this.#parts = parts
     this.#boots = boots
     this.#isDoubtful = parts.env.moved
@@ -111,23 +115,26 @@ export class Admission {
     const { boot } = env
     // A copy that was made while its peer ran proves no boot, because it lacks later promises.
     const previous = env.copied === 'torn' ? [] : this.#boots
-    issuer.issue({ kind: 'admit', entry, previous }, (result) => {
-      if (env.boot !== boot) return
-      this.#asking = false
-      if (result.ok) {
-        this.#admittedAs = wanted
-        this.#admittedFor = described
-        this.#boots = [boot]
-        const { copied } = env
-        env.copied = undefined
-        env.persist({ boots: this.#boots, ...(copied && { copied: null }) }, () => {})
-      } else if (result.why === 'store-foreign') {
-        const rival = follower.state?.peers.get(env.self)?.boot
-        if (rival) this.#rival = { boot: rival, isNewer: true }
-        else this.#beAnother()
-      } else if (result.why === 'wrong-key') env.emit({ type: 'keyRefused', detail: result.detail })
-      else if (result.why === 'boot-dead') fenced()
-    })
+    issuer.issue(
+      { kind: 'admit', entry, previous, ...(this.#stopped && { stopped: this.#stopped }) },
+      (result) => {
+        if (env.boot !== boot) return
+        this.#asking = false
+        if (result.ok) {
+          this.#admittedAs = wanted
+          this.#admittedFor = described
+          this.#boots = [boot]
+          const { copied } = env
+          env.copied = undefined
+          env.persist({ boots: this.#boots, ...(copied && { copied: null }) }, () => {})
+        } else if (result.why === 'store-foreign') {
+          const rival = follower.state?.peers.get(env.self)?.boot
+          if (rival) this.#rival = { boot: rival, isNewer: true }
+          else this.#beAnother()
+        } else if (result.why === 'wrong-key') env.emit({ type: 'keyRefused', detail: result.detail })
+        else if (result.why === 'boot-dead') fenced()
+      },
+    )
   }
 
   probed(boot: BootId, result: ProbeResult): void {

@@ -116,7 +116,7 @@ export class MeshCore {
           this.#fence()
         },
       },
-      facts.boots,
+      facts,
     )
   }
 
@@ -233,7 +233,9 @@ export class MeshCore {
       case 'load':
         return this.#member(input)
       case 'leave':
-        return this.#leaving.begin()
+        return this.#leaving.begin(input.spentMs)
+      case 'announceStop':
+        return this.#leaving.announceStop()
       case 'keepJournals':
         return this.#leadership.keepJournals(input)
       case 'rescue':

@@ -104,4 +104,5 @@ export type Effect =
   /** The mesh has another encryption key than this peer. */
   | { readonly type: 'keyRefused'; readonly detail: string }
   /** This peer has handed over what it could, and may stop. `clean`: nothing is left behind. */
+  | { readonly type: 'stopAnnounced' }
   | { readonly type: 'leaveDone'; readonly clean: boolean }

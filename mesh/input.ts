@@ -44,7 +44,10 @@ export type Input =
   | { readonly type: 'probed'; readonly boot: BootId; readonly result: ProbeResult }
   | { readonly type: 'describe'; readonly description: PeerDescription }
   | { readonly type: 'load'; readonly load: number }
-  | { readonly type: 'leave' }
+  /** `spentMs`: how much of `leaveTimeoutMs` the node has used before. */
+  | { readonly type: 'leave'; readonly spentMs: number }
+  /** This process is about to end on purpose. Answered by `stopAnnounced`. */
+  | { readonly type: 'announceStop' }
   /** Somebody reads journals, so this peer retires none for this time if it is the head. 0: the reader has finished. */
   | { readonly type: 'keepJournals'; readonly by: string; readonly ms: number }
   /** Without `acceptLoss`, only finds out what a rescue would do. */

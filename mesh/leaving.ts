@@ -47,14 +47,27 @@ export class Leaving {
     return this.#state === 'gone'
   }
 
-  begin(): void {
+  begin(spentMs: number): void {
     if (this.active) return
-    this.#began = this.#parts.env.now
-    this.#headAt = this.#began
+    this.#began = this.#parts.env.now - spentMs
+    this.#headAt = this.#parts.env.now
     this.#state = 'handing-over'
     // A peer that is alone has nobody to hand over to, so everything stays here: even the whole mesh, if all others have left.
     if (this.#alone()) return this.#done(this.#parts.pointers.current === undefined)
     this.tick()
+  }
+
+  /** Tells the disk and, if there is a head, the registry that the end of this boot is no crash (recover E2). */
+  announceStop(): void {
+    const { env, follower, issuer } = this.#parts
+    const { boot } = env
+    const announced = (): void => env.emit({ type: 'stopAnnounced' })
+    const entry = follower.state?.boots.get(boot)
+    if (entry?.status !== 'live') return announced()
+    env.persist({ stopped: boot }, () => {
+      if (entry.planned || this.isGone || !follower.hearsHead) announced()
+      else issuer.issue({ kind: 'stopping', boot }, announced)
+    })
   }
 
   tick(): void {

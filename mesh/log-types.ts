@@ -66,6 +66,8 @@ export interface StoreFacts {
   readonly storeId: StoreId
   /** Boot nonces under which this store may have been admitted: the last known one, and those tried since. */
   readonly boots: readonly BootId[]
+  /** The last admitted boot that was stopped on purpose (recover E2). */
+  readonly stopped?: BootId
   readonly pointer?: Pointer
   readonly logs: Readonly<Record<LogKey, LogFacts>>
   /** Journals with a lower opening order and no facts here were retired, and their names forgotten (kept-logs K9). */
@@ -89,6 +91,7 @@ export interface FactsPatch {
   readonly storeId?: StoreId
   readonly copied?: Copied | null
   readonly boots?: readonly BootId[]
+  readonly stopped?: BootId
   readonly pointer?: Pointer
   readonly logs?: Readonly<Record<LogKey, LogFacts | null>>
   readonly journalFloor?: number

@@ -9,7 +9,7 @@ import { Doomed, Fields, FieldsHere, Here, Hollow, Isolated, Plain } from './act
 import { Shape as NewerShape } from './actors/test-support/isolated-newer.ts'
 import { Shape } from './actors/test-support/isolated-older.ts'
 import { Actor } from './api/actor.ts'
-import { ActorDiedError, ActorError, ActorUnavailableError, BadInputError, MeshError } from './api/errors.ts'
+import { ActorError, ActorUnavailableError, BadInputError, MeshError } from './api/errors.ts'
 import type { MeshNode } from './api/node.ts'
 import { createNode } from './create-node.ts'
 
@@ -280,9 +280,9 @@ describe('the end of a worker affects only its actor, which continues from its l
     await expect.poll(() => actor.get(), { timeout: 10_000 }).toBe(10)
   })
 
-  test('an actor that ends at every start is dead, with the cause', async () => {
+  test('an actor that ends at every start is halted, with the cause', async () => {
     const error = await failure(node.actor(Doomed, 'x').with({ timeoutMs: 30_000 }).get())
-    expect(error).toBeInstanceOf(ActorDiedError)
+    expect(error).toBeInstanceOf(ActorUnavailableError)
     expect(String(error)).toContain('2 restart(s) are used up')
     expect(String(error)).toContain('exit code 7')
   })

@@ -6,6 +6,7 @@ import type { Keeper } from '../mesh/log-types.ts'
 import { knownNames, withNames } from '../mesh/peer-names.ts'
 import { isExpelled } from '../mesh/registry/access.ts'
 import { sameClass } from '../mesh/registry/class.ts'
+import { isHalted, whyHalted } from '../mesh/registry/endings.ts'
 import { isSetAside } from '../mesh/registry/trials.ts'
 import type { ActorEntry, RegistryState } from '../mesh/registry/types.ts'
 import { amountOf, type Resources } from '../mesh/resources.ts'
@@ -135,7 +136,8 @@ export function actorStatusOf(
 }
 
 function actorStatus(actor: ActorEntry, driver: MeshDriver, runtime: Runtime): ActorStatus {
-  const waiting = isHomeless(actor) || (actor.status.kind === 'running' && doesNotStart(actor))
+  const waiting =
+    isHomeless(actor) || (actor.status.kind === 'running' && (isHalted(actor) || doesNotStart(actor)))
   const cause = causeOf(actor, waiting, driver, runtime)
   return {
     type: typeOfActor(actor.key),
@@ -155,6 +157,7 @@ function actorStatus(actor: ActorEntry, driver: MeshDriver, runtime: Runtime): A
 
 function causeOf(actor: ActorEntry, waiting: boolean, driver: MeshDriver, runtime: Runtime): string {
   if (actor.status.kind === 'dead') return actor.status.cause
+  if (waiting && isHalted(actor)) return whyHalted(actor)
   const [aside] = actor.trials?.filter(isSetAside) ?? []
   if (aside !== undefined && !isHomeless(actor)) return setAside(actor, aside)
   if (waiting && doesNotStart(actor)) return actor.failures?.cause ?? ''

@@ -164,7 +164,7 @@ export class Node extends BaseNode implements MeshNode {
     const { driver, network, runtime, directory, figures } = this.#parts
     clearInterval(this.#looking)
     figures.stop()
-    await runtime.finish(reason)
+    await Promise.all([runtime.finish(reason), driver.announceStop()])
     runtime.close()
     driver.stop()
     this.#page?.close()

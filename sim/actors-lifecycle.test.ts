@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
+import { isHalted } from '../mesh/registry/endings.ts'
 import type { DeactivateReason } from '../node/api/actor.ts'
 import type { ActorMesh, SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
@@ -642,7 +643,7 @@ test('a start that throws at every home is retried, shows its cause meanwhile, a
   expect(at.entry('a')!.failures).toBeUndefined()
 })
 
-test('guarantees R4: a late report of failed starts ends an actor only after its host has released it', async () => {
+test('guarantees R4: a late report of failed starts halts an actor, which keeps what it has answered since', async () => {
   class Brittle extends Hooked {
     static override readonly options = { ...Ledger.options, maxRestarts: 0 }
   }
@@ -668,15 +669,18 @@ test('guarantees R4: a late report of failed starts ends an actor only after its
   expect(reports).toBeGreaterThan(0)
   await at.mesh.until('the report is counted', () => at.entry('a', head)!.status.kind !== 'running')
   const late = await code(at.mesh.await(at.send(one, 'a', 'add', ['a3'], 1000)))
-  // The actor is where the registry says, whether that was acknowledged or not.
-  expect([late.startsWith('{'), at.entry('a', head)!.status.kind]).not.toEqual([true, 'dead'])
   network.heal()
-  await at.mesh.until('it is given up', () => at.entry('a')!.status.kind === 'dead')
-  expect(at.entry('a')!.status).toMatchObject({ cause: expect.stringContaining('not now') })
-  expect(await code(at.mesh.await(at.send(one, 'a', 'add', ['a4'])))).toBe('ACTOR_DIED')
+  await at.mesh.until(
+    'it is halted',
+    () => isHalted(at.entry('a')!) && at.entry('a')!.status.kind === 'running',
+  )
+  await expect(at.call(one, 'a', 'add', 'a4')).rejects.toThrow('not now')
+  await at.mesh.await(at.runtimes.get(one)!.restart('Ledger', 'a'))
+  const answered = ['a1', 'a2', ...(late.startsWith('{') ? ['a3'] : [])]
+  expect(await at.tokens(one, 'a')).toEqual(expect.arrayContaining(answered))
 })
 
-test('crash loop: an actor that ends its hosts is slowed down, and dead after maxRestarts', async () => {
+test('crash loop: an actor that ends its hosts is slowed down, and halted after maxRestarts', async () => {
   const down: number[] = []
   let meltdown = (_peer: string): void => {}
   class Doomed extends Ledger {
@@ -693,16 +697,13 @@ test('crash loop: an actor that ends its hosts is slowed down, and dead after ma
     down.push(at.mesh.clock.now)
     at.mesh.kill(at.ids.find((id) => id === peer)!)
   }
-  const entry = () => at.live[0]!.driver.registry?.actors.get(at.key('a'))
-  for (let time = 0; time < 200 && entry()?.status.kind !== 'dead'; time++) {
+  const isOver = () =>
+    at.live.some(({ driver }) => [...(driver.registry?.actors.values() ?? [])].some(isHalted))
+  for (let time = 0; time < 200 && !isOver(); time++) {
     at.send(at.live[time % at.live.length]!.id, 'a', 'size', [time], 900) // a different call each time, so none of them is blamed twice
     await at.mesh.clock.run(1000)
     for (const id of at.ids) if (!at.mesh.peers.has(id)) await at.mesh.start(id)
   }
-  expect(entry()?.status).toMatchObject({
-    kind: 'dead',
-    cause: expect.stringContaining('6 restart(s) are used up'),
-  })
   expect(down.length).toBe(7)
   // The first three follow each other directly. Then come pauses of 0.5 s, and of 1 s, in addition to the recovery.
   const pauses = down.slice(1).map((at, index) => at - down[index]!)
@@ -710,7 +711,7 @@ test('crash loop: an actor that ends its hosts is slowed down, and dead after ma
   expect(Math.max(...pauses.slice(0, 2))).toBeLessThan(650)
   expect(pauses[3]).toBeGreaterThan(500)
   expect(Math.min(...pauses.slice(4))).toBeGreaterThan(1000)
-  expect(await code(at.mesh.await(at.send(at.live[0]!.id, 'a', 'all')))).toBe('ACTOR_DIED')
+  await expect(at.tokens(at.live[0]!.id, 'a')).rejects.toThrow('6 restart(s) are used up')
 })
 
 test('a passivated actor is loaded for its alarm, and no actor is passivated before its sends have arrived', async () => {

@@ -8,6 +8,7 @@ export class FactsTable {
   readonly #logs: Map<string, LogFacts>
   readonly #peers: Map<string, readonly string[]>
   #boots: StoreFacts['boots']
+  #stopped: StoreFacts['stopped']
   #pointer: StoreFacts['pointer']
   #journalFloor: StoreFacts['journalFloor']
   #storeId: StoreFacts['storeId']
@@ -17,6 +18,7 @@ export class FactsTable {
     this.#storeId = facts.storeId
     this.#copied = facts.copied
     this.#boots = facts.boots
+    this.#stopped = facts.stopped
     this.#pointer = facts.pointer
     this.#journalFloor = facts.journalFloor
     this.#logs = new Map(Object.entries(facts.logs))
@@ -27,6 +29,7 @@ export class FactsTable {
     if (patch.storeId !== undefined) this.#storeId = patch.storeId
     if (patch.copied !== undefined) this.#copied = patch.copied ?? undefined
     if (patch.boots !== undefined) this.#boots = patch.boots
+    if (patch.stopped !== undefined) this.#stopped = patch.stopped
     if (patch.pointer !== undefined) this.#pointer = patch.pointer
     if (patch.journalFloor !== undefined) this.#journalFloor = patch.journalFloor
     for (const [log, facts] of Object.entries(patch.logs ?? {})) {
@@ -57,6 +60,7 @@ export class FactsTable {
     return {
       storeId: this.#storeId,
       boots: this.#boots,
+      ...(this.#stopped === undefined ? {} : { stopped: this.#stopped }),
       ...(this.#pointer === undefined ? {} : { pointer: this.#pointer }),
       logs: Object.fromEntries(this.#logs),
       ...(this.#journalFloor === undefined ? {} : { journalFloor: this.#journalFloor }),

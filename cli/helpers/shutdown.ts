@@ -3,7 +3,7 @@
 
 import type { Logger } from 'pino'
 import type { MeshNode } from '../../node/api/node.ts'
-import { leaveInTime } from '../../node/leave-in-time.ts'
+import { handOver } from '../../node/hand-over.ts'
 import { EXIT, type ExitCode } from './exit-codes.ts'
 import type { Io } from './io.ts'
 import { count } from './output.ts'
@@ -40,14 +40,12 @@ export async function untilStopped(node: Stopping, io: Io, log: Logger): Promise
 async function stop(node: Stopping, log: Logger): Promise<void> {
   const { actorsHere } = node.status()
   const others = node.members().filter((member) => !member.self && member.liveness === 'alive')
-  if (others.length === 0) {
-    log.info('stopping; everything is kept in the data directory')
-    return node.close()
-  }
   log.info(
-    `leaving: handing ${count(actorsHere, 'actor')} over to ${count(others.length, 'other peer')} (Ctrl-C again stops at once)`,
+    others.length === 0
+      ? 'stopping; everything is kept in the data directory'
+      : `leaving: handing ${count(actorsHere, 'actor')} over to ${count(others.length, 'other peer')} (Ctrl-C again stops at once)`,
   )
-  await leaveInTime(node, (why) => {
+  await handOver(node, (why) => {
     log.warn(`handing over failed: ${why}`)
     log.warn('stopping without the hand-over. The others recover the actors from their copies')
   })

@@ -12,13 +12,14 @@ export const occupantOf = ({ key, options }: ActorEntry): Occupant => ({
 })
 
 /** See {@link Actors.unusual}. */
-function isUnusual({ status, home, version = 0, unfit, failures, trials }: ActorEntry): boolean {
+function isUnusual({ status, home, version = 0, unfit, failures, trials, options }: ActorEntry): boolean {
   if (status.kind !== 'running') return status.kind === 'moving'
   return (
     home === null ||
     version > 0 ||
     unfit !== undefined ||
     !!failures?.cause ||
+    (failures !== undefined && options.maxRestarts >= 0) ||
     !!trials?.some(({ lost }) => lost > 0)
   )
 }

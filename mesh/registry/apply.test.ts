@@ -5,6 +5,7 @@ import type { Placement } from '../placement/occupancy.ts'
 import type { Resources } from '../resources.ts'
 import { isHeard } from './access.ts'
 import { applyIssued, neededJournals } from './apply.ts'
+import { isHalted } from './endings.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry, type RegistryTable } from './state.ts'
 import type { ActorOptions, Command, CommandResult } from './types.ts'
 
@@ -211,7 +212,7 @@ describe('the end of an assignment (A1, A2, guarantees R4)', () => {
     })
   })
 
-  test('restarts used up end the actor with its cause', () => {
+  test('an actor whose restarts are used up is halted, and keeps its records', () => {
     const table = mesh()
     table.open('b', 'J')
     table.apply('a', {
@@ -223,9 +224,8 @@ describe('the end of an assignment (A1, A2, guarantees R4)', () => {
       home: table.boot('b'),
     })
     table.recover('b', { J: 1 }, 'c')
-    expect(table.actor.status).toMatchObject({ kind: 'dead', cause: expect.stringContaining('restart') })
-    expect(table.actor.home).toBeNull()
-    expect([...neededJournals(table.table)]).toEqual([])
+    expect(isHalted(table.actor)).toBe(true)
+    expect([...neededJournals(table.table)]).toEqual(['J'])
   })
 
   test('an actor that can not be made ends with the release of its host, and needs nothing afterwards', () => {

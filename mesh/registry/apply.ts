@@ -24,7 +24,7 @@ import { whoLacks, whyTooOld } from '../features.ts'
 import { type ActorKey, type BootId, nameOfActor, peerOfBoot, type StoreId, typeOfActor } from '../ids.ts'
 import { expel, invite, isExpelled, mayReturn, redeem, rotate, withdraw } from './access.ts'
 import { sameClass } from './class.ts'
-import { deleteActor, end, failed, kill, restartedByKill, started, stop } from './endings.ts'
+import { deleteActor, end, failed, kill, restart, restartedByKill, started, stop } from './endings.ts'
 import { movedIn } from './homes.ts'
 import { dropKey, rekey, useKey, whyKeysAreWrong } from './keys.ts'
 import { nextLife } from './life-numbers.ts'
@@ -86,6 +86,8 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return admit(table, command)
     case 'leaving':
       return leaving(table, command)
+    case 'stopping':
+      return stopping(table, command.boot)
     case 'left':
       return left(table, command)
     case 'invite':
@@ -120,6 +122,8 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return stop(table, command)
     case 'kill':
       return kill(table, command)
+    case 'restart':
+      return restart(table, command)
     case 'delete':
       return deleteActor(table, command)
     case 'released':
@@ -152,7 +156,10 @@ function use(table: RegistryTable, { feature }: Command & { kind: 'use' }): Comm
   return done
 }
 
-function admit(table: RegistryTable, { entry, previous }: Command & { kind: 'admit' }): CommandResult {
+function admit(
+  table: RegistryTable,
+  { entry, previous, stopped }: Command & { kind: 'admit' },
+): CommandResult {
   const known = table.peers.get(entry.peer)
   const foreign = reject(
     'store-foreign',
@@ -172,10 +179,11 @@ function admit(table: RegistryTable, { entry, previous }: Command & { kind: 'adm
     const old = table.boots.get(known.boot)
     if (old?.status === 'live') table.boots.set(known.boot, { ...old, status: 'superseded' })
   }
+  if (stopped !== undefined) stopping(table, stopped)
   table.keyId ??= entry.keyId
   const leavingStill = known?.boot === entry.boot && known.leaving
   table.peers.set(entry.peer, { ...entry, leaving: leavingStill })
-  table.boots.set(entry.boot, { boot: entry.boot, store: entry.store, status: 'live' })
+  table.boots.set(entry.boot, { ...own, boot: entry.boot, store: entry.store, status: 'live' })
   return done
 }
 
@@ -201,10 +209,18 @@ function acceptLoss(
   return done
 }
 
+/** The end of this boot is planned (recover E2). */
+function stopping(table: RegistryTable, key: BootId): CommandResult {
+  const boot = table.boots.get(key)
+  if (boot !== undefined && boot.status !== 'dead') table.boots.set(key, { ...boot, planned: true })
+  return done
+}
+
 function leaving(table: RegistryTable, { peer, boot }: Command & { kind: 'leaving' }): CommandResult {
   const entry = table.peers.get(peer)
   if (entry?.boot !== boot) return reject('boot-dead', 'not the admitted boot of this peer')
   table.peers.set(peer, { ...entry, leaving: true })
+  stopping(table, boot)
   for (const actor of table.actors.values())
     if (actor.home === boot && actor.status.kind === 'running')
       table.actors.set(actor.key, { ...actor, status: { kind: 'moving' } })
@@ -416,7 +432,7 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
       }
       const next = actor.status.killed ? restartedByKill(gone) : gone
       table.actors.set(key, next)
-      if (next.status.kind !== 'dead') table.actors.set(key, movedIn(table, next, home))
+      table.actors.set(key, movedIn(table, next, home))
     }
   }
   return done

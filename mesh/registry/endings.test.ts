@@ -2,6 +2,7 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import { applyIssued } from './apply.ts'
+import { isHalted, whyHalted } from './endings.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
 import type { ActorEntry, Command, CommandResult } from './types.ts'
 
@@ -209,7 +210,7 @@ test('apply A7: no life of a name has the incarnation or an epoch of another one
   )
 })
 
-test('failed starts count until one was good for a while; beyond maxRestarts the actor is dead with the last cause', () => {
+test('failed starts count until one was good for a while; beyond maxRestarts the actor is halted until a restart', () => {
   const { actor, apply, release } = tableWith(2)
   const failed = (cause: string): CommandResult =>
     apply({ kind: 'failed', actor: key, epoch: actor().epoch, cause, again: true, counts: true })
@@ -222,10 +223,14 @@ test('failed starts count until one was good for a while; beyond maxRestarts the
   started(true)
   expect(actor().failures).toBeUndefined()
   for (const cause of ['one', 'two', 'three']) failed(cause)
-  const cause = 'it does not start and its 2 restart(s) are used up. The last start: three'
-  expect(actor()).toMatchObject({ home: boot, status: { kind: 'stopping', cause } })
+  started(true) // a late report
   release()
-  expect(actor()).toMatchObject({ home: null, status: { kind: 'dead', cause } })
+  expect([isHalted(actor()), actor().epoch, actor().sources.length]).toEqual([true, 2, 1])
+  expect(whyHalted(actor())).toContain('its 2 restart(s) are used up. The last start: three')
+  expect(apply({ kind: 'restart', actor: key, incarnation: 7 }).ok).toBe(false)
+  apply({ kind: 'restart', actor: key, incarnation: 1 })
+  release()
+  expect(actor()).toMatchObject({ epoch: 3, failures: undefined, status: { kind: 'running' } })
 })
 
 test('guarantees R4: a start that can not work gives the actor up as well only with the release of its home', () => {

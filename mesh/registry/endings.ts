@@ -1,4 +1,4 @@
-// How actors end: by a stop, a kill, a deletion, or too many failed starts. While an actor has a home, a command only
+// How actors end or are halted. They end by a stop, a kill, a deletion, or a first start that fails. While an actor has a home, a command only
 // records how it should end. It ends when its home has released it or was recovered (apply A1).
 
 import type { BootId } from '../ids.ts'
@@ -27,7 +27,7 @@ export function stop(table: RegistryTable, { actor: key, incarnation }: Of<'stop
 
 export function kill(
   table: RegistryTable,
-  { actor: key, incarnation, epoch, restart }: Of<'kill'>,
+  { actor: key, incarnation, epoch, restart: startsAgain }: Of<'kill'>,
 ): CommandResult {
   const actor = table.actors.get(key)
   if (!actor) return { ok: false, why: 'unknown-actor', detail: `${key} does not exist` }
@@ -35,9 +35,11 @@ export function kill(
   const { status } = actor
   if (status.kind === 'stopped' || status.kind === 'dead') return done
   if (status.kind === 'stopping') table.actors.set(key, { ...actor, status: { ...status, killed: true } })
-  else if (!restart && actor.home === null)
+  else if (!startsAgain && actor.home === null)
     end(table, { ...actor, status: { kind: 'stopping', killed: true } })
-  else if (!restart) table.actors.set(key, { ...actor, status: { kind: 'stopping', killed: true } })
+  else if (!startsAgain) table.actors.set(key, { ...actor, status: { kind: 'stopping', killed: true } })
+  // Nothing runs that could be interrupted, so only the restart is left to do.
+  else if (isHalted(actor)) return restart(table, { actor: key, incarnation })
   else if (actor.epoch === epoch && actor.home !== null) {
     const to = status.kind === 'moving' && status.to !== undefined ? { to: status.to } : {}
     table.actors.set(key, { ...cleared(actor), status: { kind: 'moving', ...to, killed: true } })
@@ -76,26 +78,52 @@ function causeOfDeath(status: ActorEntry['status']): string | undefined {
 }
 
 /**
- * Counts a failed start. If there are more in a row than the actor may have, it dies: at once if it has no home,
- * otherwise when its home has released it.
+ * It has failed more often in a row than its `maxRestarts` allows, so nobody starts it until a person says so. It keeps
+ * a home, so its state is copied, moved and backed up like that of any other actor.
  */
-export function failedOnce(actor: ActorEntry, cause: string, what: string): ActorEntry {
-  const { maxRestarts } = actor.options
-  const count = (actor.failures?.count ?? 0) + 1
-  const next = { ...actor, failures: { count, cause } }
-  if (maxRestarts < 0 || count <= maxRestarts) return next
-  const last = cause === '' ? '' : `. The last start: ${cause}`
-  return givenUp(next, `${what} and its ${maxRestarts} restart(s) are used up${last}`)
+export const isHalted = ({ options, failures }: ActorEntry): boolean =>
+  failures !== undefined && options.maxRestarts >= 0 && failures.count > options.maxRestarts
+
+/** For people: what happened, and what they can do. */
+export function whyHalted({ key, options, failures }: ActorEntry): string {
+  const last = failures?.cause ? `The last start: ${failures.cause}` : 'It was killed, or its host was lost'
+  return `it is halted, because its ${options.maxRestarts} restart(s) are used up. ${last}. Its state is kept: "mesh restart ${key}" or node.restartActor starts it again, and "mesh delete ${key}" or node.deleteActor discards it`
 }
 
-const givenUp = (actor: ActorEntry, cause: string): ActorEntry =>
-  actor.home === null ? deadActor(actor, cause) : { ...actor, status: { kind: 'stopping', cause } }
+/** Counts a failed start. */
+export const failedOnce = (actor: ActorEntry, cause: string): ActorEntry => ({
+  ...actor,
+  failures: { count: (actor.failures?.count ?? 0) + 1, cause },
+})
 
 /** A kill counts as a failed start. */
 export const restartedByKill = (actor: ActorEntry): ActorEntry => ({
-  ...failedOnce(actor, '', KILLED),
+  ...failedOnce(actor, ''),
   restarts: actor.restarts + 1,
 })
+
+/** Its home ends its object in good order, and it continues under the next epoch. */
+const withNextEpoch = (actor: ActorEntry): ActorEntry =>
+  actor.home !== null && actor.status.kind === 'running' ? { ...actor, status: { kind: 'moving' } } : actor
+
+/** A person wants the actor to start again, as if it had never failed. */
+export function restart(
+  table: RegistryTable,
+  { actor: key, incarnation }: Pick<Of<'restart'>, 'actor' | 'incarnation'>,
+): CommandResult {
+  const actor = table.actors.get(key)
+  if (
+    actor?.incarnation !== incarnation ||
+    (actor.status.kind !== 'running' && actor.status.kind !== 'moving')
+  )
+    return {
+      ok: false,
+      why: 'unknown-actor',
+      detail: `it was ended for good. "mesh create ${key}" makes a new actor of this name`,
+    }
+  table.actors.set(key, withNextEpoch({ ...cleared(actor), failures: undefined }))
+  return done
+}
 
 export function failed(
   table: RegistryTable,
@@ -107,9 +135,11 @@ export function failed(
     return { ok: false, why: 'stale-epoch', detail: `${key} has moved meanwhile` }
   if (actor.status.kind !== 'running') return done
   // Its host may have started it in the meantime. Then it ends like every running actor, with a release (apply A1).
-  if (!again) table.actors.set(key, givenUp(actor, cause))
-  else if (counts) table.actors.set(key, failedOnce(actor, cause, 'it does not start'))
-  else {
+  if (!again) table.actors.set(key, { ...actor, status: { kind: 'stopping', cause } })
+  else if (counts) {
+    const next = failedOnce(actor, cause)
+    table.actors.set(key, isHalted(next) ? withNextEpoch(next) : next)
+  } else {
     const failures = { count: actor.failures?.count ?? 0, cause }
     table.actors.set(key, {
       ...actor,
@@ -132,7 +162,7 @@ const unfitAt = ({ boots }: RegistryTable, { unfit = [], home }: ActorEntry): re
 export function started(table: RegistryTable, { boot, steady, actors }: Of<'started'>): CommandResult {
   for (const { actor: key, epoch } of actors) {
     const actor = table.actors.get(key)
-    if (!actor?.failures || actor.home !== boot || actor.epoch !== epoch) continue
+    if (!actor?.failures || actor.home !== boot || actor.epoch !== epoch || isHalted(actor)) continue
     table.actors.set(key, { ...actor, failures: steady ? undefined : { ...actor.failures, cause: '' } })
   }
   return done

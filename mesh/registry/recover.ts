@@ -3,10 +3,12 @@
 //
 // E1 a journal ends shorter than its known length only if somebody accepted the loss for its boot. Then the report
 //    names every actor that has it as a source.
+// E2 only a crash counts against the actors of a boot. A boot whose end was planned says so in the registry. If it had no
+//    majority for that, its disk says so when its peer is admitted again.
 
 import { type ActorKey, type BootId, peerOfBoot } from '../ids.ts'
 import { sameClass } from './class.ts'
-import { end, failedOnce } from './endings.ts'
+import { end, failedOnce, isHalted, whyHalted } from './endings.ts'
 import { movedIn } from './homes.ts'
 import { addReport, type Outcome } from './reports.ts'
 import type { RegistryTable } from './state.ts'
@@ -35,15 +37,17 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   for (const journal of due) endJournal(table, journal, command.journals[journal.key]!)
   const cut = boot.lossAccepted ? cutSources(table) : new Map<ActorKey, readonly JournalEntry[]>()
   // This comes before its actors get homes, because the head may have chosen this very boot as their home.
-  const { lossAccepted, ...ended } = boot
+  const { lossAccepted, planned, ...ended } = boot
   table.boots.set(command.boot, { ...ended, status: 'dead' })
   const reports: Outcome[] = []
   const journals = journalsOf(table, command.boot).sort((a, b) => b.order - a.order)
-  const lostAt = command.hostLives ? undefined : command.at
+  const isCrash = !planned && !command.noCrash // E2
+  const counted = (actor: ActorEntry): ActorEntry =>
+    isCrash ? crashed(actor, command.hostLives ? undefined : command.at) : actor
   for (const actor of table.actors.values()) {
     const isLost = actor.home === command.boot
     if (!isLost && !cut.has(actor.key)) continue
-    const next = isLost ? withoutHome(table, actor, journals, command.homes[actor.key], lostAt) : actor
+    const next = isLost ? withoutHome(table, counted(actor), journals, command.homes[actor.key]) : actor
     const detail = (): string => describe(next, lossOf(actor, journals, cut.get(actor.key) ?? []))
     reports.push({ actor: actor.key, outcome: outcomeOf(next), detail })
   }
@@ -107,13 +111,18 @@ function cutSources(table: RegistryTable): ReadonlyMap<ActorKey, readonly Journa
   return cut
 }
 
+/** `lostAt`: when its host was lost, together with the work that was running there. */
+function crashed(actor: ActorEntry, lostAt: number | undefined): ActorEntry {
+  if (actor.status.kind === 'stopping' || isHalted(actor)) return actor
+  const next = { ...(lostAt === undefined ? actor : blamed(actor, lostAt)), restarts: actor.restarts + 1 }
+  return failedOnce(next, actor.failures?.cause ?? '')
+}
+
 function withoutHome(
   table: RegistryTable,
   actor: ActorEntry,
   journals: readonly JournalEntry[],
   home: BootId | undefined,
-  /** When its host was lost, together with the work that was running there. */
-  lostAt: number | undefined,
 ): ActorEntry {
   const { key } = actor
   if (actor.status.kind === 'stopping') {
@@ -123,17 +132,7 @@ function withoutHome(
     table.actors.set(key, moved)
     return moved
   }
-  const restarts = actor.restarts + 1
-  const counted = failedOnce(
-    { ...(lostAt === undefined ? actor : blamed(actor, lostAt)), home: null, restarts },
-    actor.failures?.cause ?? '',
-    'its peer was lost',
-  )
-  if (counted.status.kind === 'dead') {
-    table.actors.set(key, counted)
-    return counted
-  }
-  const next = movedIn(table, Object.assign(counted, leftBehind(actor, journals)), home)
+  const next = movedIn(table, { ...actor, ...leftBehind(actor, journals) }, home)
   table.actors.set(key, next)
   return next
 }
@@ -175,12 +174,14 @@ function lossOf(actor: ActorEntry, own: readonly JournalEntry[], cut: readonly J
     .join('')
 }
 
-function outcomeOf({ status, home }: ActorEntry): ActorReport['outcome'] {
+function outcomeOf(actor: ActorEntry): ActorReport['outcome'] {
+  const { status, home } = actor
   if (status.kind === 'stopped' || status.kind === 'dead') return status.kind
-  return home === null ? 'waiting' : 'recovered'
+  return home === null || isHalted(actor) ? 'waiting' : 'recovered'
 }
 
-function describe({ status, sources, home, options }: ActorEntry, loss: string): string {
+function describe(actor: ActorEntry, loss: string): string {
+  const { status, sources, home, options } = actor
   if (status.kind === 'stopped')
     return 'it was about to stop, and no peer could deliver its last sends, if it had any'
   if (status.kind === 'dead') return status.cause
@@ -189,6 +190,7 @@ function describe({ status, sources, home, options }: ActorEntry, loss: string):
     ? `from journal ${newest.journal.slice(0, 8)} up to record ${newest.length}`
     : 'from its initial arguments, because it had no record yet'
   const from = loss && !newest ? `from its initial arguments${loss}` : `${state}${loss}`
+  if (isHalted(actor)) return `${whyHalted(actor)}. It will start ${from}`
   if (home !== null) return `${from}, on ${peerOfBoot(home)}`
   const who = options.placement?.peer === undefined ? 'a peer that can host it' : 'its peer'
   return `for ${who}; it will start ${from}`

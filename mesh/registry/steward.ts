@@ -37,6 +37,7 @@ const TRY_AGAIN_MS = 10_000
 
 const CUT_OFF = 'its peer has no working link to most of its keepers'
 const STARTED_AGAIN = 'its peer started again'
+const LEFT = 'its peer left'
 const EXPELLED = 'its peer was expelled'
 const LOSS_ACCEPTED = 'the loss of its missing copies was accepted'
 
@@ -304,7 +305,7 @@ export class Steward {
       if (!hasEnded && !membership.isSurelyDead(peer)) return undefined
       return { cause: 'its peer is dead', force: hasEnded ? 'refused' : 'none' }
     }
-    if (member.liveness === 'left') return { cause: 'its peer left', force: 'consent' }
+    if (member.liveness === 'left') return { cause: LEFT, force: 'consent' }
     if (this.#cutOff.has(state, boot)) return { cause: CUT_OFF, force: 'cut-off' }
     return undefined
   }
@@ -323,9 +324,20 @@ export class Steward {
         at: env.wall,
         homes: {},
         ...((why === CUT_OFF || why === EXPELLED) && { hostLives: true }),
+        ...(this.#isNoCrash(boot, why) && { noCrash: true }),
       }
       this.#issue(`recover ${boot}`, command, () => this.#recoveries.delete(boot))
     }
+  }
+
+  /**
+   * If a whole mesh is stopped, its last peers have no majority to which they could say so. One that has not been heard
+   * of since then may be among them.
+   */
+  #isNoCrash(boot: BootId, cause: string): boolean {
+    const { follower, membership } = this.#parts
+    const isUnheard = follower.state?.boots.get(boot)?.status === 'live' && !membership.get(peerOfBoot(boot))
+    return isUnheard || cause === LEFT || cause === EXPELLED
   }
 
   #cause(boot: BootId): string {
@@ -335,7 +347,7 @@ export class Steward {
     if (follower.state && isExpelled(follower.state, peerOfBoot(boot))) return EXPELLED
     if (entry?.status === 'superseded') return STARTED_AGAIN
     const member = membership.get(peerOfBoot(boot))
-    if (member?.liveness === 'left') return 'its peer left'
+    if (member?.liveness === 'left') return LEFT
     if (member?.liveness !== 'alive') return 'its peer is dead'
     return member.boot === boot ? CUT_OFF : STARTED_AGAIN
   }

@@ -47,6 +47,8 @@ export interface BootEntry {
   readonly status: 'live' | 'superseded' | 'dead'
   /** Somebody accepted the loss: its journals are recovered from the keepers that answer. Removed when that is done. */
   readonly lossAccepted?: true
+  /** It is being stopped on purpose, or was, so its end is no crash (recover E2). */
+  readonly planned?: true
 }
 
 export interface JournalEntry {
@@ -82,7 +84,7 @@ export interface Source {
 
 /** The options of an actor, fixed when it is created. Only its key can change. */
 export interface ActorOptions {
-  /** Failed starts in a row that the actor survives; -1: no limit. */
+  /** Failed starts in a row after which the actor is still started again; -1: no limit. */
   readonly maxRestarts: number
   readonly class: JournalClass
   /** Only peers with all these labels may host. */
@@ -129,7 +131,7 @@ export interface ActorEntry {
         readonly cause?: string
       }
     | { readonly kind: 'stopped' }
-    /** It will not return: it has used up its restarts, or its state cannot be recovered. */
+    /** It will not return: it was killed for good, or its very first object could not be made. */
     | { readonly kind: 'dead'; readonly cause: string }
 }
 
@@ -186,7 +188,7 @@ export interface Actors extends ReadonlyMap<ActorKey, ActorEntry> {
   at(boot: BootId): Occupancy
   /**
    * The actors that are moving, and running ones that may need the head or a person: those without a home, with a
-   * version, with a start that throws, or with work that was blamed. Their order can differ between peers.
+   * version, with a start that throws, with work that was blamed, or with failures and a limit for them. Their order can differ between peers.
    */
   unusual(): readonly ActorEntry[]
 }
@@ -284,7 +286,11 @@ export type Command =
       readonly entry: Omit<PeerEntry, 'leaving' | 'outdated'>
       /** Boots under which this store may have been admitted before. One of them must be the registry's, or the store is foreign. */
       readonly previous: readonly BootId[]
+      /** The last boot of this store that was stopped on purpose. */
+      readonly stopped?: BootId
     }
+  /** The boot is being stopped on purpose, without a hand-over. */
+  | { readonly kind: 'stopping'; readonly boot: BootId }
   | { readonly kind: 'leaving'; readonly peer: PeerId; readonly boot: BootId }
   /** The peer has left for good, after its actors moved. Removes its entry. */
   | { readonly kind: 'left'; readonly peer: PeerId; readonly boot: BootId }
@@ -339,6 +345,8 @@ export type Command =
       readonly at: number
       /** The host was only cut off, so none of its work has ended the process. */
       readonly hostLives?: true
+      /** The head has no reason to believe that the host crashed. */
+      readonly noCrash?: true
       /** New homes for the boot's actors, chosen by the head. Actors that are not named wait without a home. */
       readonly homes: Readonly<Record<ActorKey, BootId>>
     }
@@ -368,6 +376,8 @@ export type Command =
       readonly epoch: number
       readonly restart: boolean
     }
+  /** Forgets the actor's failures, and starts it again once its running calls have ended. */
+  | { readonly kind: 'restart'; readonly actor: ActorKey; readonly incarnation: number }
   /** Stops the actor and then forgets it, so its name is free. */
   | { readonly kind: 'delete'; readonly actor: ActorKey; readonly incarnation: number }
   /** The host has drained these actors. Their release records are acknowledged below `length` of `journal`. */

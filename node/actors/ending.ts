@@ -1,4 +1,4 @@
-// Stops, kills or deletes an actor for an app. Each is a command to the head, followed by a wait until the registry has the result.
+// Stops, kills, restarts or deletes an actor for an app. Each is a command to the head, followed by a wait until the registry has the result.
 
 import { type ActorKey, actorKey } from '../../mesh/ids.ts'
 import type { ActorEntry, Command } from '../../mesh/registry/types.ts'
@@ -39,9 +39,16 @@ export class Ending {
       epoch,
       restart,
     })
-    const isDone = (now: ActorEntry, { epoch, home }: ActorEntry): boolean =>
-      isOver(now) || (restart && (now.epoch > epoch || home === null))
-    return this.#end(actorKey(type, name), 'killed', command, isDone, timeoutMs)
+    return this.#end(actorKey(type, name), 'killed', command, restart ? isRestarted : isOver, timeoutMs)
+  }
+
+  restart(type: string, name: string): Promise<void> {
+    const command = ({ key: actor, incarnation }: ActorEntry): Command => ({
+      kind: 'restart',
+      actor,
+      incarnation,
+    })
+    return this.#end(actorKey(type, name), 'restarted', command, isRestarted, TIMEOUT_MS)
   }
 
   delete(type: string, name: string, timeoutMs = TIMEOUT_MS): Promise<void> {
@@ -81,3 +88,5 @@ export class Ending {
 }
 
 const isOver = ({ status }: ActorEntry): boolean => status.kind === 'stopped' || status.kind === 'dead'
+const isRestarted = (now: ActorEntry, { epoch, home }: ActorEntry): boolean =>
+  isOver(now) || now.epoch > epoch || home === null

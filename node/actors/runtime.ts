@@ -52,6 +52,7 @@ import { BlockCache } from './journal/block-cache.ts'
 import { JournalReader } from './journal/journal-reader.ts'
 import { KeyValue } from './kv/kv.ts'
 import { KV_TYPE, kvShardOn } from './kv/shard.ts'
+import { isWatching } from './kv/watch.ts'
 import { Refs } from './refs.ts'
 import { ActorTypes } from './type/known-types.ts'
 import { refuseReserved } from './type/reserved.ts'
@@ -355,6 +356,10 @@ export class Runtime {
     if (!restart) refuseReserved(type)
     return this.#ending.kill(type, name, restart, timeoutMs)
   }
+  /** Starts an actor again with its state, also a halted one. */
+  restart(type: string, name: string): Promise<void> {
+    return this.#ending.restart(type, name)
+  }
   /** Stops and forgets an actor; resolves when the name is free. */
   async delete(type: string, name: string, timeoutMs?: number): Promise<void> {
     refuseReserved(type)
@@ -384,6 +389,30 @@ export class Runtime {
   /** For an actor that is in memory here. */
   savedOf(actor: ActorKey): Saved | undefined {
     return this.#home.host.savedOf(actor)
+  }
+
+  /**
+   * The first step of a leave. Waits for the calls, sends and streams of the app, and for the reads and generators that
+   * run here. The app's calls are still made meanwhile, because a request often needs several in a row. After that they
+   * are not, or a busy app would never be finished.
+   */
+  async finishCalls(withinMs: number): Promise<void> {
+    const deadline = this.#clock.now() + withinMs
+    const until = (condition: () => boolean, mostMs = withinMs): Promise<boolean> =>
+      this.#until(condition, Math.min(mostMs, deadline - this.#clock.now()))
+    const ofApp = (): readonly object[] => this.#client.ofApp().filter((call) => !isWatching(call))
+    const open = (): readonly object[] => [...ofApp(), ...this.#home.host.reads()]
+    const first = new Set(open())
+    await until(() => !open().some((work) => first.has(work)))
+    await until(() => ofApp().length === 0, LAST_CALLS_MS)
+    this.#client.shut()
+    await until(() => ofApp().length === 0)
+  }
+
+  /** The last step of a leave: waits for the running methods of actors that nobody has taken over. */
+  async finishMethods(withinMs: number): Promise<void> {
+    this.#home.host.stopAgendas()
+    await this.#until(() => !this.#home.host.isRunning, withinMs)
   }
 
   /** Ends the actors here in good order, within a few seconds. The registry keeps them at this host. Must be followed by `close`. */
@@ -522,6 +551,9 @@ export class Runtime {
     return outside(() => ending(this.#clock, condition, timeoutMs, () => this.#closed))
   }
 }
+
+/** How long a peer that leaves goes on making calls for an app that always has some open. */
+const LAST_CALLS_MS = 1000
 
 /** Memory for blocks of lost peers' journals while their actors are restored. */
 const RESTORE_CACHE_BYTES = 32 * 1024 * 1024

@@ -36,9 +36,9 @@ export interface RetryOptions {
  */
 export interface ActorOptionsInput {
   /**
-   * How many starts in a row may fail before the actor is dead and its calls reject with `ActorDiedError`. The loss of
-   * the host, a kill, and an error in `onActivate` count. Five seconds without trouble reset the count. Default -1: no
-   * limit.
+   * How many starts in a row may fail before the actor is halted: it keeps its state, and its calls reject with
+   * `ActorUnavailableError` until `restartActor`. The loss of the host, a kill, and an error in `onActivate` count;
+   * planned stops and moves do not. Five seconds without trouble reset the count. Default -1: no limit.
    */
   readonly maxRestarts?: number
   /** Retries of one call after its host was lost. The call takes effect once anyway. Default -1: until the time-out. */

@@ -25,7 +25,7 @@ export class MeshError extends Error {
   }
 }
 
-/** The actor will not return: it was stopped, killed for good or deleted, or has used up its restarts. */
+/** The actor will not return: it was stopped, killed for good or deleted, or its first constructor threw. */
 export class ActorDiedError extends MeshError {
   override name = 'ActorDiedError'
   constructor(message: string, options?: MeshErrorOptions) {

@@ -434,6 +434,11 @@ export interface MeshNode {
    */
   killActor(type: string, name: string, options?: { readonly restart?: boolean }): Promise<void>
   /**
+   * Starts an actor again with its state, once its running calls have ended, and forgets its failures. This is how an
+   * actor that is halted by `maxRestarts` continues. Rejects with BAD_INPUT if it does not exist, or has ended for good.
+   */
+  restartActor(type: string, name: string): Promise<void>
+  /**
    * Stops an actor and forgets it. Unlike after {@link stopActor}, the next call makes a new actor. Running calls fail
    * with ActorDiedError, and do not reach the new one.
    */
@@ -469,15 +474,16 @@ export interface MeshNode {
    */
   recover(target: string, options: { readonly acceptLoss: boolean }): Promise<RecoverOutcome>
   /**
-   * Hands the actors over to other peers and closes, after at most `settings.leaveTimeoutMs` and a few seconds. The
-   * last peer, and peers that all leave at once, keep everything on their disks, including the changes of
+   * Finishes the calls, sends and streams that this peer makes and runs, hands the actors over to other peers, and
+   * closes, after at most `settings.leaveTimeoutMs` and a few seconds. Calls that the app makes too late reject with
+   * MESH_UNAVAILABLE and `executed: 'no'`. The last peer, and peers that all leave at once, keep everything on their disks, including the changes of
    * `onDeactivate`.
    */
   leave(): Promise<void>
   /**
    * Closes this peer within about four seconds, without handing its actors over. Running calls may return,
-   * `onDeactivate` runs, and answered changes are written. The others recover the actors as after a crash, or the peer
-   * returns with its disk.
+   * `onDeactivate` runs, and answered changes are written. The others recover the actors from their copies, or the peer
+   * returns with its disk. This does not count as a restart.
    */
   close(): Promise<void>
   /** Subscribes to an event. Returns the function that ends the subscription. Throws BadInputError for an unknown event. */

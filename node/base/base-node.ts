@@ -13,6 +13,7 @@ import type { ActorStatus } from '../api/status.ts'
 import type { ActorView } from '../measure/actor-view.ts'
 import type { NodeEventSource } from '../node-events.ts'
 import { actorStatuses, memberStatuses, nodeStatus, peerRef, type StatusParts } from '../node-status.ts'
+import { leave } from './leave.ts'
 
 export interface BaseParts extends StatusParts {
   readonly events: NodeEventSource
@@ -123,6 +124,9 @@ export abstract class BaseNode {
   ): Promise<void> {
     return this.#parts.runtime.kill(type, name, restart)
   }
+  restartActor(type: string, name: string): Promise<void> {
+    return this.#parts.runtime.restart(type, name)
+  }
   deleteActor(type: string, name: string): Promise<void> {
     return this.#parts.runtime.delete(type, name)
   }
@@ -132,7 +136,8 @@ export abstract class BaseNode {
   }
 
   leave(): Promise<void> {
-    this.#leaving ??= this.#closing ?? this.#parts.driver.leave().then(() => this.#closeOnce('leaving'))
+    this.#leaving ??=
+      this.#closing ?? leave(this.#parts.driver, this.#parts.runtime).then(() => this.#closeOnce('leaving'))
     return this.#leaving
   }
 

@@ -84,6 +84,10 @@ export class ControlClient {
     await this.#send('POST /v1/stop', { type, name }, DEFAULT_CALL_MS + CALL_MARGIN_MS)
   }
 
+  async restartActor(type: string, name: string): Promise<void> {
+    await this.#send('POST /v1/restart', { type, name }, DEFAULT_CALL_MS + CALL_MARGIN_MS)
+  }
+
   async killActor(type: string, name: string, restart: boolean): Promise<void> {
     await this.#send('POST /v1/kill', { type, name, restart }, DEFAULT_CALL_MS + CALL_MARGIN_MS)
   }

@@ -227,20 +227,6 @@ test('serve S3: a leave that closes the server is answered', async () => {
   expect(existsSync(server.socket)).toBe(false)
 })
 
-test('a leave that waits for a hanging call ends with a close, before a process manager would kill the node', async () => {
-  const { node, client } = await serve()
-  node.onLeave = () => new Promise(() => {})
-  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
-  onTestFinished(() => void vi.useRealTimers())
-  const leaving = client.leave()
-  while (node.asked.length === 0) await new Promise(setImmediate)
-  vi.advanceTimersByTime(4900)
-  expect(node.asked).toEqual(['leave'])
-  vi.advanceTimersByTime(100)
-  expect(await leaving).toBe(false)
-  expect(node.asked).toEqual(['leave', 'close'])
-})
-
 test('a data directory with a long path gets a socket in a private directory', async () => {
   const dir = dataDir('x'.repeat(100))
   const { server, client } = await serve(dir)

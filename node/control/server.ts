@@ -12,7 +12,7 @@ import {
   where,
 } from '../../checkpoint/shapes.ts'
 import type { MeshNode } from '../api/node.ts'
-import { leaveInTime } from '../leave-in-time.ts'
+import { handOver } from '../hand-over.ts'
 import { kvHandlers, streamWatch } from './kv.ts'
 import { toReadable } from './readable.ts'
 import { bodyOf, type ControlServer, RequestError, type Routes, serve } from './serve.ts'
@@ -49,6 +49,7 @@ export type ControlledNode = Pick<
   | 'createActor'
   | 'stopActor'
   | 'killActor'
+  | 'restartActor'
   | 'deleteActor'
   | 'backup'
   | 'backupPeer'
@@ -153,6 +154,11 @@ function handlers(node: ControlledNode, actors: string | undefined): Handlers {
       await node.stopActor(type, name)
       return {}
     },
+    'POST /v1/restart': async (body) => {
+      const { type, name } = bodyOf(actor, body)
+      await node.restartActor(type, name)
+      return {}
+    },
     'POST /v1/kill': async (body) => {
       const { type, name, restart } = bodyOf(kill, body)
       await node.killActor(type, name, { restart })
@@ -213,7 +219,7 @@ function handlers(node: ControlledNode, actors: string | undefined): Handlers {
       const { target, ...options } = bodyOf(recover, body)
       return node.recover(target, options)
     },
-    'POST /v1/leave': async () => ({ handedOver: await leaveInTime(node) }),
+    'POST /v1/leave': async () => ({ handedOver: await handOver(node) }),
   }
 }
 

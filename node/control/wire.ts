@@ -102,6 +102,10 @@ export interface ControlMethods {
     readonly request: { readonly type: string; readonly name: string }
     readonly response: Record<string, never>
   }
+  'POST /v1/restart': {
+    readonly request: { readonly type: string; readonly name: string }
+    readonly response: Record<string, never>
+  }
   'POST /v1/kill': {
     readonly request: { readonly type: string; readonly name: string; readonly restart: boolean }
     readonly response: Record<string, never>

@@ -20,6 +20,7 @@ import type { RescueResult } from '../../mesh/registry/rescue-result.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import { DataDirectoryError, MeshUnavailableError, WrongKeyError } from '../api/errors.ts'
 import type { Clock, Network, NetworkListener, ServiceFrame } from '../ports.ts'
+import { within } from '../timing.ts'
 import { CallFrames } from './call-frames.ts'
 import {
   Fenced,
@@ -44,6 +45,7 @@ const REPEATABLE = new Set<Command['kind']>([
   'noop',
   'stop',
   'kill',
+  'restart',
   'delete',
   'move',
   'invite',
@@ -60,6 +62,8 @@ const isRepeatable = (command: Command): boolean =>
   command.kind === 'create' ? !command.again : REPEATABLE.has(command.kind)
 
 const DEFAULT_COMMAND_TIMEOUT_MS = 30_000
+/** A commit takes milliseconds. This time passes only if the majority has just gone. */
+const ANNOUNCE_STOP_MS = 1000
 
 type Journal = OpenJournal & { rolled: boolean }
 
@@ -92,6 +96,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   #mayMove: (actor: ActorKey) => boolean = () => true
   #sealed: (journal: LogKey) => void = () => {}
   #left: ((clean: boolean) => void) | undefined
+  readonly #stopAnnounced = Promise.withResolvers<void>()
   #sent = 0
   #received = 0
 
@@ -134,16 +139,25 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   stop(): void {
     this.#stopped = true
     this.#timer?.cancel()
+    this.#left?.(false)
+    this.#stopAnnounced.resolve()
     this.#failAll(new MeshUnavailableError('this node was closed'))
   }
 
-  /** Hands over what it can. Resolves with whether nothing was left behind. */
-  leave(): Promise<boolean> {
+  /** Hands over what it can. Resolves with whether nothing was left behind. `spentMs`: see input.ts. */
+  leave(spentMs = 0): Promise<boolean> {
     return new Promise((resolve) => {
       if (this.#stopped || !this.#core) return resolve(false)
       this.#left = resolve
-      this.#input({ type: 'leave' })
+      this.#input({ type: 'leave', spentMs })
     })
+  }
+
+  /** Records that this process ends on purpose, so that its actors are not charged with a crash. Never rejects. */
+  async announceStop(): Promise<void> {
+    if (this.#stopped || !this.#core) return
+    this.#input({ type: 'announceStop' })
+    await within(this.#options.clock, this.#stopAnnounced.promise, ANNOUNCE_STOP_MS, undefined)
   }
 
   describe(description: PeerDescription): void {
@@ -156,6 +170,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#input({ type: 'load', load: actors })
   }
 
+  get settings(): DriverOptions['settings'] {
+    return this.#options.settings
+  }
   /** Monotonic milliseconds, as the protocol counts them. */
   get now(): number {
     return this.#options.clock.now()
@@ -430,6 +447,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         return this.fail(new DataDirectoryError('DATA_DIR_COPIED', effect.detail))
       case 'keyRefused':
         return this.fail(new WrongKeyError(effect.detail))
+      case 'stopAnnounced':
+        return this.#stopAnnounced.resolve()
       case 'leaveDone':
         return this.#left?.(effect.clean)
       default:

@@ -118,14 +118,14 @@ test('a lost host: what its recovery waits for, and nothing about more copies', 
   expect(advice[0]).toMatch(/^Start one again/)
 })
 
-test('a start that fails says how often it was tried, and when the actor ends', () => {
+test('a start that fails says how often it was tried, and when the actor is halted', () => {
   const failing = entry('a', {
     failures: { count: 2, cause: 'onActivate failed: no database' },
     options: { ...entry('a').options, maxRestarts: 3 },
   })
   const status = { status: 'waiting', cause: 'onActivate failed: no database' } as const
   expect(explain(known([seen('a', { entry: failing }, status)])).sentences[0]).toBe(
-    'Cart/a answers no calls, because it does not start: onActivate failed: no database. This was tried 2 times, and is tried again within 15 s. After 2 more failures it ends for good.',
+    'Cart/a answers no calls, because it does not start: onActivate failed: no database. This was tried 2 times, and is tried again within 15 s. After 2 more failures it is halted.',
   )
 })
 

@@ -2,6 +2,7 @@
 
 import type { PeerId } from '../../mesh/ids.ts'
 import { majority } from '../../mesh/quorum.ts'
+import { isHalted } from '../../mesh/registry/endings.ts'
 import type { ActorEntry, Report } from '../../mesh/registry/types.ts'
 import { START_MOST_MS } from '../actors/activation/restarts.ts'
 import type { DeadLetter } from '../api/dead-letters.ts'
@@ -117,6 +118,11 @@ function answering(seen: SeenActor, { isLive }: Known): Answering {
     case 'moving':
       return no(`${key} is moving to another peer, and answers again when it is there.`)
     case 'waiting': {
+      if (isHalted(entry))
+        return no(
+          `${key} answers no calls: ${ended(cause)}`,
+          `Correct the cause first. Then run "mesh restart ${key}".`,
+        )
       if (entry.home === null)
         return no(
           `${key} answers no calls, because it has no home: ${ended(cause || 'it gets one in a moment')}`,
@@ -189,7 +195,7 @@ function tries({ failures, options }: ActorEntry): string {
   const { count: failed = 0 } = failures ?? {}
   const left = options.maxRestarts - failed
   const end =
-    options.maxRestarts < 0 ? '' : ` After ${count(Math.max(1, left + 1), 'more failure')} it ends for good.`
+    options.maxRestarts < 0 ? '' : ` After ${count(Math.max(1, left + 1), 'more failure')} it is halted.`
   return `This was tried ${count(failed, 'time')}, and is tried again within ${roughly(START_MOST_MS)}.${end}`
 }
 

@@ -3,6 +3,7 @@
 import { whoLacks } from '../../mesh/features.ts'
 import { peerOfBoot } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
+import { isHalted, whyHalted } from '../../mesh/registry/endings.ts'
 import { isSetAside } from '../../mesh/registry/trials.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import { setAside } from '../actors/activation/trials.ts'
@@ -121,6 +122,7 @@ function waitingActors(driver: MeshDriver): readonly Trouble[] {
 /** Empty if it does not, or is about to get a home. */
 function whyItWaits(actor: ActorEntry, driver: MeshDriver): string {
   const { key, trials = [], failures } = actor
+  if (isHalted(actor)) return `${key} waits: ${whyHalted(actor)}`
   if (isHomeless(actor)) {
     const why = driver.whyNoHome(key)
     return why && `${key} waits for a home: ${why}`

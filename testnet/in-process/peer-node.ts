@@ -141,7 +141,7 @@ export class PeerNode extends BaseNode implements MeshNode {
   }
 
   protected override async end(reason: DeactivateReason): Promise<void> {
-    await this.runtime.finish(reason)
+    await Promise.all([this.runtime.finish(reason), this.peer.driver.announceStop()])
     this.#stop()
   }
 

@@ -284,9 +284,10 @@ test('a method that never returns: its call times out in real time, or by advanc
     .catch((error: unknown) => error)
   await mesh.advance('1 minute')
   expect(await long).toMatchObject({ code: 'CALL_TIMEOUT' })
-  expect(
-    log.map((line) => /^actor-mesh: (\S+): wait has waited 20 ms .* patienceMs$/.exec(line)?.[1]),
-  ).toEqual(['Diary/a', 'Diary/b'])
+  const named = (pattern: RegExp) => log.flatMap((line) => pattern.exec(line)?.[1] ?? [])
+  expect(named(/^actor-mesh: (\S+): wait has waited 20 ms .* patienceMs$/)).toEqual(['Diary/a', 'Diary/b'])
+  expect(named(/(\S+)\.wait still ran 5000 ms after its caller had given up/)).toEqual(['Diary/a', 'Diary/b'])
+  expect(log).toHaveLength(4)
 })
 
 test('a failing alarm is retried after its pauses, and reported', async () => {

@@ -7,6 +7,7 @@
 //  H3 After a release nothing is accepted or written under this epoch again, whatever this peer's registry still says.
 
 import type { ActorLog, Position } from '../../../checkpoint/records/actor-log.ts'
+import { isHalted } from '../../../mesh/registry/endings.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
@@ -86,6 +87,10 @@ export class Activation implements ActivatorOwner {
   /** A move now would interrupt a long call or a generator. */
   get isBusy(): boolean {
     return this.#live?.isBusy === true
+  }
+  /** Undefined while it has no object that serves. */
+  get live(): LiveActor | undefined {
+    return this.#live
   }
   /** Why it does not serve yet; empty if nothing is wrong. */
   get problem(): string {
@@ -216,7 +221,8 @@ export class Activation implements ActivatorOwner {
   }
 
   async #copy(isOld: IsOld): Promise<Position> {
-    const own = this.#init.passive === undefined ? this.log.now : await this.log.load() // copier T3
+    const needsObject = this.#init.passive === undefined && !isHalted(this.entry)
+    const own = needsObject ? this.log.now : await this.log.load() // copier T3
     const log = own ?? (await this.activate()).log
     if (this.#releasing) throw new MeshUnavailableError(`${this.entry.key} is moving`) // H3
     await log.whenDurable(log.sequence)

@@ -1,6 +1,7 @@
 // Makes the object of an actor at its home. It retries, with longer and longer pauses, until a start works. The registry
 // counts each failure (restarts.ts), and waiting callers learn the cause.
 
+import { isHalted, whyHalted } from '../../../mesh/registry/endings.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { actorActivated } from '../../api/channels.ts'
 import { outside } from '../../api/running-call.ts'
@@ -143,6 +144,7 @@ export class Activator {
     const { entry, services, log, owner } = this.#init
     const pause = new Backoff(START_AGAIN_MS, START_MOST_MS)
     for (;;) {
+      if (this.#isHalted) await this.#waitWhileHalted()
       owner.checkStaying()
       check()
       let isMade = false
@@ -165,6 +167,18 @@ export class Activator {
         await this.#failed(what, cause, pause, { again, counts: !isUnfit, ...(isUnfit && { unfit: true }) })
       }
     }
+  }
+
+  get #isHalted(): boolean {
+    const { entry, services } = this.#init
+    return isHalted(services.mesh.registry?.actors.get(entry.key) ?? entry)
+  }
+
+  /** A restart gives the actor another epoch, which ends this wait. */
+  async #waitWhileHalted(): Promise<void> {
+    const { entry, services, waiting, owner } = this.#init
+    waiting.report(whyHalted(services.mesh.registry?.actors.get(entry.key) ?? entry))
+    while (owner.isStaying && this.#isHalted) await waiting.arrival()
   }
 
   async #failed(

@@ -128,6 +128,12 @@ export class LiveActor {
     return this.#jobs.runs()
   }
 
+  /** The running reads and generators. */
+  reads(): readonly object[] {
+    const { readOnly } = this.#init.info
+    return [...this.#jobs.running().filter(({ frame }) => readOnly.has(frame.method)), ...this.#streams.all]
+  }
+
   /** False if it answers nothing any more. */
   get isOpen(): boolean {
     return this.#accepts !== 'nothing'

@@ -24,6 +24,10 @@ export class OpenStreams {
     return this.#open?.size ?? 0
   }
 
+  get all(): Iterable<HostedStream> {
+    return this.#open?.values() ?? []
+  }
+
   /** False if there is no such generator. */
   more({ token, taken, again }: Omit<MoreFrame, 't' | 'actor'>): boolean {
     const stream = this.#open?.get(token)

@@ -1,6 +1,6 @@
 // Failed starts, and the pause before the next one. A start fails if the class throws, or if the process dies with the
 // actor. The registry counts both, so an actor that takes down one host after the other is slowed down wherever it
-// goes, and ends if its class limits its restarts (`maxRestarts`).
+// goes, and is halted if its class limits its restarts (`maxRestarts`).
 
 import type { BootId } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'

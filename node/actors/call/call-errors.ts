@@ -65,6 +65,9 @@ export function unavailable(
   return new ActorUnavailableError(message, why, since, { executed })
 }
 
+export const halted = ({ key }: Target, why: string, executed: Executed): ActorUnavailableError =>
+  new ActorUnavailableError(`${key} is unavailable: ${why}`, why, 0, { executed })
+
 export function lostInStream(
   { key }: Target,
   method: string,

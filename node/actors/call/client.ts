@@ -6,7 +6,7 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { hasMethod } from '../../../mesh/abilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { BadInputError, TooLargeError } from '../../api/errors.ts'
+import { BadInputError, MeshUnavailableError, TooLargeError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
 import type { RuntimeLimits } from '../../runtime-limits.ts'
@@ -40,13 +40,15 @@ type Arguments = readonly unknown[] | Uint8Array
 export class Client {
   readonly #services: CallServices
   readonly #limits: RuntimeLimits
-  readonly #calls = new BusyMap<OutgoingCall | OutgoingStream, true>()
+  /** The value is true for those that {@link ofApp} lists. */
+  readonly #calls = new BusyMap<OutgoingCall | OutgoingStream, boolean>()
   /** Calls of agendas. Their actors wait for them; nobody else here does. */
-  readonly #deliveries = new BusyMap<OutgoingCall, true>()
+  readonly #deliveries = new BusyMap<OutgoingCall, boolean>()
   readonly #unanswered: Unanswered
   readonly #sweep: Sweep
   /** One timer for all open calls, because most are answered long before it fires. */
   #timer: { readonly at: number; readonly cancel: () => void } | undefined
+  #isShut = false
 
   constructor(services: CallServices, limits: RuntimeLimits) {
     this.#services = services
@@ -63,6 +65,19 @@ export class Client {
   /** Number of sends that are being delivered from here. */
   get delivering(): number {
     return this.#deliveries.size
+  }
+
+  /** The open calls, sends and streams that the app began before {@link shut}. */
+  ofApp(): readonly (OutgoingCall | OutgoingStream)[] {
+    return [...this.#calls.keys()].filter((call) => this.#calls.get(call))
+  }
+
+  /**
+   * Later calls of the app are not sent, so it knows for sure that they had no effect. They fail only when the node
+   * closes: a loop that tries again at once would otherwise leave no time for anything else.
+   */
+  shut(): void {
+    this.#isShut = true
   }
 
   /** Call it when the node closes or has a new boot. */
@@ -178,7 +193,7 @@ export class Client {
       if (scope !== undefined) await pass(scope, common)
       const wait = (call: Waiting): (() => void) => waitFor(call, scope, target)
       stream = new OutgoingStream(this.#services, { ...common, wait })
-      this.#calls.set(stream, true)
+      this.#calls.set(stream, scope === undefined && !this.#isShut)
       for await (const bytes of stream.items()) yield itemOf(bytes)
     } catch (error) {
       throw about(target.key, error)
@@ -218,6 +233,7 @@ export class Client {
       ...(leftMs < timeoutMs && { isForAnother: true as const }),
       retries: options.retries ?? target.info?.maxTaskRetries ?? -1,
       signal,
+      ...(this.#isShut && scope === undefined && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
       ...(options.durability && { durability: options.durability }),
       ...(options.receipt && { receipt: true as const }),
@@ -239,6 +255,10 @@ export class Client {
       ...options,
       timeoutMs: NO_LIMIT_MS,
     })
+    if (prepared.isTooLate)
+      throw new MeshUnavailableError('this node is leaving its mesh. Send through another one', {
+        executed: 'no',
+      })
     const call = { ...prepared, trace: tracing.tracer?.later() }
     this.#start(undefined, call, nothing, (error) =>
       this.#services.sendFailed(target, method, call.args, about(target.key, error)),
@@ -250,7 +270,7 @@ export class Client {
     const closed = (): boolean => over() || this.#services.closed()
     const call = new OutgoingCall({ ...this.#services, closed }, init)
     return new Promise((resolve, reject) =>
-      this.#send(call, this.#deliveries, (result, error) => {
+      this.#send(call, this.#deliveries, false, (result, error) => {
         if (result !== undefined) resolve({ error: undefined })
         else if (call.isFinal || error instanceof BadInputError)
           resolve({ error: about(init.target.key, error) })
@@ -294,7 +314,7 @@ export class Client {
     const lost = this.#unanswered.lostWith(init)
     const call = new OutgoingCall(this.#services, lost > 0 ? { ...init, lost } : init)
     const waited = waitFor(call, scope, init.target)
-    this.#send(call, this.#calls, (result, error) => {
+    this.#send(call, this.#calls, scope === undefined && !init.isTooLate, (result, error) => {
       waited()
       this.#unanswered.ended(init, call.givenUpAt)
       this.#services.ended(init.target.key)
@@ -303,8 +323,13 @@ export class Client {
     })
   }
 
-  #send(call: OutgoingCall, among: BusyMap<OutgoingCall | OutgoingStream, true>, done: OnCallEnd): void {
-    among.set(call, true)
+  #send(
+    call: OutgoingCall,
+    among: BusyMap<OutgoingCall | OutgoingStream, boolean>,
+    isOfApp: boolean,
+    done: OnCallEnd,
+  ): void {
+    among.set(call, isOfApp)
     outside(() => {
       call.start((result, error) => {
         among.delete(call)

@@ -19,6 +19,7 @@
 //     suspect for the loss of that host.
 //  C9 Nor does an attempt count that reached its host after the actor had ended: this peer's registry was behind. So a
 //     call that begins after a deletion reaches a new actor. Only the host knows that, so the call waits for its word.
+//  C10 A planned stop or a move uses up no retry, unless it may have interrupted the call.
 
 import { type ActorKey, type BootId, type CallerId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { nextLife } from '../../../mesh/registry/life-numbers.ts'
@@ -27,13 +28,13 @@ import type { Durability } from '../../api/call-options.ts'
 import { callEnded } from '../../api/channels.ts'
 import { CallExpiredError, type Executed, MeshUnavailableError } from '../../api/errors.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
-import { Signal } from '../../timing.ts'
+import { NO_LIMIT_MS, Signal } from '../../timing.ts'
 import type { TraceHeaders } from '../../tracing.ts'
 import type { Awaited } from '../messages/cycle-frames.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
-import { cancelled, recreated, retriesUsedUp } from './call-errors.ts'
+import { cancelled, halted, recreated, retriesUsedUp } from './call-errors.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
@@ -77,6 +78,8 @@ export interface OutgoingCallInit extends Outgoing {
   readonly alarm?: true
   /** Number of hosts that may have been lost with earlier attempts by other callers. */
   readonly lost?: number
+  /** This peer is leaving, so the call is never sent. It fails when the node closes. */
+  readonly isTooLate?: true
 }
 
 /** A successful answer. */
@@ -89,6 +92,10 @@ interface Sent {
   readonly boot: BootId
   readonly epoch: number
   readonly incarnation: number
+  /** Those of the actor at that time. A lost host and a kill raise them. */
+  readonly restarts: number
+  /** Its host has answered that it does not run the call. */
+  isSentBack: boolean
   readonly token: string
   /** The attempt before this one. Its result would still count. */
   readonly before: Sent | undefined
@@ -136,6 +143,8 @@ export class OutgoingCall implements Waiting, Listener {
   readonly #order: number
   #turn: Turn | undefined
   #attempts = 0
+  /** Attempts that were lost. */
+  #retries = 0
   /** Number of hosts that were lost while they had the call, which may be the reason. */
   #lost: number
   #answer: Answer | undefined
@@ -165,6 +174,9 @@ export class OutgoingCall implements Waiting, Listener {
   get to(): ActorKey {
     return this.#init.target.key
   }
+  get method(): string {
+    return this.#init.method
+  }
   get awaited(): Awaited | undefined {
     if (this.#sent?.delivered !== true || this.#identity === undefined || this.#answer !== undefined)
       return undefined
@@ -193,8 +205,8 @@ export class OutgoingCall implements Waiting, Listener {
 
   #sendAtOnce(): boolean {
     const { closed, mesh, repeats } = this.#services
-    const { target, incarnation, timeoutMs } = this.#init
-    if (closed() || incarnation !== undefined || timeoutMs <= 0) return false
+    const { target, incarnation, timeoutMs, isTooLate } = this.#init
+    if (closed() || isTooLate || incarnation !== undefined || timeoutMs <= 0) return false
     const located = locate(mesh, target.key)
     if (located.kind !== 'home' || repeats.holds(located.home, target.key)) return false // C7
     return this.#send(located.entry, located.home, true)
@@ -277,6 +289,7 @@ export class OutgoingCall implements Waiting, Listener {
     if (this.#services.closed())
       throw new MeshUnavailableError('this node was closed during the call', { executed: this.#executed })
     if (this.#services.clock.now() >= this.#deadline) throw this.#outage.timedOut(this.#init, this.#executed)
+    if (this.#init.isTooLate) return this.#unavailable('this peer is leaving its mesh', PAUSE_MOST_MS)
     if (this.#expired === this.#services.mesh.boot) return this.#awaitBoot()
     const located = locate(this.#services.mesh, this.#init.target.key)
     if (this.#sent !== undefined && isReplaced(this.#sent, located)) {
@@ -321,7 +334,7 @@ export class OutgoingCall implements Waiting, Listener {
     const turnAt = due ? this.#turnAt(home, !isNew && Number.isFinite(sent.at), now) : now
     if (turnAt > now) return turnAt - now > PAUSE_MOST_MS ? this.#rest() : this.#wait(turnAt - now)
     this.#turn = undefined
-    if (isNew && sent?.delivered) {
+    if (isNew && sent?.delivered && this.#wasLost(sent, entry)) {
       if (this.#services.mesh.registry?.boots.get(sent.boot)?.status !== 'live') this.#lost++
       this.#countRetry('its host was lost')
     }
@@ -330,6 +343,12 @@ export class OutgoingCall implements Waiting, Listener {
     if (this.#answer !== undefined) return
     if (!due) return this.#wait(Math.min(this.#deadline, sent.at + this.#resendMs) - now)
     this.#rest()
+  }
+
+  /** C10. A boot that has handed everything over is not in the registry any more. */
+  #wasLost({ boot, restarts, isSentBack }: Sent, now: ActorEntry): boolean {
+    if (now.restarts !== restarts) return true
+    return !isSentBack && this.#services.mesh.registry?.boots.get(boot)?.status === 'dead'
   }
 
   /** Ends the loop, until something happens or the call is due. */
@@ -369,7 +388,7 @@ export class OutgoingCall implements Waiting, Listener {
     return this.#init.args.length / SLOWEST_BYTES_PER_MS
   }
 
-  #send(entry: LifeNumbers, home: BootId, isNew: boolean): boolean {
+  #send(entry: LifeNumbers & Pick<ActorEntry, 'restarts'>, home: BootId, isNew: boolean): boolean {
     const { exchange, clock, numbers } = this.#services
     const { target, method, args, chain, system, durability, receipt, trace, failures, alarm } = this.#init
     this.#identity ??= this.#init.identity ?? numbers.take(target.key)
@@ -382,6 +401,8 @@ export class OutgoingCall implements Waiting, Listener {
         boot: home,
         epoch,
         incarnation,
+        restarts: entry.restarts,
+        isSentBack: false,
         token,
         before: this.#sent,
         at: now,
@@ -469,7 +490,14 @@ export class OutgoingCall implements Waiting, Listener {
       throw fromFrame(answer.error, this.#services.makeRef)
     }
     if (answer.kind === 'expired') return this.#expire(answer.why, answer.executed)
+    if (answer.kind === 'retry' && answer.isHalted && this.#init.timeoutMs < NO_LIMIT_MS)
+      throw halted(
+        this.#init.target,
+        answer.why,
+        this.#attempts > 1 || this.#sent?.frames !== 1 ? 'unknown' : 'no',
+      )
     if (answer.kind === 'lost') this.#tryAgain(answer.why)
+    else if (this.#sent !== undefined) this.#sent.isSentBack = true
     // A later boot of the host's peer does not know what the host has run.
     if (answer.kind === 'missed' && answer.boot === this.#sent?.boot && this.#attempts <= 1) this.#withdraw() // C9
     // This attempt was not executed. The next look at the registry sends the call to the present home.
@@ -551,7 +579,7 @@ export class OutgoingCall implements Waiting, Listener {
     this.#outage.end()
     this.#outage.pause.reset()
     const { retries, target } = this.#init
-    if (retries < 0 || this.#attempts <= retries) return
+    if (retries < 0 || ++this.#retries <= retries) return
     throw retriesUsedUp(target, retries, why)
   }
 

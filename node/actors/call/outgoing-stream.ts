@@ -19,7 +19,7 @@ import type { Awaited } from '../messages/cycle-frames.ts'
 import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
 import { STREAM_ALIVE_MS, STREAM_BYTES, STREAM_ITEMS } from '../messages/stream-limits.ts'
-import { cancelled, deleted, lostInStream } from './call-errors.ts'
+import { cancelled, deleted, halted, lostInStream } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { unlessAborted } from './cancellation.ts'
 import type { Listener } from './exchange.ts'
@@ -79,6 +79,9 @@ export class OutgoingStream implements Waiting, Listener {
 
   get to(): ActorKey {
     return this.#init.target.key
+  }
+  get method(): string {
+    return this.#init.method
   }
   get awaited(): Awaited | undefined {
     if (this.#opened?.delivered !== true || this.#hasNews()) return undefined
@@ -234,6 +237,8 @@ export class OutgoingStream implements Waiting, Listener {
       this.#end = { count: answer.count, error: answer.error }
       if (answer.count > this.#received) this.#askAgain()
     } else if (answer.kind === 'error') this.#failure ??= fromFrame(answer.error, this.#services.makeRef)
+    else if (answer.kind === 'retry' && answer.isHalted)
+      this.#failure ??= halted(this.#init.target, answer.why, this.#taken > 0 ? 'unknown' : 'no')
     else if (answer.kind === 'waiting') this.#outage.note(answer.why)
     else if (answer.kind !== 'result') {
       if (answer.kind === 'missed' && answer.boot === this.#opened.boot) this.#openings--

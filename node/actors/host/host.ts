@@ -4,6 +4,7 @@
 // R6).
 
 import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { isHalted, whyHalted } from '../../../mesh/registry/endings.ts'
 import { nextLife } from '../../../mesh/registry/life-numbers.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
@@ -24,6 +25,7 @@ import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messag
 import { errorAnswer, refusal } from '../messages/frames.ts'
 import type { Newest } from '../messages/journal-frames.ts'
 import type { ActorTypes } from '../type/known-types.ts'
+import { isReserved } from '../type/reserved.ts'
 import { Copier } from './copier.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { Rekeyer } from './rekeyer.ts'
@@ -124,6 +126,25 @@ export class Host {
   /** What the calls of the actors here are doing. */
   *activity(): Iterable<readonly [ActorKey, Activity]> {
     for (const [key, { activity }] of this.#activations) if (activity !== undefined) yield [key, activity]
+  }
+
+  /** The reads and generators of the app's actors that are running here. A move would interrupt them (live-actor L8). */
+  *reads(): Iterable<object> {
+    for (const [key, activation] of this.#activations)
+      if (!isReserved(typeOfActor(key))) yield* activation.live?.reads() ?? []
+  }
+
+  /** Whether a method of the app's actors is running here. */
+  get isRunning(): boolean {
+    return [...this.activity()].some(
+      ([key, { running }]) => running.length > 0 && !isReserved(typeOfActor(key)),
+    )
+  }
+
+  /** Begins no more alarms and sends of the actors in memory. They are stored, and wait for the next start. */
+  stopAgendas(): void {
+    this.#init.wakeUps.stop()
+    for (const { live } of this.#activations.values()) live?.agenda.stop()
   }
 
   /** What an actor here is doing, and who waits for it; undefined if it is not in memory. */
@@ -295,6 +316,8 @@ export class Host {
     if (entry.status.kind === 'dead' || entry.status.kind === 'stopped') return died(entry)
     // A call with an older epoch is late, and this life may not know its outcome. Its caller sends it again.
     if (entry.home !== this.#init.boot || entry.epoch > frame.epoch) return moved(entry)
+    if (isHalted(entry) && entry.status.kind !== 'stopping' && !frame.system)
+      return { kind: 'retry', why: whyHalted(entry), isHalted: true }
     if (entry.status.kind !== 'running' && !this.#isOpen(entry))
       return { kind: 'retry', why: `the actor is ${entry.status.kind}` }
     if (this.#isQuiet && frame.id.path === '') return 'hold'

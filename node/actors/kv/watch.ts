@@ -7,15 +7,18 @@
 //  W3 A deletion is reported only for a key that was reported before, or that the app knows.
 
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { CallCancelledError, MeshError, MeshUnavailableError } from '../../api/errors.ts'
 import type { KvChange, KvEntry, KvWatchOptions } from '../../api/kv.ts'
 import type { Clock } from '../../ports.ts'
 import { Backoff, Signal, sleep } from '../../timing.ts'
 import type { ShardEntry, ShardNews, ShardQuery } from './shard.ts'
+import { KV_TYPE } from './shard.ts'
 
 /** Longer than a shard waits, so only lost questions reach this limit. Moves and recoveries are noticed at once. */
 const ASK_TIMEOUT_MS = 30_000
+const NEWS = 'news'
 const PAUSE_FIRST_MS = 20
 const PAUSE_MOST_MS = 1000
 /** With this many unread keys, no further changes are fetched. */
@@ -144,7 +147,7 @@ class Watch {
 
   #ask(shard: string, after: number): Promise<ShardNews | undefined> {
     const options = { timeoutMs: ASK_TIMEOUT_MS, signal: this.#over.signal }
-    return this.#parts.call(shard, 'news', [this.#query, after], options) as Promise<ShardNews | undefined>
+    return this.#parts.call(shard, NEWS, [this.#query, after], options) as Promise<ShardNews | undefined>
   }
 
   #take(known: Map<string, number>, { entries, gone, keys, revision }: ShardNews): void {
@@ -182,3 +185,7 @@ export interface KeyValueParts {
   readonly clock: Clock
   readonly closed: () => boolean
 }
+
+/** A watch always has such a call open, so waiting for its end is of no use. */
+export const isWatching = ({ to, method }: { readonly to: ActorKey; readonly method: string }): boolean =>
+  method === NEWS && typeOfActor(to) === KV_TYPE

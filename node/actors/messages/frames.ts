@@ -76,8 +76,11 @@ export type Answer =
   | ({ readonly kind: 'moved' } & ActorVersion)
   /** This attempt came after the end of the incarnation, and that boot has never had it (outgoing-call C9). */
   | { readonly kind: 'missed'; readonly boot: BootId }
-  /** Not executed here. Ask again when the registry has changed, or after a moment. */
-  | { readonly kind: 'retry'; readonly why: string }
+  /**
+   * Not executed here. Ask again when the registry has changed, or after a moment. `isHalted`: the actor waits for a
+   * person, so only sends ask again.
+   */
+  | { readonly kind: 'retry'; readonly why: string; readonly isHalted?: true }
   /** The thread that ran the call is gone, and its work does not count. The caller may retry. */
   | { readonly kind: 'lost'; readonly why: string }
   /** The caller is over for good, so the call is refused. `executed`: what this host knows about earlier copies. */
@@ -180,7 +183,7 @@ const answer = variants<Answer, 'kind'>('kind', {
   end: { count, error: optional(error) },
   moved: { incarnation: count, epoch: count },
   missed: { boot: text<BootId>() },
-  retry: { why: name },
+  retry: { why: name, isHalted: yes },
   lost: { why: name },
   expired: { why: name, executed },
   waiting: { why: name },

@@ -226,6 +226,9 @@ export class FakeNode implements MeshNode {
   async deleteActor(type: string, name: string): Promise<void> {
     this.asked.push(`delete ${type}/${name}`)
   }
+  async restartActor(type: string, name: string): Promise<void> {
+    this.asked.push(`restart ${type}/${name}`)
+  }
   async stopActor(type: string, name: string): Promise<void> {
     this.asked.push(`stop ${type}/${name}`)
   }

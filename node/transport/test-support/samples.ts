@@ -124,6 +124,8 @@ export const commands = [
   { kind: 'failed', actor: 'A/b', epoch: 1, cause: 'x', again: true, counts: true },
   { kind: 'started', boot, steady: true, actors: [{ actor: 'A/b', epoch: 1 }] },
   { kind: 'kill', actor: 'A/b', incarnation: 1, epoch: 2, restart: false },
+  { kind: 'restart', actor: 'A/b', incarnation: 1 },
+  { kind: 'stopping', boot },
   { kind: 'delete', actor: 'A/b', incarnation: 1 },
 ]
 export const samples = [

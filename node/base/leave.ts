@@ -1,0 +1,17 @@
+// A planned stop, up to the moment when the node closes. The work that is under way comes first, while this peer is
+// still a full member: its calls need its boot, and its actors may have nowhere to go. Then the protocol hands the
+// actors over (mesh/leaving.ts). All of it together takes at most `leaveTimeoutMs`.
+
+import type { Runtime } from '../actors/runtime.ts'
+import type { MeshDriver } from '../driver/driver.ts'
+
+/** Work that never ends leaves this share of the time to the hand-over, which usually needs less. */
+const HAND_OVER_SHARE = 0.2
+
+export async function leave(driver: MeshDriver, runtime: Runtime): Promise<void> {
+  const { leaveTimeoutMs } = driver.settings
+  const began = driver.now
+  await runtime.finishCalls(leaveTimeoutMs * (1 - HAND_OVER_SHARE))
+  await driver.leave(driver.now - began)
+  await runtime.finishMethods(began + leaveTimeoutMs - driver.now)
+}

@@ -1,0 +1,211 @@
+// Planned stops: they finish the work that is under way, and never count as crashes. And what a limit of restarts does.
+
+import { expect, test } from 'vitest'
+import type { PeerId } from '../mesh/ids.ts'
+import { isHalted } from '../mesh/registry/endings.ts'
+import { leave } from '../node/base/leave.ts'
+import type { ActorMesh } from './actor-mesh.ts'
+import { code, watch } from './actor-stage.ts'
+import { meshWithJobs } from './jobs.ts'
+
+type How = 'leave' | 'close'
+
+/** Does what a node does. Resolves with the time that it took. */
+async function stop(at: ActorMesh, id: PeerId, how: How): Promise<number> {
+  const { driver } = at.mesh.peers.get(id)!
+  const runtime = at.runtimes.get(id)!
+  const began = at.mesh.clock.now
+  if (how === 'leave') await leave(driver, runtime)
+  await Promise.all([runtime.finish('closing'), driver.announceStop()])
+  runtime.close()
+  at.mesh.kill(id)
+  return at.mesh.clock.now - began
+}
+
+const STRICT = { maxRestarts: 0, maxTaskRetries: 0 }
+
+/** A mesh with an actor on each peer, named like it, which no crash would leave running. */
+async function strictMesh(peers: number) {
+  const made = await meshWithJobs(peers, STRICT)
+  const { at, place, ref, done } = made
+  for (const id of at.ids) {
+    await place(id, id)
+    await at.mesh.await(ref(id, id).work('before'))
+  }
+  const expectUntouched = async (): Promise<void> => {
+    await at.mesh.clock.run(10_000)
+    for (const id of at.ids) {
+      expect(await code(done(at.live[0]!.id, id))).toBe('["before"]')
+      expect(at.entry(id)!.restarts).toBe(0)
+    }
+  }
+  return { ...made, expectUntouched }
+}
+
+test.each([
+  [1, 'leave'],
+  [1, 'close'],
+  [3, 'leave'],
+  [3, 'close'],
+] as const)('recover E2: %i peer(s) %s in turn and return, and no restart is counted', async (peers, how) => {
+  const { at, expectUntouched } = await strictMesh(peers)
+  for (const id of at.ids) await at.mesh.await(stop(at, id, how))
+  for (const id of at.ids) await at.mesh.start(id)
+  await expectUntouched()
+})
+
+test.each(['leave', 'close'] as const)(
+  'recover E2: all peers %s at once, and one returns late',
+  async (how) => {
+    const { at, expectUntouched } = await strictMesh(3)
+    await at.mesh.await(Promise.all(at.ids.map((id) => stop(at, id, how))))
+    for (const id of at.ids) {
+      if (id === at.ids.at(-1)) await at.mesh.clock.run(20_000)
+      await at.mesh.start(id)
+    }
+    await expectUntouched()
+  },
+)
+
+test('recover E2: the last peer to close had no majority, and the others return without it', async () => {
+  const { at, expectUntouched } = await strictMesh(3)
+  for (const id of at.ids) await at.mesh.await(stop(at, id, 'close'))
+  for (const id of at.ids.slice(0, 2)) await at.mesh.start(id)
+  await expectUntouched()
+})
+
+test.each(['leave', 'close'] as const)('recover E2: a rolling restart by %s counts nothing', async (how) => {
+  const { at, expectUntouched } = await strictMesh(3)
+  for (const id of at.ids) {
+    await at.mesh.await(stop(at, id, how))
+    await at.mesh.clock.run(3000)
+    await at.mesh.start(id)
+    await at.mesh.clock.run(5000)
+  }
+  await expectUntouched()
+})
+
+test('recover E2: a crash after a planned stop counts', async () => {
+  const { at, done } = await strictMesh(1)
+  const [only] = at.ids as [PeerId]
+  await at.mesh.await(stop(at, only, 'leave'))
+  await at.mesh.start(only)
+  await done(only, only)
+  at.mesh.kill(only)
+  await at.mesh.start(only)
+  expect(await code(done(only, only))).toBe('ACTOR_UNAVAILABLE')
+})
+
+test('outgoing-call C10: calls that may not be retried follow their actor when its host leaves', async () => {
+  const { at, ref, begun } = await strictMesh(3)
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  const calls = ['x', 'y', 'z'].map((job) => code(ref(zero, one).work(job, 3000)))
+  await at.mesh.clock.run(100)
+  await at.mesh.await(stop(at, one, 'leave'))
+  expect(await at.mesh.await(Promise.all(calls))).toEqual(['"x"', '"y"', '"z"'])
+  expect(begun.slice(3)).toEqual(['x', 'y', 'z'])
+})
+
+const all = async (items: AsyncIterable<number>): Promise<number[]> => {
+  const taken: number[] = []
+  for await (const item of items) taken.push(item)
+  return taken
+}
+
+test.each([
+  ['another peer runs', 3, 0, 1],
+  ['another peer makes', 3, 1, 0],
+  ['the only peer makes and runs', 1, 0, 0],
+])('a leave finishes the calls, sends and streams that %s', async (_, peers, caller, host) => {
+  const { at, ref, place, begun, done } = await meshWithJobs(peers)
+  const [from, home] = [at.ids[caller]!, at.ids[host]!]
+  await place('a', home)
+  const a = ref(from, 'a')
+  const answers = Promise.all([
+    code(a.work('first', 3000).then(() => a.work('third', 100))),
+    code(a.send.work('second', 3000).then(() => a.slowly(7000))),
+    code(all(a.count(8))),
+  ])
+  await at.mesh.clock.run(100)
+  expect(await at.mesh.await(stop(at, at.ids[0]!, 'leave'))).toBeLessThan(11_000)
+  expect(await at.mesh.await(answers)).toEqual(['"third"', '7000', '[1,2,3,4,5,6,7,8]'])
+  await at.mesh.start(at.ids[0]!)
+  expect(await done(from, 'a')).toEqual(['first', 'second', 'third'])
+  expect([begun, at.failed]).toEqual([['first', 'read', 'second', 'third'], []])
+})
+
+test('the only peer lets a running alarm end with its calls, and keeps later ones for its next start', async () => {
+  const { at, ref, begun, done } = await meshWithJobs(1)
+  const [only] = at.ids as [PeerId]
+  for (const job of ['now', 'later']) await at.mesh.await(ref(only, 'a').arm(job, 6000, 'b'))
+  await at.mesh.clock.run(1000)
+  await at.mesh.await(stop(at, only, 'leave'))
+  expect(begun).toEqual(['now', 'now'])
+  await at.mesh.start(only)
+  await at.mesh.clock.run(10_000)
+  expect([await done(only, 'b'), begun.length]).toEqual([['now', 'later'], 4])
+})
+
+test('neither a busy app nor a watch holds a leave up, and calls that come too late have no effect', async () => {
+  const { at, ref, place } = await meshWithJobs(3)
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  await place('a', one)
+  watch(at.runtimes.get(zero)!.kv.watch('key')[Symbol.asyncIterator]().next())
+  const busy = (async () => {
+    for (;;) await ref(zero, 'a').work('again', 300)
+  })().catch((error: unknown) => error)
+  await at.mesh.clock.run(1000)
+  expect(await at.mesh.await(stop(at, zero, 'leave'))).toBeLessThan(5000)
+  expect(await at.mesh.await(busy)).toMatchObject({ code: 'MESH_UNAVAILABLE', executed: 'no' })
+})
+
+test('work without an end leaves time for the hand-over, and is no crash', async () => {
+  const { at, ref, place, expectUntouched } = await strictMesh(3)
+  const [zero] = at.ids as [PeerId]
+  await place('stuck', zero)
+  watch(ref(zero, 'stuck').with({ timeoutMs: 100_000 }).untilAborted())
+  expect(await at.mesh.await(stop(at, zero, 'leave'))).toBeLessThan(19_000)
+  await expectUntouched()
+  expect(at.entry('stuck')!.restarts).toBe(0)
+})
+
+test.each(['restart', 'kill'] as const)(
+  'an actor beyond its restarts waits with its state, alarms and sends, through further losses, until a %s',
+  async (how) => {
+    const { at, ref, done, begun } = await strictMesh(5)
+    const [zero, one] = at.ids as [PeerId, PeerId]
+    await at.mesh.await(ref(zero, one).arm('alarm', 0, 'other'))
+    at.mesh.kill(one)
+    await at.mesh.clock.run(5000)
+    const began = at.mesh.clock.now
+    const error = await done(zero, one).catch((caught: unknown) => caught)
+    expect(at.mesh.clock.now - began).toBeLessThan(100)
+    expect(error).toMatchObject({
+      code: 'ACTOR_UNAVAILABLE',
+      executed: 'no',
+      message: expect.stringMatching(/"mesh restart Ledger\/.*restartActor.*"mesh delete /),
+    })
+    expect(await code(at.mesh.await(all(ref(zero, one).count(1))))).toBe('ACTOR_UNAVAILABLE')
+    await ref(zero, one).send.work('sent')
+    await at.mesh.until('its state is copied', () => at.entry(one)!.sources.length === 0)
+    await at.mesh.start(one)
+    if (at.home(one) === zero) await at.move(one, at.ids[2]!)
+    at.mesh.kill(at.home(one))
+    await at.mesh.clock.run(40_000)
+    expect([isHalted(at.entry(one)!), begun.slice(5)]).toEqual([true, []])
+    const runtime = at.runtimes.get(zero)!
+    await at.mesh.await(how === 'kill' ? runtime.kill('Ledger', one, true) : runtime.restart('Ledger', one))
+    await at.mesh.clock.run(2000)
+    expect((await done(zero, one)).toSorted()).toEqual(['alarm', 'before', 'sent'])
+  },
+)
+
+test('a halted actor can be deleted', async () => {
+  const { at, done } = await strictMesh(1)
+  const [only] = at.ids as [PeerId]
+  const runtime = at.runtimes.get(only)!
+  await at.mesh.await(runtime.kill('Ledger', only, true))
+  expect(await code(done(only, only))).toBe('ACTOR_UNAVAILABLE')
+  await at.mesh.await(runtime.delete('Ledger', only))
+  expect(await done(only, only)).toEqual([])
+})
