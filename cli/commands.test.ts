@@ -26,6 +26,14 @@ test('status says how far a change of the encryption key is', async () => {
   expect(out.match(/^key.*/gm)).toEqual(['key        id c0ffee, rewriting', 'key: 2 to go'])
 })
 
+test('status has a note about a risk that is intended', async () => {
+  const node = await fakeNode()
+  const risk = { peers: [], text: 'only shop-1 keeps copies', intended: true }
+  node.currentStatus = { ...node.currentStatus, risks: [risk, { ...risk, intended: false }] }
+  const { out } = await cli(['status'], { node })
+  expect(out.match(/^note.*/gm)).toEqual(['note: only shop-1 keeps copies'])
+})
+
 test('status has the warnings of other peers, each once', async () => {
   const node = await fakeNode()
   const [own] = node.status().warnings

@@ -54,6 +54,7 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
   return (
     lines +
     (encryption?.detail ? wrap(`key: ${encryption.detail}`, '  ', '') : '') +
+    status.risks.map(({ intended, text }) => (intended ? wrap(`note: ${text}`, '  ', '') : '')).join('') +
     status.warnings.map((warning) => wrap(`warning: ${withNames(warning, nameOf)}`, '  ', '')).join('')
   )
 }

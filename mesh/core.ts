@@ -389,6 +389,17 @@ export class MeshCore {
     env.event({ kind: 'fenced', old, boot: env.boot })
   }
 
+  /** Only a log's writer knows that, and every peer warns of it. That a peer is gone, they know already. */
+  #tellWhoIsBehind(): void {
+    const { membership } = this.#parts
+    const copies = [...this.#journals.behind, ...this.#leadership.behind].filter(
+      ({ peer }) => membership.get(peer) !== undefined && !membership.isGone(peer),
+    )
+    const told = membership.self.behind ?? []
+    if (copies.length + told.length > 0 && JSON.stringify(copies) !== JSON.stringify(told))
+      this.#member({ type: 'behind', copies })
+  }
+
   #tick(): void {
     const env = this.#env
     // If this peer's own event loop was blocked, it heard nothing because it did not listen. That says nothing about the others.
@@ -407,6 +418,7 @@ export class MeshCore {
     if (!this.#leaving.active || hasToSaySo) this.#admission.tick()
     this.#leaving.tick()
     this.#addresses.tick()
+    this.#tellWhoIsBehind()
     for (const peer of env.relays.due()) env.emit({ type: 'detour', peer })
   }
 }

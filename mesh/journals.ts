@@ -14,7 +14,7 @@
 import type { Env } from './env.ts'
 import type { LogKey, PeerId } from './ids.ts'
 import { added, isMostlyHistory, NOTHING, type Size } from './journal-size.ts'
-import type { JournalClass, LogClass } from './log-types.ts'
+import type { JournalClass, LogClass, LogCopy } from './log-types.ts'
 import { LogWriter } from './logs/writer.ts'
 import type { LogMessage } from './messages.ts'
 import type { Parts } from './parts.ts'
@@ -59,6 +59,11 @@ export class Journals {
 
   get keys(): readonly LogKey[] {
     return [...this.#written.keys()]
+  }
+
+  /** The copies of the journals that are behind. */
+  get behind(): readonly LogCopy[] {
+    return [...this.#written.values()].flatMap(({ writer }) => writer.behind)
   }
 
   /** Answers `token` with the present journal of the class, and opens one if there is none. */

@@ -85,6 +85,10 @@ export class Leadership {
   get isWriting(): boolean {
     return this.#head.writing
   }
+  /** The copies of the registry that are behind. Only the head knows. */
+  get behind(): Head['behind'] {
+    return this.#head.behind
+  }
   /** Why actors of lost boots are not back yet. Only the head knows. */
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
     return this.#steward.waiting()

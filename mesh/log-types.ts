@@ -108,3 +108,9 @@ export interface JournalClass {
   /** Only these peers (ids or names) may keep. */
   readonly peers?: readonly string[]
 }
+
+/** The copy of a log at one of its keepers. */
+export interface LogCopy {
+  readonly log: LogKey
+  readonly peer: PeerId
+}

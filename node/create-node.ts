@@ -21,6 +21,7 @@ import { diskUse, freeBytes, inTime, keptLogs } from './measure/disk-use.ts'
 import { Figures } from './measure/figures.ts'
 import { meshTroubles, NO_SECRET } from './measure/mesh-troubles.ts'
 import { PeerQuestions } from './measure/peer-questions.ts'
+import { risksOf } from './measure/risks.ts'
 import { Warnings } from './measure/warnings.ts'
 import { offerMetrics } from './metrics/offer.ts'
 import { countHeadChanges, peerState } from './metrics/peer-state.ts'
@@ -212,7 +213,8 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     })
     const whyNotReady = () => node?.whyNotReady
     const headChanges = countHeadChanges(node)
-    const state = () => peerState({ driver, runtime, disk, warnings, headChanges })
+    const state = () =>
+      peerState({ driver, runtime, disk, warnings, headChanges, risks: () => risksOf(driver) })
     const endMetrics = await offerMetrics({ peer: self, name, whyNotReady, state }, options.metrics, logger)
     undo.push(endMetrics)
     void node.closed.then(endMetrics)

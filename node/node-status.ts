@@ -19,6 +19,7 @@ import type { MeshDriver } from './driver/driver.ts'
 import { live, missingRegistryKeepers } from './driver/presence.ts'
 import { encryptionStatus } from './encryption-key.ts'
 import { isHomeless } from './measure/mesh-troubles.ts'
+import { risksOf } from './measure/risks.ts'
 import type { Warnings } from './measure/warnings.ts'
 import { missingLinks } from './missing-links.ts'
 import type { LibP2pNetwork } from './transport/index.ts'
@@ -67,6 +68,7 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     admitted: driver.admitted,
     ...(encryption && { encryption }),
     missingLinks: missingLinksOf(parts),
+    risks: risksOf(driver),
     warnings: warnings.full,
     uptimeMs: Math.round(driver.now - startedAt),
     memory: { rss, heapUsed },

@@ -18,6 +18,14 @@ groups:
           summary: "{{ $value }} actors of {{ $labels.job }} have no home."
           description: Their calls wait. "mesh status" says for what.
 
+      - alert: ActorMeshAtRisk
+        expr: max by (job) (actor_mesh_risks{actor_mesh_risk_intended="false"}) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: One more lost peer would stop or lose something in {{ $labels.job }}.
+          description: '"mesh status" on any peer says what, why, and what to do.'
+
       - alert: ActorMeshActorDied
         expr: max by (job) (delta(actor_mesh_registry_actors{actor_mesh_actor_status="dead"}[15m])) > 0
         labels: { severity: warning }
@@ -65,8 +73,8 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: Data of {{ $labels.instance }} has too few copies.
-          description: Another lost peer may take the last copy. Start the missing peers again, or add one.
+          summary: Data of {{ $labels.instance }} has fewer copies than it asks for.
+          description: Start the missing peers again, or add one.
 
       - alert: ActorMeshHeadChangesOften
         expr: max by (job) (increase(actor_mesh_head_changes_total[10m])) > 3

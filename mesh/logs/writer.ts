@@ -15,9 +15,12 @@
 import type { Env } from '../env.ts'
 import type { LogKey, StoreId } from '../ids.ts'
 import { areLarge } from '../large-messages.ts'
-import type { Keeper, LogClass, Pointer } from '../log-types.ts'
+import type { Keeper, LogClass, LogCopy, Pointer } from '../log-types.ts'
 import type { LogMessage } from '../messages.ts'
 import { decides, majorityLength } from '../quorum.ts'
+
+/** A keeper that lacks a block after this time is behind. A busy one needs a second or two. */
+const BEHIND_AFTER_MS = 5000
 
 export interface WriterOwner {
   /** A majority has everything below `length`. */
@@ -64,6 +67,9 @@ export class LogWriter {
   #bytes = 0
   #committed = 0
   #done = false
+  /** The log's length when the keepers were last compared with it. */
+  #compared = { at: Number.NEGATIVE_INFINITY, length: 0 }
+  #behind: readonly LogCopy[] = []
   #round = 0
   #roundStartedAt = 0
   #roundWaiting: (() => void)[] = []
@@ -122,6 +128,11 @@ export class LogWriter {
   }
   get keepers(): readonly Keeper[] {
     return this.#replicas.map((replica) => replica.keeper)
+  }
+
+  /** The copies that have lacked a block for some seconds. */
+  get behind(): readonly LogCopy[] {
+    return this.#done ? [] : this.#behind
   }
 
   /** Appends one block. `then` receives its index once it is written here, before it is acknowledged. */
@@ -218,6 +229,12 @@ export class LogWriter {
   tick(): void {
     if (this.#done) return
     const { now, settings } = this.#env
+    if (now - this.#compared.at >= BEHIND_AFTER_MS) {
+      const lacks = ({ lost, acknowledged }: Replica) =>
+        lost || Math.max(0, acknowledged) < this.#compared.length
+      this.#behind = this.#replicas.filter(lacks).map(({ keeper }) => ({ log: this.key, peer: keeper.peer }))
+      this.#compared = { at: now, length: this.#length }
+    }
     for (const replica of this.#replicas) {
       const behind = replica.acknowledged < this.#length || !replica.informed || this.#wantsSync(replica)
       const stalledMs = replica.stall ? replica.stall.to - replica.stall.from : 0 // W6

@@ -227,6 +227,8 @@ export class Membership {
           : this.#disconnected(input.peer, input.boot, input.refused)
       case 'describe':
         return this.#own.describe(input.description)
+      case 'behind':
+        return this.#own.behind(input.copies)
       case 'load':
         return this.#own.load(input.load)
       case 'leave':

@@ -1,6 +1,7 @@
 // What this peer says of itself. It publishes each change soon, but not more often than others can bear.
 
 import type { BootId, PeerId } from '../ids.ts'
+import type { LogCopy } from '../log-types.ts'
 import type { MembershipEnv } from './env.ts'
 import { isSane, outrank, renew, sameDescription } from './facts.ts'
 import { SELF_PUBLISH_GAP_MS } from './settings.ts'
@@ -38,6 +39,12 @@ export class OwnFact {
     if (this.hasLeft) return
     const { unreached: reported = [], ...own } = renew(this.#view.self)
     if (peers.join() !== reported.join()) this.#change(peers.length > 0 ? { ...own, unreached: peers } : own)
+  }
+
+  behind(copies: readonly LogCopy[]): void {
+    if (this.hasLeft) return
+    const { behind: _, ...own } = renew(this.#view.self)
+    this.#change(copies.length > 0 ? { ...own, behind: copies } : own)
   }
 
   leave(): void {

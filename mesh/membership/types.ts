@@ -2,6 +2,7 @@
 // make nothing safe (guarantees R8), and only trigger work.
 
 import type { BootId, PeerId, StoreId } from '../ids.ts'
+import type { LogCopy } from '../log-types.ts'
 import type { Resources } from '../resources.ts'
 
 /** A peer's description of itself. Only the peer itself changes it, with a higher incarnation. */
@@ -40,6 +41,8 @@ export interface Fact {
   readonly load: number
   /** Live peers to which it has no working link (only some, if there are many); left out if there are none. */
   readonly unreached?: readonly PeerId[]
+  /** Copies of its logs on live peers that have lacked blocks for some seconds; left out if there are none. */
+  readonly behind?: readonly LogCopy[]
 }
 
 /** One line of a peer's view. */
@@ -82,6 +85,7 @@ export type MembershipInput =
   | { readonly type: 'disconnected'; readonly peer: PeerId; readonly boot: BootId; readonly refused: boolean }
   | { readonly type: 'describe'; readonly description: PeerDescription }
   | { readonly type: 'load'; readonly load: number }
+  | { readonly type: 'behind'; readonly copies: readonly LogCopy[] }
   /** This peer leaves for good, gracefully. */
   | { readonly type: 'leave' }
   /** This peer takes a new boot nonce in place (it was fenced). */

@@ -10,7 +10,15 @@
 
 import { type PeerId, peerOfBoot } from '../ids.ts'
 import type { RegistryTable } from './state.ts'
-import type { Access, Command, CommandResult, KnownPeer, RegistryState, RejectReason } from './types.ts'
+import type {
+  Access,
+  Command,
+  CommandResult,
+  KnownPeer,
+  PeerEntry,
+  RegistryState,
+  RejectReason,
+} from './types.ts'
 
 /** Invites that are over are kept so that a late peer is told why, and so that people see who used them. */
 const MAX_ENDED_INVITES = 100
@@ -70,9 +78,9 @@ export function withdraw(table: RegistryTable, { id }: Command & { kind: 'withdr
 }
 
 /** The peer leaves the table of peers, and may return by its key. */
-export function mayReturn(table: RegistryTable, { peer, name }: Pick<KnownPeer, 'peer' | 'name'>): void {
+export function mayReturn(table: RegistryTable, { peer, name, canKeep }: PeerEntry): void {
   const invitedBy = table.access.known.find((each) => each.peer === peer)?.invitedBy
-  know(table, { peer, name, ...(invitedBy && { invitedBy }) })
+  know(table, { peer, name, ...(invitedBy && { invitedBy }), ...(canKeep && { kept: true }) })
 }
 
 function know(table: RegistryTable, entry: KnownPeer): void {

@@ -4,7 +4,7 @@
 
 import { type ActorKey, type BootId, typeOfActor } from '../ids.ts'
 import { Occupancy, type Occupant } from '../placement/occupancy.ts'
-import type { ActorEntry, Actors } from './types.ts'
+import type { ActorEntry, Actors, AlikeActors } from './types.ts'
 
 export const occupantOf = ({ key, options }: ActorEntry): Occupant => ({
   type: typeOfActor(key),
@@ -26,6 +26,7 @@ function isUnusual({ status, home, version = 0, unfit, failures, trials, options
 
 export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
   readonly #boots = new Map<BootId, Occupancy>()
+  readonly #alike = new Map<BootId, Map<string, AlikeActors>>()
   readonly #unusual = new Map<ActorKey, ActorEntry>()
 
   static of(entries: Iterable<ActorEntry>): ActorTable {
@@ -38,13 +39,22 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
     return this.#boots.get(boot) ?? new Occupancy()
   }
 
+  alikeAt(boot: BootId): readonly AlikeActors[] {
+    return [...(this.#alike.get(boot)?.values() ?? [])]
+  }
+
   unusual(): readonly ActorEntry[] {
     return [...this.#unusual.values()]
   }
 
   override set(key: ActorKey, entry: ActorEntry): this {
     const before = this.get(key)
-    if (!before || before.home !== entry.home || before.options !== entry.options) {
+    if (
+      !before ||
+      before.home !== entry.home ||
+      before.options !== entry.options ||
+      before.version !== entry.version
+    ) {
       if (before) this.#count(before, -1)
       this.#count(entry, 1)
     }
@@ -62,6 +72,7 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
 
   override clear(): void {
     this.#boots.clear()
+    this.#alike.clear()
     this.#unusual.clear()
     super.clear()
   }
@@ -70,8 +81,20 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
     const boot = entry.home
     if (boot === null) return
     const occupancy = this.at(boot)
-    occupancy.count(occupantOf(entry), { load: by, room: by })
+    const occupant = occupantOf(entry)
+    occupancy.count(occupant, { load: by, room: by })
     if (occupancy.load > 0) this.#boots.set(boot, occupancy)
     else this.#boots.delete(boot)
+    this.#countAlike(boot, occupant.type, entry, by)
+  }
+
+  #countAlike(boot: BootId, type: string, { options, version = 0 }: ActorEntry, by: 1 | -1): void {
+    const groups = this.#alike.get(boot) ?? new Map<string, AlikeActors>()
+    const key = `${type} ${version} ${JSON.stringify(options)}`
+    const count = (groups.get(key)?.count ?? 0) + by
+    if (count > 0) groups.set(key, { type, options, version, count })
+    else groups.delete(key)
+    if (groups.size > 0) this.#alike.set(boot, groups)
+    else this.#alike.delete(boot)
   }
 }

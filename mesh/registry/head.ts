@@ -76,6 +76,9 @@ export class Head {
   get idle(): boolean {
     return this.#queue.length === 0 && this.#term?.blocks.size === 0 && this.#term.writer.appending === 0
   }
+  get behind(): LogWriter['behind'] {
+    return this.#term?.writer.behind ?? []
+  }
   get keepers(): readonly Keeper[] {
     return this.#term?.pointer.keepers ?? []
   }

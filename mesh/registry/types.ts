@@ -183,9 +183,19 @@ export interface Report {
   readonly more: number
 }
 
+/** Actors of one type that ask the same of their home and their keepers. */
+export interface AlikeActors {
+  readonly type: string
+  readonly options: ActorOptions
+  readonly version: number
+  readonly count: number
+}
+
 /** All actors, and the resources that those of one boot use there. */
 export interface Actors extends ReadonlyMap<ActorKey, ActorEntry> {
   at(boot: BootId): Occupancy
+  /** The actors whose home is that boot, in a few groups. */
+  alikeAt(boot: BootId): readonly AlikeActors[]
   /**
    * The actors that are moving, and running ones that may need the head or a person: those without a home, with a
    * version, with a start that throws, with work that was blamed, or with failures and a limit for them. Their order can differ between peers.
@@ -230,6 +240,8 @@ export interface KnownPeer {
   readonly peer: PeerId
   readonly name: string
   readonly invitedBy?: PeerId
+  /** It could keep copies when it left, so the others miss it. */
+  readonly kept?: true
   /** The secret was changed in its absence, so it has to be back by this time, in wall-clock milliseconds. */
   readonly until?: number
 }

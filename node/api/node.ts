@@ -19,7 +19,7 @@ import type {
   RotateOptions,
   RotateOutcome,
 } from './membership.ts'
-import type { ActorName, ActorStatus, PeerRef } from './status.ts'
+import type { ActorName, ActorStatus, PeerRef, Risk } from './status.ts'
 
 /** Time-outs and limits of the protocol, explained in mesh/settings.ts. Omitted ones keep their defaults. */
 export type NodeSettings = Partial<MeshSettings>
@@ -144,7 +144,9 @@ export interface NodeStatus {
   readonly encryption?: EncryptionStatus
   /** Pairs of peers that do not reach each other, each once; empty if all is well. */
   readonly missingLinks: readonly MissingLink[]
-  /** Sentences for people, for example that a mesh of two peers needs both. */
+  /** What one more lost peer would stop or lose; empty if the mesh survives the loss of any one. */
+  readonly risks: readonly Risk[]
+  /** Sentences for people about what is wrong, including the risks that are not intended. */
   readonly warnings: readonly string[]
   readonly uptimeMs: number
   /** Bytes. */

@@ -36,3 +36,13 @@ export interface ActorStatus {
   /** …and the number of calls whose changes are not durable yet. */
   readonly unsaved?: number
 }
+
+/** Something that one more lost peer would stop or lose. */
+export interface Risk {
+  /** The loss of any one of them is enough. Empty if all that matter are lost already. */
+  readonly peers: readonly PeerRef[]
+  /** A sentence for people: what is at risk, why, and what to do. */
+  readonly text: string
+  /** The mesh was set up like that: with a single peer, or with fewer than three `keepers`. Then it is no warning. */
+  readonly intended: boolean
+}

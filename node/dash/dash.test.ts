@@ -103,6 +103,7 @@ describe.skipIf(executable === undefined)('in a browser', () => {
 
   test('it shows what fails, live, and each view', PATIENCE, async () => {
     await see('Slowest methods')
+    await see('Note: only berlin keeps copies')
     await node
       .actor(Note, 'a')
       .fail()

@@ -11,13 +11,14 @@ import { DEAD_LETTERS } from '../actors/agenda/failed-work.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { live, missingRegistryKeepers } from '../driver/presence.ts'
 import type { Trouble } from './lasting-troubles.ts'
+import { risksOf } from './risks.ts'
 
 export const isHomeless = ({ status, home }: ActorEntry): boolean =>
   status.kind === 'running' && home === null
 
 /** The first peer that returns has to reach the others. After this long it shows which ones are missing. */
 const REACHING_MS = 5000
-/** A third peer is often just being started. */
+/** A missing peer is often just being started. */
 const ALONE_MS = 10_000
 
 /** The peer that made a new secret may have ended before it could pass it on. */
@@ -39,14 +40,6 @@ export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Tro
     text,
     over: `${nameOf(peer)} is refused no more, or is gone`,
   }))
-  if (registry?.peers.size === 2)
-    troubles.push({
-      key: 'two peers',
-      code: 'TWO_PEERS',
-      text: 'two peers have no majority without both. If one is lost, actors wait until it returns. A third peer prevents that',
-      over: 'the mesh does not consist of two peers any more',
-      afterMs: ALONE_MS,
-    })
   const features = [...(registry?.peers.values() ?? [])].flatMap((peer) => peer.features ?? [])
   const lacking = features.map((feature) => whoLacks(registry!, feature)).find(Boolean)
   if (lacking !== undefined)
@@ -93,11 +86,22 @@ export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Tro
       text: letters,
       over: 'there are no dead letters any more',
     })
-  return [...troubles, ...waitingActors(driver)].map((trouble) => ({
+  return [...troubles, ...waitingActors(driver), ...unintendedRisks(driver)].map((trouble) => ({
     ...trouble,
     text: withNames(trouble.text, nameOf),
   }))
 }
+
+const unintendedRisks = (driver: MeshDriver): readonly Trouble[] =>
+  risksOf(driver)
+    .filter(({ intended }) => !intended)
+    .map(({ text }) => ({
+      key: 'risks',
+      code: 'AT_RISK',
+      text,
+      over: 'the mesh is as safe again as it was set up to be',
+      afterMs: ALONE_MS,
+    }))
 
 /** A daemon only ever waits for its own peer, and the list of members shows whether that is away. */
 const isBound = ({ options }: ActorEntry): boolean => options.placement?.peer !== undefined

@@ -53,6 +53,16 @@ const OBSERVED: readonly Observed[] = [
     values: ({ warnings }) => [[warnings]],
   },
   {
+    name: 'actor_mesh.risks',
+    unit: '{risk}',
+    description: 'Reasons why one more lost peer would stop or lose something. "mesh status" shows them.',
+    values: ({ risks }) =>
+      [false, true].map((intended) => [
+        risks.filter((risk) => risk.intended === intended).length,
+        { 'actor_mesh.risk.intended': String(intended) },
+      ]),
+  },
+  {
     name: 'actor_mesh.members',
     unit: '{peer}',
     description: 'Peers of the mesh that this one does not consider lost, with itself.',

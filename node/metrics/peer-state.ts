@@ -6,6 +6,7 @@ import type { ActorEntry } from '../../mesh/registry/types.ts'
 import type { Runtime } from '../actors/runtime.ts'
 import type { DiskFigures } from '../api/figures.ts'
 import type { MeshNode } from '../api/node.ts'
+import type { Risk } from '../api/status.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 
 /** The calls of all actors of one type here. */
@@ -22,6 +23,7 @@ export interface PeerState {
   readonly isHead: boolean
   readonly headChanges: number
   readonly warnings: number
+  readonly risks: readonly Risk[]
   /** Peers that are not lost, including this one. */
   readonly members: number
   readonly actorsHere: number
@@ -50,6 +52,7 @@ export interface PeerStateParts {
   readonly runtime: Pick<Runtime, 'load' | 'activity' | 'agenda'>
   readonly disk: () => Promise<DiskFigures>
   readonly warnings: { readonly texts: readonly string[] }
+  readonly risks: () => readonly Risk[]
   readonly headChanges: () => number
 }
 
@@ -72,6 +75,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     isHead: driver.isHead,
     headChanges: headChanges(),
     warnings: warnings.texts.length,
+    risks: parts.risks(),
     members: living.length,
     actorsHere: runtime.load(),
     registered: countBy(driver.registry?.actors.values() ?? [], standingOf),

@@ -88,6 +88,8 @@ test('a node serves what it measures, and never the names of its actors', async 
   expect(sampleOf(samples, 'actor_mesh_actors')).toBe(1)
   expect(sampleOf(samples, 'actor_mesh_ready')).toBe(1)
   expect(sampleOf(samples, 'actor_mesh_heads')).toBe(1)
+  expect(sampleOf(samples, 'actor_mesh_risks', { actor_mesh_risk_intended: 'true' })).toBe(1)
+  expect(sampleOf(samples, 'actor_mesh_risks', { actor_mesh_risk_intended: 'false' })).toBe(0)
   expect(sampleOf(samples, 'actor_mesh_append_duration_seconds_count')).toBeGreaterThan(0)
   expect(
     sampleOf(samples, 'actor_mesh_disk_used_bytes', { actor_mesh_disk_content: 'journals' }),

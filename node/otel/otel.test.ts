@@ -169,6 +169,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     registered: new Map(),
     calls: new Map(),
     keepersMissing: 0,
+    risks: [],
     agenda: runtime.agenda,
     disk: { used: { journals: 1, registry: 1, other: 1 }, free: 9 },
   })

@@ -24,7 +24,7 @@ import {
 } from '../../checkpoint/shapes.ts'
 import type { Ability } from '../../mesh/abilities.ts'
 import type { ActorKey, BootId, LogKey, PeerId, StoreId } from '../../mesh/ids.ts'
-import type { Ballot, JournalClass, Keeper, Pointer, Successor } from '../../mesh/log-types.ts'
+import type { Ballot, JournalClass, Keeper, LogCopy, Pointer, Successor } from '../../mesh/log-types.ts'
 import { MAX_UNREACHED } from '../../mesh/membership/settings.ts'
 import type { Fact, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage, RegistryCopy, RelayedMessage } from '../../mesh/messages.ts'
@@ -109,6 +109,7 @@ const anyFact = object<Fact>({
   description,
   load: amount(),
   unreached: optional(list(peer, MAX_UNREACHED)),
+  behind: optional(list(object<LogCopy>({ log, peer }), 1_000)),
 })
 const fact: Reader<Fact> = (value) => {
   const read = anyFact(value)

@@ -37,6 +37,7 @@ export const FAKE_STATUS: NodeStatus = {
   registrySafe: true,
   admitted: true,
   missingLinks: [],
+  risks: [],
   warnings: ['two peers: no majority without both'],
   uptimeMs: 61_000,
   memory: { rss: 80 * 1024 * 1024, heapUsed: 20 * 1024 * 1024 },

@@ -76,13 +76,15 @@ function Linked({ text, actors }) {
 export function Overview({ mesh }) {
   const { methods, since } = recentMethods(mesh)
   const warnings = warningsOf(mesh)
+  const notes = mesh.status.risks.filter(({ intended }) => intended)
   const stuck = stuckActors(mesh)
   return html`<h1>Overview</h1>
     <section aria-live="polite">
       <h2>Warnings</h2>
-      ${warnings.length === 0 && html`<p class="good">All is well.</p>`}
+      ${warnings.length + notes.length === 0 && html`<p class="good">All is well.</p>`}
       <ul class="plain">
         ${warnings.map((text) => html`<li key=${text}>⚠ <${Linked} text=${text} actors=${mesh.actors} /></li>`)}
+        ${notes.map(({ text }) => html`<li key=${text} class="soft">Note: ${text}.</li>`)}
       </ul>
     </section>
     <section>

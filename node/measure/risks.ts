@@ -1,0 +1,256 @@
+// What one more lost peer would stop or lose. Status, warnings, the page and the metrics all take it from here. It needs
+// only the registry and the gossip, so every peer gives the same answer.
+//
+// There are two kinds: a log that would lack a majority of its keepers, and actors that would find no other home.
+
+import { compareIds, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
+import type { JournalClass, Keeper } from '../../mesh/log-types.ts'
+import { Reach } from '../../mesh/membership/reach.ts'
+import type { Member } from '../../mesh/membership/types.ts'
+import { knownNames } from '../../mesh/peer-names.ts'
+import { type HostCandidate, hasRoom, isOpen, suits } from '../../mesh/placement/fit.ts'
+import { mayKeep } from '../../mesh/placement/keepers.ts'
+import { majority } from '../../mesh/quorum.ts'
+import { sameClass } from '../../mesh/registry/class.ts'
+import type { JournalEntry, RegistryState } from '../../mesh/registry/types.ts'
+import { KV_TYPE } from '../actors/kv/shard.ts'
+import { isReserved } from '../actors/type/reserved.ts'
+import type { Risk } from '../api/status.ts'
+import type { MeshHandle } from '../driver/mesh-handle.ts'
+import { live } from '../driver/presence.ts'
+
+/** The fewest keepers that can lose one. */
+const SAFE_KEEPERS = 3
+/** A sentence names this many peers or types. */
+const MOST_NAMED = 5
+
+const REGISTRY = 'the registry'
+
+interface Seen {
+  readonly registry: RegistryState
+  readonly here: ReadonlyMap<PeerId, Member>
+  readonly reach: Reach
+  readonly nameOf: (peer: string) => string
+}
+
+/** Findings with the same `why` become one sentence. */
+interface Finding {
+  /** The loss of any one of them is enough. */
+  readonly peers: readonly PeerId[]
+  readonly mayLoseData: boolean
+  readonly what: readonly string[]
+  /** The cause, and what to do about it. */
+  readonly why: string
+  readonly intended: boolean
+}
+
+interface Log {
+  readonly key: LogKey
+  readonly what: readonly string[]
+  readonly writer: PeerId
+  readonly keepers: readonly Keeper[]
+  readonly class: JournalClass
+}
+
+/** Empty if the mesh survives the loss of any one peer, and while this peer has not seen the registry. */
+export function risksOf(mesh: MeshHandle): readonly Risk[] {
+  const { registry, pointer } = mesh
+  if (!registry || !pointer) return []
+  const members = live(mesh)
+  const here = new Map(members.map((member) => [member.peer, member]))
+  const seen: Seen = { registry, here, reach: new Reach(members), nameOf: knownNames(mesh) }
+  const logs: readonly Log[] = [
+    {
+      key: pointer.key,
+      what: [REGISTRY],
+      writer: peerOfBoot(pointer.writer),
+      keepers: pointer.keepers,
+      class: { level: 'synced', keepers: SAFE_KEEPERS },
+    },
+    ...[...registry.journals.values()].map((journal) => ({
+      ...journal,
+      what: contentOf(journal, registry),
+      writer: peerOfBoot(journal.boot),
+    })),
+  ]
+  const keeping = [...registry.peers.values()].filter(({ canKeep }) => canKeep)
+  // One peer, perhaps with others that only call or host, is a way to run a mesh. The last of several is not.
+  if (keeping.length !== 1 || leftKeepers(registry).length > 0)
+    return inSentences([...logs.flatMap((log) => ofLog(log, seen)), ...ofHomes(seen)], seen)
+  const { peer } = keeping[0]!
+  const name = seen.nameOf(peer)
+  const text = `only ${name} keeps copies. While it is down, actors wait, and if its disk is lost, so are they. Make backups, or run three peers`
+  const ofHosts = ofHomes(seen).filter(({ peers }) => !peers.includes(peer))
+  return [{ peers: [{ peerId: peer, name }], text }, ...inSentences(ofHosts, seen)].map((risk) => ({
+    ...risk,
+    intended: true,
+  }))
+}
+
+function inSentences(findings: readonly Finding[], { nameOf }: Seen): readonly Risk[] {
+  const risks = [...Map.groupBy(findings, ({ why }) => why)].map(([why, alike]): Risk => {
+    const peers = [...new Set(alike.flatMap(({ peers }) => peers))].sort()
+    const lost = peers.length > 0 ? ` (${listed(peers.map(nameOf), 'or')})` : ''
+    const harm = alike.some(({ mayLoseData }) => mayLoseData) ? 'could take the last copy of' : 'would stop'
+    const what = alike.flatMap((finding) => finding.what)
+    return {
+      peers: peers.map((peerId) => ({ peerId, name: nameOf(peerId) })),
+      text: `one more loss${lost} ${harm} ${listed(what)}: ${why}`,
+      intended: alike[0]!.intended,
+    }
+  })
+  return risks.sort((a, b) => compareIds(a.text, b.text))
+}
+
+const leftKeepers = ({ access, peers }: RegistryState): readonly PeerId[] =>
+  access.known.flatMap(({ peer, kept }) => (kept && !peers.has(peer) ? peer : []))
+
+/** Whose state may be in the journal. Empty if nobody's is. */
+function contentOf(journal: JournalEntry, { actors, boots }: RegistryState): readonly string[] {
+  const isWritten = journal.status.kind === 'open'
+  const types = (isWritten ? [journal.boot] : [...boots.keys()])
+    .flatMap((boot) => actors.alikeAt(boot))
+    .filter(({ options }) => sameClass(options.class, journal.class))
+    .map(({ type }) => titleOf(type))
+  return isWritten || types.length > 0 ? types : ['actors that wait for a home']
+}
+
+function titleOf(type: string): string {
+  if (!isReserved(type)) return `${type} actors`
+  return type === KV_TYPE ? 'the key-value store' : "the mesh's own actors"
+}
+
+function ofLog(log: Log, seen: Seen): readonly Finding[] {
+  const sound = log.keepers.filter((keeper) => !flawOf(keeper, log, seen)).map(({ peer }) => peer)
+  // Whichever of them writes or recovers the log has to reach a majority.
+  const areEnough = (peers: readonly PeerId[]): boolean =>
+    peers.some(
+      (one) =>
+        peers.filter((other) => !seen.reach.areApart(one, other)).length >= majority(log.keepers.length),
+    )
+  const needed = sound.filter((lost) => !areEnough(sound.filter((peer) => peer !== lost)))
+  if (log.what.length === 0 || (needed.length === 0 && sound.length > 0)) return []
+  // Every peer follows the registry, so a rescue finds copies of it beyond its keepers.
+  const mayLoseData = log.what[0] !== REGISTRY && (sound.length === 1 || !areEnough(sound))
+  return [{ peers: needed, mayLoseData, what: log.what, ...whyTooFew(log, sound, seen) }]
+}
+
+type Flaw = 'lost' | 'left' | 'new disk' | 'behind'
+
+/** Why a keeper's copy does not count. */
+function flawOf({ peer, store }: Keeper, { key, writer }: Log, { registry, here }: Seen): Flaw | undefined {
+  const member = here.get(peer)
+  if (member === undefined) return 'lost'
+  if (registry.peers.get(peer)?.leaving) return 'left'
+  if (member.description.store !== store) return 'new disk'
+  return here.get(writer)?.behind?.some((copy) => copy.log === key && copy.peer === peer)
+    ? 'behind'
+    : undefined
+}
+
+/** What is said of one peer, and of several. */
+const FLAWS: Readonly<Record<Flaw, readonly [string, string]>> = {
+  lost: ['is lost', 'are lost'],
+  left: ['has left', 'have left'],
+  'new disk': ['has lost its disk', 'have lost their disks'],
+  behind: ['is behind with its copies', 'are behind with their copies'],
+}
+
+function whyTooFew(log: Log, sound: readonly PeerId[], seen: Seen): Pick<Finding, 'why' | 'intended'> {
+  const { registry, here, nameOf } = seen
+  const asked = Math.min(SAFE_KEEPERS, log.class.keepers, log.class.peers?.length ?? SAFE_KEEPERS)
+  if (asked < SAFE_KEEPERS && sound.length >= asked)
+    return { why: 'their options ask for fewer than three keepers', intended: true }
+  const isPicky = (log.class.labels ?? log.class.peers) !== undefined
+  const allowed = [...registry.peers.values()].filter((peer) => mayKeep(peer, log.class))
+  const able = allowed.filter(({ peer, leaving }) => here.has(peer) && !leaving).length
+  const isShort = able < asked
+  // A log that began without a missing peer does not name it, but would have it as a keeper.
+  const flaws = new Map<PeerId, Flaw | undefined>(
+    isShort && !isPicky ? leftKeepers(registry).map((peer) => [peer, 'left']) : [],
+  )
+  for (const each of [...(isShort ? allowed : []), ...log.keepers])
+    flaws.set(each.peer, flawOf(each, log, seen))
+  const having = (...kinds: readonly string[]): readonly string[] =>
+    [...flaws].flatMap(([peer, flaw]) => (flaw && kinds.includes(flaw) ? nameOf(peer) : []))
+  const flawed = Object.entries(FLAWS).flatMap(([flaw, [one, several]]) => {
+    const names = having(flaw)
+    return names.length === 0 ? [] : `${listed(names)} ${names.length === 1 ? one : several}`
+  })
+  const apart = missingLinks(sound, seen)
+  const said = (remedy: string, otherwise = '') => ({
+    why: `${[...flawed, ...apart].join('; ') || otherwise}. ${remedy}`,
+    intended: false,
+  })
+  const away = having('lost', 'left')
+  const another = isPicky ? 'a peer that their options allow as a keeper' : 'a peer'
+  // Without a majority, no new peer can get a copy.
+  if (away.length > 0 && sound.length < majority(log.keepers.length))
+    return said(`Start ${listed(away)} again`)
+  if (away.length > 0 && isShort) {
+    const alone = able === 1 && !isPicky ? '. If one peer is all you want, "mesh expel" the others' : ''
+    return said(`Start ${listed(away)} again, or add ${another}${alone}`)
+  }
+  if (isShort) return said(`Add ${another}`, 'fewer than three peers can keep copies')
+  if (apart.length > 0) return said('"mesh doctor" says why')
+  if (having('behind').length > 0) return said('If that lasts, run "mesh doctor" there')
+  return said('The mesh is making new copies', 'there are too few copies')
+}
+
+const missingLinks = (peers: readonly PeerId[], { reach, nameOf }: Seen): readonly string[] =>
+  peers
+    .toSorted()
+    .flatMap((one, at, all) =>
+      all
+        .slice(at + 1)
+        .flatMap((other) =>
+          reach.areApart(one, other) ? `${nameOf(one)} has no link to ${nameOf(other)}` : [],
+        ),
+    )
+
+/** Tries to place the actors of each peer on the others. */
+function ofHomes({ registry, here }: Seen): readonly Finding[] {
+  const hosts = [...registry.peers.values()]
+    .map(
+      (peer): HostCandidate => ({
+        ...peer,
+        live: here.has(peer.peer),
+        head: true, // any of them may be the next one
+        occupancy: registry.actors.at(peer.boot),
+      }),
+    )
+    .filter(isOpen)
+  return hosts.flatMap((lost) => {
+    const others = hosts.flatMap((host) =>
+      host === lost ? [] : { ...host, occupancy: host.occupancy.copy() },
+    )
+    return registry.actors.alikeAt(lost.boot).flatMap(({ type, options, version, count }): Finding[] => {
+      if (options.placement?.peer !== undefined) return [] // a daemon is meant to end with its peer
+      const actor = { ...options, type, version }
+      const suitable = others.filter((host) => suits(host, actor))
+      const found = (why: string): Finding[] => [
+        { peers: [lost.peer], mayLoseData: false, what: [titleOf(type)], why, intended: false },
+      ]
+      if (suitable.length === 0)
+        return found(
+          'no other peer can run them. Start one with their class, and the labels and key that they need',
+        )
+      // One actor stands for all, unless they use something up.
+      const takesRoom = options.placement?.resources ?? options.placement?.apartFrom
+      for (let left = takesRoom ? count : 1; left > 0; left--) {
+        const home = suitable.find(({ resources, occupancy }) => hasRoom(actor, resources, occupancy))
+        if (home === undefined) return found('the other peers have no room for them. Add a peer that has')
+        home.occupancy.count(actor, { load: 1, room: 1 })
+      }
+      return []
+    })
+  })
+}
+
+/** `a, b and c`: sorted, each once. */
+function listed(names: readonly string[], word = 'and'): string {
+  const all = [...new Set(names)].sort()
+  const shown =
+    all.length > MOST_NAMED ? [...all.slice(0, MOST_NAMED), `${all.length - MOST_NAMED} more`] : all
+  return shown.length > 1 ? `${shown.slice(0, -1).join(', ')} ${word} ${shown.at(-1)}` : shown.join()
+}

@@ -1,0 +1,75 @@
+// What every peer says about one more loss while all peers are alive.
+
+import { expect, test } from 'vitest'
+import type { PeerId } from '../mesh/ids.ts'
+import { risksOf } from '../node/measure/risks.ts'
+import type { ActorMesh } from './actor-mesh.ts'
+import { meshOf } from './actor-stage.ts'
+
+/** Three peers, with an actor on the first. */
+async function three(): Promise<{ at: ActorMesh; ids: [PeerId, PeerId, PeerId] }> {
+  const at = await meshOf(3)
+  await at.place('a', at.ids[0]!, 'first')
+  await at.settled('a')
+  await allSay(at, undefined)
+  return { at, ids: at.ids as [PeerId, PeerId, PeerId] }
+}
+
+const allSay = (at: ActorMesh, text: RegExp | undefined): Promise<void> =>
+  at.mesh.until(`all peers say ${text ?? 'nothing'}`, () =>
+    at.live.every(({ driver }) => {
+      const risks = risksOf(driver)
+      return text ? risks.some((risk) => text.test(risk.text)) : risks.length === 0
+    }),
+  )
+
+test('a keeper that answers pings, but gets no blocks of a journal', async () => {
+  const { at, ids } = await three()
+  at.mesh.network.fate = (_from, to, message) =>
+    to === ids[2] && message.kind === 'app' && message.class !== 'registry' ? 'lost' : 0
+  await at.call(ids[0], 'a', 'add', 'second')
+  await allSay(at, /would stop Ledger actors: peer-02 is behind with its copies/)
+  at.mesh.network.fate = undefined
+  await allSay(at, undefined)
+})
+
+test('a keeper that gets no blocks of the registry', async () => {
+  const { at, ids } = await three()
+  at.mesh.network.fate = (_from, to, message) =>
+    to === ids[2] && message.kind === 'app' && message.class === 'registry' ? 'lost' : 0
+  await at.mesh.await(at.live[0]!.driver.command({ kind: 'noop' }))
+  await allSay(at, /would stop the registry: peer-02 is behind/)
+})
+
+test('a busy journal whose keepers answer a little late is no risk', async () => {
+  const { at, ids } = await three()
+  at.mesh.network.fate = (_from, to, { kind }) => (to === ids[2] && kind === 'app' ? 200 : 0)
+  for (let n = 0; n < 150; n++) {
+    await at.call(ids[0], 'a', 'add', String(n))
+    await at.mesh.clock.run(100)
+    expect(risksOf(at.live[1]!.driver)).toEqual([])
+  }
+})
+
+test('two peers without a link depend on the third', async () => {
+  const { at, ids } = await three()
+  at.mesh.network.cut(ids[1], ids[2])
+  await allSay(at, /^one more loss \(peer-00\) would stop .*: peer-01 has no link to peer-02/)
+  at.mesh.network.heal()
+  await allSay(at, undefined)
+})
+
+test('the last peer is a single one once those that have left are expelled', async () => {
+  const { at, ids } = await three()
+  const { driver } = at.live[0]!
+  for (const peer of ids.slice(1)) {
+    await at.mesh.await(at.mesh.peers.get(peer)!.driver.leave())
+    at.mesh.kill(peer)
+  }
+  await allSay(at, /have left/)
+  for (const [n, peer] of ids.slice(1).entries()) {
+    const secret = { id: String(n), n }
+    await at.mesh.await(driver.command({ kind: 'expel', peer, at: 0, secret, graceEndsAt: 0 }))
+  }
+  expect(risksOf(driver)).toMatchObject([{ intended: true }])
+})
