@@ -1,21 +1,14 @@
 // `mesh doctor`: checks whether this machine has everything that a peer needs, and which peers reach each other. Each
 // check says what is wrong and what to do.
 
-import {
-  closeSync,
-  existsSync,
-  fdatasyncSync,
-  mkdtempSync,
-  openSync,
-  rmSync,
-  statfsSync,
-  writeSync,
-} from 'node:fs'
+import { existsSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
+import { defaultMeshSettings } from '../mesh/settings.ts'
 import { MeshError } from '../node/api/errors.ts'
 import type { NodeStatus } from '../node/api/node.ts'
 import type { ControlClient } from '../node/control/client.ts'
 import type { ControlError } from '../node/control/wire.ts'
+import { timeSync, watchDisk } from '../node/directory/disk-probe.ts'
 import { inSentences } from '../node/link-sentences.ts'
 import { glibcProblem, thisSystem } from '../node/platform/system.ts'
 import { printable } from '../node/printable.ts'
@@ -43,7 +36,7 @@ export const doctorCommand: CommandSpec = {
       checkNode(process.versions.node),
       checkSystem(),
       await checkAddon(),
-      ...checkDataDir(dataDir),
+      ...(await checkDataDir(dataDir)),
       ...(await checkLinks(run.services.control(dataDir))),
     ]
     const ok = checks.every((check) => check.state !== 'problem')
@@ -91,7 +84,7 @@ async function checkAddon(): Promise<Check> {
   }
 }
 
-function checkDataDir(dataDir: string): readonly Check[] {
+async function checkDataDir(dataDir: string): Promise<readonly Check[]> {
   let parent = dataDir
   while (!existsSync(parent)) parent = dirname(parent)
   let probe: string
@@ -117,31 +110,44 @@ function checkDataDir(dataDir: string): readonly Check[] {
             text: `${dataDir} is writable, but only ${megabytes(free)} are free`,
           }
         : { name: 'data directory', state: 'ok', text: `${dataDir} is writable, ${megabytes(free)} free` }
-    return [room, checkSync(join(probe, 'sync'))]
+    return [room, await checkSync(probe, dataDir), ...(await checkFiles(dataDir))]
   } finally {
     rmSync(probe, { recursive: true, force: true })
   }
 }
 
-function checkSync(file: string): Check {
-  const fd = openSync(file, 'w')
+async function checkSync(directory: string, dataDir: string): Promise<Check> {
+  const watch = watchDisk(directory, defaultMeshSettings.diskTimeoutMs)
+  const times: number[] = []
   try {
-    const times = Array.from({ length: 5 }, () => {
-      writeSync(fd, 'x'.repeat(4096))
-      const before = performance.now()
-      fdatasyncSync(fd)
-      return performance.now() - before
-    })
-    const ms = times.sort((a, b) => a - b)[2] ?? 0
-    return ms > SLOW_SYNC_MS
-      ? {
-          name: 'disk',
-          state: 'warning',
-          text: `a sync takes ${ms.toFixed(1)} ms: "synced" actors will be slow here`,
-        }
-      : { name: 'disk', state: 'ok', text: `a sync takes ${ms.toFixed(1)} ms` }
+    while (times.length < 5) times.push(await watch.wait(timeSync(directory)))
+  } catch (error) {
+    return { name: 'disk', state: 'problem', text: (error as Error).message.replace(directory, dataDir) }
   } finally {
-    closeSync(fd)
+    watch.stop()
+  }
+  const ms = times.sort((a, b) => a - b)[2] ?? 0
+  return ms > SLOW_SYNC_MS
+    ? {
+        name: 'disk',
+        state: 'warning',
+        text: `a sync takes ${ms.toFixed(1)} ms: "synced" actors will be slow here`,
+      }
+    : { name: 'disk', state: 'ok', text: `a sync takes ${ms.toFixed(1)} ms` }
+}
+
+/** Says nothing if all files are sound. */
+async function checkFiles(dataDir: string): Promise<readonly Check[]> {
+  const name = 'files'
+  try {
+    const { findingsIn } = await import('../node/directory/findings.ts')
+    return (await findingsIn(dataDir)).map(({ heals, text }) => ({
+      name,
+      state: heals ? 'warning' : 'problem',
+      text,
+    }))
+  } catch (error) {
+    return [{ name, state: 'problem', text: (error as Error).message }]
   }
 }
 

@@ -1,6 +1,5 @@
 // `mesh init`: founds a mesh and ends, so that no peer that is started again and again has to be the founder.
 
-import { existsSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import { DataDirectoryError } from '../node/api/errors.ts'
 import type { CommandSpec, CommonOptions } from './helpers/command.ts'
@@ -23,7 +22,9 @@ export const initCommand: CommandSpec = {
     const options = run.options<Options>()
     const { dataDir, secretFile } = options
     const stored = join(dataDir, 'mesh.secret')
-    if (existsSync(stored))
+    // Loaded only here, like the node itself.
+    const { readMembership } = await import('../node/directory/peer-file.ts')
+    if ((await readMembership(dataDir, () => {})).wasMember)
       throw new DataDirectoryError(
         'DATA_DIR_IN_USE',
         `${dataDir} already belongs to a mesh. Start its peer with "mesh node", or use another data directory`,

@@ -4,6 +4,7 @@
 import { parseArgs } from 'node:util'
 import { shortId, withNames } from '../mesh/peer-names.ts'
 import { ControlClient } from '../node/control/client.ts'
+import { exitNow } from '../node/platform/exit.ts'
 import { printable } from '../node/printable.ts'
 import { loadCommands } from './commands.ts'
 import type { CommandSpec, CommonOptions, Perform, Run } from './helpers/command.ts'
@@ -44,7 +45,7 @@ export async function main(argv: readonly string[]): Promise<void> {
   if (argv.some((argument) => /^--invite(=|$)/.test(argument))) process.title = 'mesh node'
   process.exitCode = await run(argv, processIo(), realServices)
   // Normally nothing is open any more. If a closed node left something behind, the command must still end.
-  setTimeout(() => process.exit(), EXIT_GRACE_MS).unref()
+  setTimeout(() => exitNow(), EXIT_GRACE_MS).unref()
   // Unlike the usual end, this does not take the heap apart first.
   process.once('beforeExit', () => process.exit())
 }

@@ -54,6 +54,11 @@ export interface MeshSettings {
   readonly rebalanceEveryMs: number
   /** The longest hand-over when a peer leaves. */
   readonly leaveTimeoutMs: number
+  /**
+   * If one sync takes this long, the disk counts as failed, and its peer stops. Far more than a slow disk needs, and
+   * short enough that calls with the default time limit survive it.
+   */
+  readonly diskTimeoutMs: number
 }
 
 /** The longest wait for slow disks in one step of a take-over, as a multiple of `stepTimeoutMs`. */
@@ -83,4 +88,5 @@ export const defaultMeshSettings: MeshSettings = {
   rebalanceMoves: 4,
   rebalanceEveryMs: 1000,
   leaveTimeoutMs: 15_000,
+  diskTimeoutMs: 15_000,
 }

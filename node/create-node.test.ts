@@ -1,16 +1,7 @@
 // Peers in one process, with real disks and sockets: how starts, failed starts and ends look to an app.
 
 import { randomBytes } from 'node:crypto'
-import {
-  existsSync,
-  mkdirSync,
-  mkdtempSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs'
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -346,31 +337,6 @@ test('started again on its disk it has its identity, its port and its actors; ke
   const again = await start({ dataDir: a.dataDir })
   expect([again.peerId, addressesOf(again)]).toEqual([a.peerId, addresses])
   expect(again.status().boot).not.toBe(a.status().boot)
-  expect(await again.actor(Counter, 'x').value()).toBe(7)
-})
-
-test('an incomplete data directory: its peer neither waits for ever nor begins a new mesh silently', async () => {
-  const a = await start()
-  await a.actor(Counter, 'x').increment(7)
-  await a.close()
-  const lose = (part: string) => renameSync(join(a.dataDir, part), join(a.dataDir, `${part}.away`))
-  const putBack = (part: string) => renameSync(join(a.dataDir, `${part}.away`), join(a.dataDir, part))
-  lose('identity.key')
-  expect(await fails({ dataDir: a.dataDir })).toMatchObject({
-    code: 'DATA_DIR_UNREADABLE',
-    message: expect.stringContaining('identity.key is missing'),
-  })
-  putBack('identity.key')
-
-  lose('store')
-  const log: string[] = []
-  const logger = pino({ level: 'warn' }, { write: (line) => void log.push(line) })
-  const anew = await start({ dataDir: a.dataDir, logger })
-  expect(log.join()).toContain('its store is empty')
-  await anew.close()
-  rmSync(join(a.dataDir, 'store'), { recursive: true })
-  putBack('store')
-  const again = await start({ dataDir: a.dataDir })
   expect(await again.actor(Counter, 'x').value()).toBe(7)
 })
 

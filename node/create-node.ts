@@ -12,6 +12,9 @@ import type { MeshNode, NodeOptions } from './api/node.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { openDataDirectory } from './data-directory.ts'
 import { defaultLog } from './default-log.ts'
+import { watchDisk } from './directory/disk-probe.ts'
+import { storeIn } from './directory/own-store.ts'
+import { identityIn, meshOf, PeerFile } from './directory/peer-file.ts'
 import { MeshDriver } from './driver/driver.ts'
 import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from './encryption-key.ts'
 import { join, planJoining } from './joining.ts'
@@ -30,7 +33,7 @@ import { NodeEventSource } from './node-events.ts'
 import { actorStatusOf, peerRef } from './node-status.ts'
 import { saveCompiledCode } from './platform/code-cache.ts'
 import { realClock, realPause, realRandom } from './real-world.ts'
-import { loadIdentity, peerIdOf, startNetwork } from './transport/index.ts'
+import { peerIdOf, startNetwork } from './transport/index.ts'
 import { meshErrorOf } from './transport-errors.ts'
 import { Credentials } from './trust/credentials.ts'
 import { Doorkeeper } from './trust/doorkeeper.ts'
@@ -44,19 +47,30 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')
   const ciphers = ciphersOf(options.encryption)
   const logger = options.logger ?? defaultLog
-  const directory = await openDataDirectory(resolve(options.dataDir), options.moved)
-  const undo: (() => unknown)[] = [() => directory.store.close()]
+  const warnFile = (text: string) => logger.warn(text)
+  const dataDir = resolve(options.dataDir)
+  const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
+  const undo: (() => unknown)[] = [() => watch.stop()]
   try {
+    const opening = openDataDirectory(dataDir, {
+      disk: watch,
+      moved: options.moved === true,
+      isJoining: options.invite !== undefined || options.mdns === true || (options.join ?? []).length > 0,
+      warn: warnFile,
+    })
+    // Also if it opens only after the watch has given up.
+    undo.push(() => watch.wait(opening.then(({ store }) => store.close())))
+    const directory = await watch.wait(opening, true)
     const { store } = directory
-    await checkKeyOf(directory.keyId, ciphers)
-    const warnFile = (text: string) => logger.warn(text)
+    await watch.wait(checkKeyOf(directory.keyId, ciphers, warnFile))
     // Peers that have left or were expelled stay on disk, without addresses.
     const neighbours = Object.entries(store.facts.peers).flatMap(([peer, at]) =>
       at.length > 0 ? [peerId(peer)] : [],
     )
-    const credentials = await Credentials.open(directory, neighbours, warnFile)
+    const credentials = await watch.wait(Credentials.open(directory, neighbours, warnFile))
     const joining = planJoining(options, directory, credentials, warnFile)
-    const identity = await loadIdentity(directory.identity, warnFile)
+    const identity = await watch.wait(identityIn(dataDir, directory.record, warnFile))
+    const peerFile = new PeerFile(dataDir, identity, directory.record)
     const self = peerIdOf(identity)
     const name = options.name ?? `${hostname()}-${self.slice(-6)}`
     const events = new NodeEventSource(
@@ -104,11 +118,13 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         void node?.close()
       },
     })
+    void watch.hung.then((error) => {
+      driver.fail(error)
+      if (!fatal) logger.error(error.message) // The peer was closing already.
+    })
     const doorkeeper = new Doorkeeper(credentials, driver)
-    undo.push(
-      () => doorkeeper.stop(),
-      () => driver.stop(),
-    )
+    const finishFiles = () => watch.wait(Promise.all([doorkeeper.stop(), peerFile.idle()]))
+    undo.push(finishFiles, () => driver.stop())
     const wanted = options.listen?.length ? options.listen : DEFAULT_LISTEN
     const network = await listenAgain(directory, wanted, (listen) =>
       startNetwork(
@@ -138,7 +154,11 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       pause: realPause,
       types: options.actors ?? {},
       ciphers,
-      logger,
+      // After a fatal error, the troubles of the actors are only its echo, and would hide it.
+      logger: {
+        info: logger.info.bind(logger),
+        warn: (detail: object, text: string) => fatal ?? logger.warn(detail, text),
+      },
       events: events.ofActors,
       statusOf: (actor) => actorStatusOf(driver, runtime, actor),
     })
@@ -149,7 +169,9 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       directory
         .rememberFeatures(state.usedFeatures)
         .catch((err) => logger.warn({ err }, 'cannot write features.json'))
-      if (isCompared || !driver.admitted) return
+      if (!driver.admitted) return // Until then, the state may be an old one.
+      peerFile.save(meshOf(state, self)).catch((err) => logger.warn({ err }, 'cannot write peer.json'))
+      if (isCompared) return
       isCompared = true
       const text = typesWithoutClass(state, self, runtime.types)
       if (text !== undefined) warn('TYPE_WITHOUT_CLASS', text)
@@ -209,7 +231,14 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       events,
       description,
       doorkeeper,
+      identity,
       startedAt,
+      closeDisk: async () => {
+        // A disk that has failed cannot be closed cleanly. Its lock ends with the process.
+        await finishFiles().catch(() => {})
+        await store.close().catch(() => {})
+        watch.stop()
+      },
     })
     const whyNotReady = () => node?.whyNotReady
     const headChanges = countHeadChanges(node)
@@ -218,15 +247,24 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const endMetrics = await offerMetrics({ peer: self, name, whyNotReady, state }, options.metrics, logger)
     undo.push(endMetrics)
     void node.closed.then(endMetrics)
-    // Before the mesh exists: if a crash took the secret, nobody could ever join.
-    if (joining.kind === 'found') await credentials.save()
+    if (joining.kind === 'found') {
+      // Before the mesh exists. After a crash, the first lets the peer found it still, and the second lets others join.
+      await watch.wait(peerFile.save(undefined))
+      await watch.wait(credentials.save())
+    }
     await driver.start(network, description, runtime.abilities)
     const over = new AbortController()
     undo.push(() => over.abort())
     const { joinTimeoutMs: timeoutMs } = options
     const joined = join(joining, { driver, network, credentials, logger, timeoutMs, signal: over.signal })
     await Promise.race([joined, failed.promise])
-    await credentials.save()
+    await watch.wait(credentials.save())
+    // Before the app can call an actor, the directory must know that it is a member's (own-store O1).
+    if (driver.admitted) await watch.wait(peerFile.save(meshOf(driver.registry!, self)))
+    else if (!directory.record?.mesh && driver.pointer) {
+      const addresses = Object.values(store.facts.peers).flat()
+      await watch.wait(peerFile.save({ id: driver.pointer.meshId, addresses }))
+    }
     started = true
     for (const [code, text] of early) logger.warn({ code }, text)
     if (options.control === true || options.dashboard === true) {

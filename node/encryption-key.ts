@@ -1,17 +1,17 @@
 // Reads the encryption keys, compares them with those with which this data directory was used before, and says how far
 // a change of the key is.
 
-import { readFile } from 'node:fs/promises'
 import { isBytes } from '../checkpoint/realms.ts'
 import { CIPHER_KEY_BYTES, Cipher } from '../checkpoint/records/cipher.ts'
+import { list, object, text } from '../checkpoint/shapes.ts'
 import type { KeyIds } from '../mesh/placement/candidates.ts'
 import { actorsWithOldKey, peersWithKeys } from '../mesh/registry/keys.ts'
 import type { RegistryState } from '../mesh/registry/types.ts'
 import { BadInputError, WrongKeyError } from './api/errors.ts'
 import type { EncryptionStatus, NodeOptions } from './api/node.ts'
 import type { MeshHandle } from './driver/mesh-handle.ts'
+import { readOrDiscard, writeCheckedFile } from './transport/checked-file.ts'
 import { MAX_PREVIOUS_KEYS } from './transport/limits.ts'
-import { writePrivateFile } from './transport/private-file.ts'
 
 /** 64 hex digits, or 43 or 44 characters of base64 or base64url. Undefined for anything else. */
 function parseKey(text: string): Uint8Array | undefined {
@@ -53,13 +53,19 @@ export function describeKeys(ciphers: readonly Cipher[]): KeyIds {
   return { ...(keyId !== undefined && { keyId }), ...(previousKeyIds.length > 0 && { previousKeyIds }) }
 }
 
+const storedIds = object<{ readonly ids: readonly string[] }>({ ids: list(text()) })
+
 /**
  * Checks that a peer still has one of the keys that it had before. Otherwise its actors would go to other peers, or the
  * mesh would refuse it. Only the registry knows which of them are needed. `file` has their IDs. Throws WrongKeyError.
  */
-export async function checkKeyOf(file: string, ciphers: readonly Cipher[]): Promise<void> {
-  const known = (await readFile(file, 'utf8').catch(() => '')).match(/\S+/g)
-  if (known === null || ciphers.some(({ keyId }) => known.includes(keyId))) return
+export async function checkKeyOf(
+  file: string,
+  ciphers: readonly Cipher[],
+  warn: (text: string) => void,
+): Promise<void> {
+  const known = (await readOrDiscard(file, storedIds, warn))?.ids
+  if (known === undefined || ciphers.some(({ keyId }) => known.includes(keyId))) return
   throw new WrongKeyError(
     ciphers.length === 0
       ? `this data directory needs its encryption key (id ${known[0]}). Give the key, or move ${file} away to continue as a peer that only keeps copies`
@@ -78,7 +84,7 @@ export function rememberKeys(
   const look = (): void => {
     if (isDone || !mesh.admitted) return
     isDone = true
-    writePrivateFile(file, Buffer.from(ciphers.map(({ keyId }) => `${keyId}\n`).join(''))).catch(failed)
+    writeCheckedFile(file, { ids: ciphers.map(({ keyId }) => keyId) }).catch(failed)
   }
   mesh.onRegistry(look)
   look()

@@ -149,8 +149,8 @@ test('refused keys: invalid ones, that of another mesh, and another one than thi
   expect(await codeOf(start({ dataDir }))).toBe('WRONG_KEY')
   const again = await start({ dataDir, encryption: { key: KEY } })
   expect(await again.actor(Vault, 'v').say('x')).toBe(mark('result'))
-  const remembered = readFileSync(join(dataDir, 'key.id'), 'utf8').trim()
-  expect(again.members()[0]!.keyId).toBe(remembered)
+  const remembered = JSON.parse(readFileSync(join(dataDir, 'key.id'), 'utf8'))
+  expect(remembered.ids).toEqual([again.members()[0]!.keyId])
 })
 
 test('a wrong key does not open the disk either, because the stored ID is not the key', async () => {

@@ -1,5 +1,5 @@
 // How a peer gets into a mesh. With an empty directory and no peer to join, it founds one. Otherwise it joins one for
-// the first time, or returns to the mesh of its directory.
+// the first time, or returns to the mesh of its directory. A member that has lost its store rejoins.
 
 import { existsSync } from 'node:fs'
 import { isError } from '../checkpoint/realms.ts'
@@ -11,8 +11,10 @@ import { BadInputError, DataDirectoryError, JoinFailedError, WrongSecretError } 
 import type { Logger } from './api/logger.ts'
 import type { NodeOptions } from './api/node.ts'
 import type { DataDirectory } from './data-directory.ts'
+import { storeIsGone, WITHOUT_ANY_STORE } from './directory/own-store.ts'
 import type { MeshDriver } from './driver/driver.ts'
 import { until } from './real-world.ts'
+import { lostIdentity } from './transport/identity.ts'
 import {
   createSecret,
   decodeInvite,
@@ -20,10 +22,10 @@ import {
   parseSecret,
   TransportError,
 } from './transport/index.ts'
-import type { Credentials } from './trust/credentials.ts'
+import { type Credentials, lostSecret } from './trust/credentials.ts'
 
 export interface Joining {
-  readonly kind: 'found' | 'join' | 'return'
+  readonly kind: 'found' | 'join' | 'return' | 'rejoin'
   /** Known from an invite or the disk; a founder has none yet. */
   readonly meshId: string | undefined
   readonly addresses: readonly string[]
@@ -51,8 +53,9 @@ export function planJoining(
   const invite = options.invite === undefined ? undefined : decodeInvite(options.invite)
   const given = invite?.secret ?? (options.secret === undefined ? undefined : parseSecret(options.secret))
   const stored = credentials.newest
-  const known = directory.store.facts.pointer?.meshId
-  const hadIdentity = existsSync(directory.identity)
+  const { pointer } = directory.store.facts
+  const mesh = directory.record?.mesh
+  const known = pointer?.meshId ?? mesh?.id
   const addresses = [...(options.join ?? []), ...(invite?.addresses ?? [])]
   if (known !== undefined) {
     if (invite && invite.meshId !== known)
@@ -65,24 +68,19 @@ export function planJoining(
       throw new WrongSecretError(
         `the given secret is not that of the mesh to which ${directory.path} belongs. Leave it out, or use another data directory`,
       )
-    if (!given && !stored)
-      throw new DataDirectoryError(
-        'DATA_DIR_UNREADABLE',
-        `${directory.secret} is missing. Start the peer with an invite of its mesh`,
-      )
-    if (!hadIdentity)
-      throw new DataDirectoryError(
-        'DATA_DIR_UNREADABLE',
-        `${directory.identity} is missing, so the mesh would not recognise this peer. Put the file back. If other peers have copies of the actors, you can also start a new peer: with another data directory and an invite`,
-      )
+    if (!given && !stored) throw lostSecret(directory.secret, 'missing')
+    if (!mesh && !existsSync(directory.identity)) throw lostIdentity(directory.identity, 'missing')
     if (given) credentials.give(given, invite?.id)
-    return { kind: 'return', meshId: known, addresses }
+    if (pointer) return { kind: 'return', meshId: known, addresses }
+    addresses.push(...(mesh?.addresses ?? []))
+    if (addresses.length === 0 && options.mdns !== true) throw storeIsGone(directory.path)
+    warn(
+      `the store in ${directory.path} is empty, although this peer is a member of mesh ${known.slice(0, 8)}. It rejoins with a new disk, and gets its copies from the others`,
+    )
+    return { kind: 'rejoin', meshId: known, addresses }
   }
   const toJoin = addresses.length > 0 || (options.mdns === true && given !== undefined)
-  if (!toJoin && stored && hadIdentity)
-    warn(
-      `${directory.path} is of a peer that ran before, but its store is empty. So this peer founds a new mesh, and all actors begin anew. If that is wrong, stop it and put the store back, or start it with an invite of its mesh`,
-    )
+  if (!toJoin && directory.wasMember) throw storeIsGone(directory.path) // own-store O1
   const secret = given ?? stored ?? (toJoin ? undefined : createSecret())
   if (!secret)
     throw new BadInputError(
@@ -110,7 +108,7 @@ export interface JoiningParts {
 export async function join({ kind, addresses }: Joining, parts: JoiningParts): Promise<void> {
   const { driver, network, credentials, logger, timeoutMs = JOIN_TIMEOUT_MS, signal } = parts
   let refusal: unknown
-  const reporting = reportWhy(() => whyNotYet(driver, network), logger)
+  const reporting = reportWhy(() => whyNotYet(kind, driver, network), logger)
   const contact =
     addresses.length === 0
       ? undefined
@@ -135,7 +133,7 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
   }
   if (refusal !== undefined) throw refusal
   if (!hasJoined())
-    throw new JoinFailedError(whyNotYet(driver, network) || 'no member has sent the secret. Try again')
+    throw new JoinFailedError(whyNotYet(kind, driver, network) || 'no member has sent the secret. Try again')
   await until(() => hasCopies(driver), SPREAD_MS)
 }
 
@@ -155,9 +153,11 @@ function hasCopies({ registry, pointer, registrySafe }: MeshDriver): boolean {
 const isStop = (error: Error): boolean => error instanceof TransportError && error.code === 'STOPPED'
 
 /** Empty if there is nothing to report. */
-function whyNotYet(driver: MeshDriver, network: LibP2pNetwork): string {
+function whyNotYet(kind: Joining['kind'], driver: MeshDriver, network: LibP2pNetwork): string {
   const isReached = network.connected().length > 0
   if (isReached && driver.admitted) return ''
+  if (kind === 'rejoin' && driver.pointer === undefined)
+    return `this peer has lost its store, and ${isReached ? 'so have the peers that answer' : 'no other member answers'}. Start a member that has its store. If none has, stop all peers, and ${WITHOUT_ANY_STORE}`
   if (isReached && driver.pointer === undefined)
     return 'the peers that answer are in no mesh yet, and wait to join one as well. Start one of them without an invite or address, so that it founds the mesh'
   const [head, { registry }] = [driver.head(), driver]

@@ -13,8 +13,7 @@ export async function listenAgain(
   wanted: readonly string[],
   start: (listen: readonly string[]) => Promise<LibP2pNetwork>,
 ): Promise<LibP2pNetwork> {
-  const last = await directory.lastPorts()
-  const again = wanted.map((address) => withPort(address, last[address]))
+  const again = wanted.map((address) => withPort(address, directory.lastPorts[address]))
   let network: LibP2pNetwork
   try {
     network = await start(again)
@@ -29,7 +28,10 @@ export async function listenAgain(
     const port = listening[index]
     if (asksForAnyPort(address) && port !== undefined) ports[address] = port
   }
-  await directory.rememberPorts(ports)
+  await directory.rememberPorts(ports).catch(async (error: unknown) => {
+    await network.stop()
+    throw error
+  })
   return network
 }
 

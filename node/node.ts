@@ -1,6 +1,5 @@
 // A running peer, as its app sees it.
 
-import { readFile } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { type PeerHead, writeBackup } from '../checkpoint/records/backup-file.ts'
 import type { PeerDescription } from '../mesh/membership/types.ts'
@@ -26,6 +25,7 @@ import { inSentences } from './link-sentences.ts'
 import type { Figures } from './measure/figures.ts'
 import type { Warnings } from './measure/warnings.ts'
 import { missingLinksOf } from './node-status.ts'
+import { encodeIdentity, type Identity } from './transport/identity.ts'
 import type { LibP2pNetwork } from './transport/index.ts'
 import type { Doorkeeper } from './trust/doorkeeper.ts'
 import { inviteStatuses, makeInvite, withdrawInvite } from './trust/invites.ts'
@@ -39,6 +39,9 @@ export interface NodeParts extends BaseParts {
   /** The first description that other peers get of this one. */
   readonly description: PeerDescription
   readonly doorkeeper: Doorkeeper
+  readonly identity: Identity
+  /** Finishes what is being written, and closes the store. Resolves also if the disk has failed or hangs. */
+  readonly closeDisk: () => Promise<void>
 }
 
 /** How often the node looks for missing links, and updates the load and addresses that others know of it. */
@@ -97,7 +100,7 @@ export class Node extends BaseNode implements MeshNode {
     return this.#parts.runtime.backups.write(resolve(file))
   }
   async backupPeer(file: string): Promise<void> {
-    const { directory, driver, doorkeeper } = this.#parts
+    const { identity, driver, doorkeeper } = this.#parts
     const { pointer } = driver
     const secret = doorkeeper.credentials.newest
     if (pointer === undefined || secret === undefined)
@@ -108,7 +111,7 @@ export class Node extends BaseNode implements MeshNode {
       .filter(({ peer }) => peer !== driver.self && doorkeeper.standing(peer) === 'member')
     const head: PeerHead = {
       at: Date.now(),
-      identity: await readFile(directory.identity),
+      identity: encodeIdentity(identity),
       secret,
       keyId: driver.registry?.peers.get(driver.self)?.keyId,
       pointer,
@@ -161,7 +164,7 @@ export class Node extends BaseNode implements MeshNode {
   }
 
   protected override async end(reason: DeactivateReason): Promise<void> {
-    const { driver, network, runtime, directory, figures } = this.#parts
+    const { driver, network, runtime, figures, closeDisk } = this.#parts
     clearInterval(this.#looking)
     figures.stop()
     await Promise.all([runtime.finish(reason), driver.announceStop()])
@@ -170,9 +173,6 @@ export class Node extends BaseNode implements MeshNode {
     this.#page?.close()
     await this.#control?.close()
     await network.stop()
-    await this.#parts.doorkeeper.stop()
-    await directory.store.close().catch(() => {
-      // If the store has failed, it cannot be closed cleanly. Its lock ends with the process.
-    })
+    await closeDisk()
   }
 }

@@ -22,12 +22,11 @@ import { restoreRegistry } from '../mesh/registry/restored.ts'
 import { decodeRegistry } from '../mesh/registry/state.ts'
 import { BadInputError, DataDirectoryError } from './api/errors.ts'
 import type { Restored } from './api/node.ts'
+import { STRAYS, storeIn } from './directory/own-store.ts'
 import { realRandom } from './real-world.ts'
+import { writeCheckedFile } from './transport/checked-file.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from './transport/index.ts'
 import { writePrivateFile } from './transport/private-file.ts'
-
-/** Files that a file system or a desktop puts into an empty directory. */
-const STRAYS = new Set(['lost+found', '.DS_Store'])
 
 /** Apps call it through on-demand.ts, which describes it. */
 export async function restoreBackup(backup: string, dataDir: string): Promise<Restored> {
@@ -42,13 +41,13 @@ export async function restoreBackup(backup: string, dataDir: string): Promise<Re
       throw error
     })
     if (peer) await writePrivateFile(identity, peer.identity)
-    if (peer?.keyId !== undefined) await writePrivateFile(keyId, Buffer.from(`${peer.keyId}\n`))
+    if (peer?.keyId !== undefined) await writeCheckedFile(keyId, { ids: [peer.keyId] })
     const self = peerIdOf(await loadIdentity(identity))
     const restored = await (peer ? comeBack(store, self, peer) : found(store, self, head!)).finally(() =>
       store.close(),
     )
     await writeSecretFile(secret, peer?.secret ?? createSecret())
-    await rename(begun, join(path, 'store')) // Before that there is nothing that a peer would start with.
+    await rename(begun, storeIn(path)) // Before that there is nothing that a peer would start with.
     return restored
   } catch (cause) {
     for (const each of made) await rm(each, { recursive: true, force: true })

@@ -7,7 +7,7 @@ test.each([
   ['WRONG_SECRET', 'WRONG_SECRET'],
   ['OTHER_MESH', 'DATA_DIR_OTHER_MESH'],
   ['INCOMPATIBLE_VERSION', 'INCOMPATIBLE_VERSION'],
-  ['SECRET_UNREADABLE', 'DATA_DIR_UNREADABLE'],
+  ['FILE_UNREADABLE', 'DATA_DIR_UNREADABLE'],
   ['BAD_ADDRESS', 'BAD_INPUT'],
   ['UNREACHABLE', 'JOIN_FAILED'],
 ] as const)('%s of the transport is %s of a node, with its message and cause', (code, expected) => {

@@ -1,5 +1,6 @@
-// Turns the transport's errors into those of the public catalogue.
+// Turns the errors of transport and store into those of the public catalogue.
 
+import { StoreError } from '../checkpoint/store/errors.ts'
 import {
   BadInputError,
   DataDirectoryError,
@@ -12,6 +13,8 @@ import { TransportError } from './transport/index.ts'
 
 /** The public error for anything that was thrown while a node started. */
 export function meshErrorOf(error: unknown): unknown {
+  if (error instanceof StoreError)
+    return new DataDirectoryError('DATA_DIR_UNREADABLE', error.message, { cause: error })
   if (!(error instanceof TransportError)) return error
   const options = { cause: error }
   switch (error.code) {
@@ -25,8 +28,7 @@ export function meshErrorOf(error: unknown): unknown {
       return new WrongSecretError(error.message, options)
     case 'OTHER_MESH':
       return new DataDirectoryError('DATA_DIR_OTHER_MESH', error.message, options)
-    case 'IDENTITY_UNREADABLE':
-    case 'SECRET_UNREADABLE':
+    case 'FILE_UNREADABLE':
       return new DataDirectoryError('DATA_DIR_UNREADABLE', error.message, options)
     case 'BAD_ADDRESS':
     case 'BAD_INVITE':

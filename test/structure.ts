@@ -33,6 +33,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     driver: ['api'],
     transport: [],
     trust: ['driver', 'transport'],
+    directory: ['trust'],
     control: ['api'],
     dash: ['control'],
     actors: ['api', 'driver'],

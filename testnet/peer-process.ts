@@ -9,6 +9,7 @@ import type { MeshNode, NodeEvents } from '../node/api/node.ts'
 import { errorToWire } from '../node/control/wire.ts'
 import { createNode } from '../node/create-node.ts'
 import { shareCompiledCode } from '../node/platform/code-cache.ts'
+import { exitNow } from '../node/platform/exit.ts'
 import { Clients } from './chaos/clients.ts'
 import { surviveFullDisk } from './disk/full.ts'
 import { slowDisk } from './disk/slow.ts'
@@ -77,7 +78,7 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   }
   // If a node stops by itself, for example because its disk is full, its process ends, as with `mesh node`.
   void node.closed.then(() => {
-    if (!asked) setTimeout(() => process.exit(1), EXIT_AFTER_MS)
+    if (!asked) setTimeout(() => exitNow(1), EXIT_AFTER_MS)
   })
   if (options.join === undefined) shareCompiledCode() // The next peers wait for the founder.
   flushCompileCache() // again, for the actors
@@ -168,4 +169,4 @@ process.on('message', (request: PeerRequest) => {
 // and the next ones are about to load the same code.
 flushCompileCache()
 surviveFullDisk()
-process.on('disconnect', () => process.exit(0))
+process.on('disconnect', () => exitNow(0))

@@ -44,15 +44,29 @@ export class StoreFailedError extends StoreError {
   }
 }
 
+/** The disk does not answer (node/driver/disk-watch.ts). That counts as a failure. */
+export class StoreHungError extends StoreError {
+  constructor(directory: string, what: string, ms: number) {
+    super(
+      'STORE_FAILED',
+      `The disk of ${directory} hangs: ${what} has not ended in ${ms / 1000} s. Repair or replace the disk, then start again.`,
+    )
+  }
+}
+
 /** Acknowledged data is missing. Such a store must not vote, and starts again as a new one. */
 export class StoreDamagedError extends StoreError {
+  /** The message without its advice. */
+  readonly what: string
+
   constructor(what: string, cause?: unknown) {
     super(
       'STORE_DAMAGED',
-      `${what}. Keep the directory as it is. If other peers have copies, start this one with a new directory and an invite; ` +
-        'otherwise restore a backup with "mesh restore".',
+      `${what}. If other peers have copies, move the store away and start this peer with an invite. ` +
+        'Otherwise keep it, and use "mesh restore" of a backup with an empty data directory.',
       cause,
     )
+    this.what = what
   }
 }
 

@@ -2,6 +2,7 @@
 
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import type { ControlClient } from '../../node/control/client.ts'
+import { exitNow } from '../../node/platform/exit.ts'
 import { printableLines } from '../../node/printable.ts'
 
 /** The terminal and the process. */
@@ -56,7 +57,7 @@ export function processIo(): Io {
         process.off('SIGTERM', listener)
       }
     },
-    exit: (code) => process.exit(code),
+    exit: exitNow,
   }
 }
 

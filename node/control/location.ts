@@ -6,7 +6,7 @@
 
 import { lstatSync, mkdtempSync, readFileSync, rmdirSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { dirname, join, relative, resolve } from 'node:path'
+import { basename, dirname, join, relative, resolve } from 'node:path'
 import { number, object, text } from '../../checkpoint/shapes.ts'
 
 /** The system's buffer has 104 bytes on macOS and 108 on Linux, including a final zero. */
@@ -60,6 +60,7 @@ export function writeLocation(dataDir: string, location: ControlLocation): void 
  * socket in there would hear the commands, and could answer them.
  */
 function isOfTheNode(dataDir: string, socket: string): boolean {
+  if (basename(socket) !== SOCKET) return false // The file is damaged.
   if (isInside(dataDir, socket)) return true
   const found = lstatSync(dirname(socket), { throwIfNoEntry: false })
   return found?.isDirectory() === true && found.uid === statSync(file(dataDir)).uid

@@ -8,8 +8,7 @@ export type TransportErrorCode =
   | 'BAD_ADDRESS'
   | 'BAD_INVITE'
   | 'BAD_SECRET'
-  | 'IDENTITY_UNREADABLE'
-  | 'SECRET_UNREADABLE'
+  | 'FILE_UNREADABLE'
   | RefusalCode
   | 'NOT_A_MESH_PEER'
   | 'UNREACHABLE'

@@ -5,10 +5,12 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import fc from 'fast-check'
 import { afterEach, beforeEach, describe, expect, it } from 'vitest'
+import { anything } from '../../checkpoint/shapes.ts'
 import { peerId } from '../../mesh/ids.ts'
 import { dialable, parseAddress, probeTargets } from './addresses.ts'
+import { readCheckedFile, writeCheckedFile } from './checked-file.ts'
 import { TransportError } from './errors.ts'
-import { loadIdentity, peerIdOf } from './identity.ts'
+import { createIdentity, decodeIdentity, encodeIdentity, loadIdentity, peerIdOf } from './identity.ts'
 import { decodeInvite, encodeInvite } from './invite.ts'
 import {
   createSecret,
@@ -24,6 +26,9 @@ beforeEach(async () => {
   directory = await mkdtemp(join(tmpdir(), 'actor-mesh-'))
 })
 afterEach(() => rm(directory, { recursive: true, force: true }))
+
+const flipped = (bytes: Uint8Array, bit: number): Uint8Array =>
+  bytes.map((byte, index) => (index === bit >> 3 ? byte ^ (1 << (bit % 8)) : byte))
 
 describe('identity', () => {
   it('is created once, private, and read again', async () => {
@@ -47,8 +52,29 @@ describe('identity', () => {
   it('a damaged one is not replaced', async () => {
     const path = join(directory, 'identity.key')
     await writeFile(path, 'not a key')
-    await expect(loadIdentity(path)).rejects.toMatchObject({ code: 'IDENTITY_UNREADABLE' })
+    await expect(loadIdentity(path)).rejects.toMatchObject({ code: 'FILE_UNREADABLE' })
     expect(await readFile(path, 'utf8')).toBe('not a key')
+  })
+
+  it('no flipped bit makes another identity', async () => {
+    const bytes = encodeIdentity(await createIdentity())
+    expect(await decodeIdentity(bytes)).toBeDefined()
+    for (let bit = 0; bit < bytes.length * 8; bit++)
+      expect(await decodeIdentity(flipped(bytes, bit)), `bit ${bit}`).toBeUndefined()
+  })
+})
+
+describe('a file with a checksum', () => {
+  it('no flipped bit makes another value', async () => {
+    const path = join(directory, 'listen.json')
+    await writeCheckedFile(path, { port: 4001 })
+    const read = () => readCheckedFile(path, anything)
+    expect(await read()).toEqual({ port: 4001 })
+    const bytes = await readFile(path)
+    for (let bit = 0; bit < bytes.length * 8; bit++) {
+      await writeFile(path, flipped(bytes, bit))
+      expect(await read(), `bit ${bit}`).toBe('damaged')
+    }
   })
 })
 
@@ -61,7 +87,7 @@ describe('secret', () => {
     expect((await stat(path)).mode & 0o777).toBe(0o600)
     expect(await readSecretFile(path)).toEqual(secret)
     await writeFile(path, 'x')
-    await expect(readSecretFile(path)).rejects.toMatchObject({ code: 'SECRET_UNREADABLE' })
+    expect(await readSecretFile(path)).toBe('damaged')
   })
 
   it('is read from text, or refused', () => {

@@ -3,8 +3,9 @@
 import { generateKeyPair, privateKeyFromProtobuf, privateKeyToProtobuf } from '@libp2p/crypto/keys'
 import type { PrivateKey } from '@libp2p/interface'
 import { type PeerId, peerId } from '../../mesh/ids.ts'
-import { messageOf, TransportError } from './errors.ts'
-import { readPrivateFile, writePrivateFile } from './private-file.ts'
+import { readSmallFile } from './checked-file.ts'
+import { TransportError } from './errors.ts'
+import { writePrivateFile } from './private-file.ts'
 
 export type Identity = PrivateKey
 
@@ -13,26 +14,30 @@ export const createIdentity = async (): Promise<Identity> => await generateKeyPa
 /** The peer ID of an identity, in canonical form. */
 export const peerIdOf = (identity: Identity): PeerId => peerId(identity.publicKey.toString())
 
-/** Reads the key file, or creates it. Throws IDENTITY_UNREADABLE if the file is not a key. */
-export const loadIdentity = async (path: string, warn?: (text: string) => void): Promise<Identity> => {
-  const bytes = await readPrivateFile(path, warn).catch((error: unknown) => {
-    throw unreadable(path, error)
-  })
-  if (bytes === undefined) {
-    const identity = await createIdentity()
-    await writePrivateFile(path, privateKeyToProtobuf(identity))
-    return identity
-  }
+export const encodeIdentity = (identity: Identity): Uint8Array => privateKeyToProtobuf(identity)
+
+/** Undefined if the bytes are damaged. They have both keys of the pair, and a flipped bit makes these not match. */
+export async function decodeIdentity(bytes: Uint8Array): Promise<Identity | undefined> {
   try {
-    return privateKeyFromProtobuf(bytes)
-  } catch (error) {
-    throw unreadable(path, error)
+    const identity = privateKeyFromProtobuf(bytes)
+    const isPair = await identity.publicKey.verify(bytes, await identity.sign(bytes))
+    return isPair && Buffer.from(encodeIdentity(identity)).equals(bytes) ? identity : undefined
+  } catch {
+    return undefined
   }
 }
 
-const unreadable = (path: string, cause: unknown): TransportError =>
+/** Reads the key file, or creates it. Throws FILE_UNREADABLE if the file is not a key. */
+export const loadIdentity = async (path: string, warn?: (text: string) => void): Promise<Identity> => {
+  const bytes = await readSmallFile(path, warn)
+  const identity = await (bytes ? decodeIdentity(bytes) : createIdentity())
+  if (identity === undefined) throw lostIdentity(path, 'damaged')
+  if (bytes === undefined) await writePrivateFile(path, encodeIdentity(identity))
+  return identity
+}
+
+export const lostIdentity = (path: string, how: 'damaged' | 'missing'): TransportError =>
   new TransportError(
-    'IDENTITY_UNREADABLE',
-    `cannot read this peer's identity in ${path} (${messageOf(cause)}); restore the file, or use a new data directory to start as a new peer`,
-    { cause },
+    'FILE_UNREADABLE',
+    `${path} is ${how}, so no mesh would recognise this peer. Put a copy of the file back. Or begin with an empty data directory: with an invite if other peers have the actors, otherwise with "mesh restore"`,
   )

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { chmod, mkdir, readFile, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
-import { openFile } from '../../checkpoint/store/files.ts'
+import { openFile, syncDirectory } from '../../checkpoint/store/files.ts'
 
 const OWNER_ONLY = 0o600
 
@@ -17,6 +17,7 @@ export const writePrivateFile = async (path: string, bytes: Uint8Array): Promise
     await file.sync()
     await file.close()
     await rename(temporary, path)
+    await syncDirectory(dirname(path))
   } catch (error) {
     await file.close().catch(() => {})
     await rm(temporary, { force: true })

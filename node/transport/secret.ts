@@ -2,8 +2,9 @@
 // here. Each use has its own label, so that one derived value reveals nothing about another.
 
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
-import { messageOf, TransportError } from './errors.ts'
-import { readPrivateFile, writePrivateFile } from './private-file.ts'
+import { DAMAGED, readSmallFile } from './checked-file.ts'
+import { TransportError } from './errors.ts'
+import { writePrivateFile } from './private-file.ts'
 
 export const SECRET_BYTES = 32
 
@@ -28,22 +29,16 @@ export const parseSecret = (text: string): Uint8Array => {
   return new Uint8Array(bytes)
 }
 
-/** Undefined if the directory has no secret yet. Throws SECRET_UNREADABLE. */
+/** Undefined if the directory has no secret yet. Throws FILE_UNREADABLE. */
 export const readSecretFile = async (
   path: string,
   warn?: (text: string) => void,
-): Promise<Uint8Array | undefined> => {
+): Promise<Uint8Array | typeof DAMAGED | undefined> => {
+  const bytes = await readSmallFile(path, warn)
   try {
-    const bytes = await readPrivateFile(path, warn)
-    return bytes && parseSecret(Buffer.from(bytes).toString('utf8'))
-  } catch (error) {
-    throw new TransportError(
-      'SECRET_UNREADABLE',
-      `cannot read the mesh secret in ${path} (${messageOf(error)}); join again with an invite`,
-      {
-        cause: error,
-      },
-    )
+    return bytes && parseSecret(bytes.toString())
+  } catch {
+    return DAMAGED
   }
 }
 

@@ -87,11 +87,10 @@ test('doorkeeper D3: a new peer that reads the registry from its beginning never
   expect([doorkeeper.standing(self), doorkeeper.standing(gone)]).toEqual(['member', 'expelled'])
 })
 
-test('a damaged list is refused with what to do, and without its content', async () => {
-  const { files, open } = onDisk()
+test('a damaged list is reported without its content', async () => {
+  const { files } = onDisk()
   writeFileSync(files.access, '{"earlier":[hush', { mode: 0o600 })
-  await expect(open()).rejects.toMatchObject({
-    code: 'DATA_DIR_UNREADABLE',
-    message: expect.not.stringContaining('hush'),
-  })
+  const warnings: string[] = []
+  await Credentials.open(files, [], (text) => warnings.push(text))
+  expect(warnings).toEqual([`${files.access} was damaged, and is made anew. Check the disk`])
 })

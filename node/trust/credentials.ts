@@ -9,8 +9,8 @@ import { count, list, number, object, optional, text } from '../../checkpoint/sh
 import type { PeerId } from '../../mesh/ids.ts'
 import type { Access, RegistryState, SecretId } from '../../mesh/registry/types.ts'
 import { DataDirectoryError } from '../api/errors.ts'
+import { DAMAGED, readOrDiscard, writeCheckedFile } from '../transport/checked-file.ts'
 import { messageOf } from '../transport/errors.ts'
-import { readPrivateFile, writePrivateFile } from '../transport/private-file.ts'
 import {
   createSecret,
   formatSecret,
@@ -40,13 +40,16 @@ interface Stored {
   readonly members: readonly Member[]
   readonly expelled: readonly PeerId[]
   readonly present?: SecretId
+  /** The second copy of the file `secret`. */
+  readonly secret?: string
   readonly earlier: readonly string[]
 }
 
-const stored = object<Stored>({
+export const storedAccess = object<Stored>({
   members: list(object<Member>({ peer: text(), until: optional(number) })),
   expelled: list(text()),
   present: optional(object<SecretId>({ id: text(), n: count })),
+  secret: optional(text()),
   earlier: list(text()),
 })
 
@@ -65,24 +68,29 @@ export class Credentials {
   #written: { readonly secret?: string | undefined; readonly access?: string }
   #writing = Promise.resolve()
 
-  /** `neighbours` are the members if the directory has no list yet. Throws DataDirectoryError or SECRET_UNREADABLE. */
+  /** `neighbours` are the members if the directory has no list. Throws DataDirectoryError or FILE_UNREADABLE. */
   static async open(
     files: CredentialsFiles,
     neighbours: readonly PeerId[],
     warn: (text: string) => void,
   ): Promise<Credentials> {
-    const secret = await readSecretFile(files.secret, warn)
-    try {
-      const bytes = await readPrivateFile(files.access, warn)
-      const first = { members: neighbours.map((peer) => ({ peer })), expelled: [], earlier: [] }
-      return new Credentials(files, secret, bytes ? stored(JSON.parse(bytes.toString())) : first, warn)
-    } catch {
-      // The error is left out, because it may quote a secret.
-      throw new DataDirectoryError(
-        'DATA_DIR_UNREADABLE',
-        `cannot read the list of members in ${files.access}. Move the file away: the peer gets the list from its mesh again`,
-      )
+    const members = neighbours.map((peer) => ({ peer }))
+    const access: Stored = (await readOrDiscard(files.access, storedAccess, warn)) ?? {
+      members,
+      expelled: [],
+      earlier: [],
     }
+    const inFile = await readSecretFile(files.secret, warn)
+    const copy = copyToUse(inFile, access)
+    if (copy) {
+      warn(
+        `${files.secret} was ${inFile ? 'damaged' : 'missing'}, and is restored from ${files.access}. Check the disk`,
+      )
+      await writeSecretFile(files.secret, copy)
+      return new Credentials(files, copy, access, warn)
+    }
+    if (inFile === DAMAGED) throw lostSecret(files.secret, 'damaged')
+    return new Credentials(files, inFile, access, warn)
   }
 
   private constructor(
@@ -212,19 +220,40 @@ export class Credentials {
   /** The list comes first: after a crash between the two, the peer asks for the new secret again. */
   async #write(): Promise<void> {
     const [secret, ...earlier] = this.#secrets
-    const access = JSON.stringify({
+    const text = secret && formatSecret(secret)
+    const stored: Stored = {
       members: [...this.#members.values()],
       expelled: [...this.#expelled],
       ...(this.#wanted && { present: this.#wanted }),
+      ...(text && { secret: text }),
       earlier: earlier.map(formatSecret),
-    } satisfies Stored)
-    if (access !== this.#written.access)
-      await writePrivateFile(this.#files.access, Buffer.from(`${access}\n`))
-    const text = secret && formatSecret(secret)
+    }
+    const access = JSON.stringify(stored)
+    if (access !== this.#written.access) await writeCheckedFile(this.#files.access, stored)
     if (secret && text !== this.#written.secret) await writeSecretFile(this.#files.secret, secret)
     this.#written = { secret: text, access }
   }
 }
+
+/**
+ * The secret in `access`, if the file of the secret is damaged or missing. That file has no checksum, because people
+ * copy and write it. A person's new secret has next to nothing in common with the old one, and a rotten one has much.
+ */
+export function copyToUse(
+  inFile: Uint8Array | typeof DAMAGED | undefined,
+  { secret }: Pick<Stored, 'secret'>,
+): Uint8Array | undefined {
+  const copy = secret === undefined ? undefined : parseSecret(secret)
+  if (copy === undefined || inFile === undefined || inFile === DAMAGED) return copy
+  const same = copy.filter((byte, index) => byte === inFile[index]).length
+  return same < copy.length && same >= copy.length / 4 ? copy : undefined
+}
+
+export const lostSecret = (file: string, how: 'damaged' | 'missing'): DataDirectoryError =>
+  new DataDirectoryError(
+    'DATA_DIR_UNREADABLE',
+    `${file} is ${how}. Replace it by that of another member. If there is none, write a new secret into it ("openssl rand -hex 32")`,
+  )
 
 const distinct = (secrets: readonly Uint8Array[]): readonly Uint8Array[] => [
   ...new Map(secrets.map((secret) => [formatSecret(secret), secret])).values(),

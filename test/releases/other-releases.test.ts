@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { entryHeader } from '../../checkpoint/store/entries.ts'
 import { createNode } from '../../node/index.ts'
+import { writeCheckedFile } from '../../node/transport/checked-file.ts'
 
 function temporary(): string {
   const directory = mkdtempSync(join(tmpdir(), 'releases-'))
@@ -15,7 +16,7 @@ function temporary(): string {
 
 test('the data directory of a newer release is refused, and stays as it is', async () => {
   const dataDir = temporary()
-  writeFileSync(join(dataDir, 'features.json'), '["time-travel"]')
+  await writeCheckedFile(join(dataDir, 'features.json'), { used: ['time-travel'] })
   await expect(createNode({ dataDir })).rejects.toMatchObject({
     code: 'DATA_DIR_TOO_NEW',
     message: expect.stringContaining(

@@ -9,6 +9,7 @@ import { type PeerId, peerId } from '../../mesh/ids.ts'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { hash53 } from '../../mesh/placement/hash.ts'
 import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
+import { DiskWatch } from '../../node/driver/disk-watch.ts'
 import { MeshDriver } from '../../node/driver/driver.ts'
 import { randomHex, seededRandom } from '../random.ts'
 import { PeerClock, VirtualClock } from './clock.ts'
@@ -72,6 +73,8 @@ export class SimMesh {
   onFatal: ((id: PeerId, error: Error) => void) | undefined
   /** Factor by which a peer's disk is slower than usual. */
   readonly diskSlowness = new Map<PeerId, number>()
+  /** Peers that start from now on stop if their disk hangs, as real ones do. Otherwise the others have to cope with them. */
+  watchesDisks = false
   /** Peers for which a person has confirmed that the disk was moved. */
   readonly moved = new Set<PeerId>()
   readonly #disks = new Map<PeerId, MemoryDisk>()
@@ -151,7 +154,11 @@ export class SimMesh {
         })
       },
     })
-    const store = await opening
+    const opened = await opening
+    const { diskTimeoutMs: timeoutMs } = this.settings
+    const watch = new DiskWatch({ clock, path: id, timeoutMs, probe: () => opened.sync() })
+    void watch.hung.then((error) => driver.fail(error))
+    const store = this.watchesDisks ? watch.around(opened) : opened
     this.#starting.delete(id)
     const events: MeshEvent[] = []
     const driver = new MeshDriver({

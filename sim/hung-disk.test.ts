@@ -1,0 +1,107 @@
+// A disk that hangs stops its peer, and the others go on. Nothing else is mistaken for that (node/driver/disk-watch.ts).
+
+import { expect, test } from 'vitest'
+import type { LogStore } from '../checkpoint/store/port.ts'
+import { logKey } from '../mesh/ids.ts'
+import { defaultMeshSettings } from '../mesh/settings.ts'
+import { DiskWatch } from '../node/driver/disk-watch.ts'
+import { sleep } from '../node/timing.ts'
+import { PeerClock, VirtualClock } from '../testnet/in-process/clock.ts'
+import { Stage, synced } from './stage.ts'
+
+const { diskTimeoutMs } = defaultMeshSettings
+const FOR_EVER = 1e9
+
+function watched(): Promise<Stage> {
+  const on = new Stage(1, 3, synced)
+  on.mesh.watchesDisks = true
+  return on.begin()
+}
+
+test.each(['head', 'other'])(
+  'disk-watch W1: the disk of the %s hangs, and its journals are recovered',
+  async (who) => {
+    const on = await watched()
+    const { mesh } = on
+    const bad = on.ids.find((id) => (id === on.head) === (who === 'head'))!
+    const { boot } = on.driver(bad)
+    const stops: string[] = []
+    mesh.onFatal = (_id, { message }) => void stops.push(message)
+    mesh.diskSlowness.set(bad, FOR_EVER)
+    await mesh.until('its peer stops', () => !mesh.peers.has(bad), diskTimeoutMs + 5000)
+    expect(stops).toEqual([expect.stringContaining(`The disk of ${bad} hangs`)])
+    await mesh.until('the others have recovered it', () =>
+      [...mesh.peers.values()].every(({ driver }) => driver.registry?.boots.get(boot)?.status !== 'live'),
+    )
+    mesh.diskSlowness.clear()
+    await on.whole()
+  },
+)
+
+test('a disk whose syncs take seconds stops nobody', async () => {
+  const on = await watched()
+  on.mesh.diskSlowness.set(on.head, 1500)
+  await on.mesh.clock.run(4 * diskTimeoutMs)
+  on.mesh.diskSlowness.clear()
+  await on.whole()
+})
+
+/** A watch whose probes take `syncMs`. */
+function watching(syncMs: number) {
+  const time = new VirtualClock()
+  const clock = new PeerClock(time, (run) => run(), 0)
+  const watch = new DiskWatch({
+    clock,
+    path: '/data',
+    timeoutMs: diskTimeoutMs,
+    probe: () => sleep(clock, syncMs),
+  })
+  const outcomes: string[] = []
+  const follow = (work: Promise<unknown>): void =>
+    void work.then(
+      () => outcomes.push('done'),
+      ({ message }: Error) => outcomes.push(message),
+    )
+  return { time, watch, outcomes, follow, takes: (ms: number) => sleep(clock, ms) }
+}
+
+test('an operation may stand for many slow syncs', async () => {
+  const { time, watch, outcomes, follow, takes } = watching(8000)
+  follow(watch.wait(takes(20 * 8000)))
+  await time.run(200_000)
+  expect(outcomes).toEqual(['done'])
+})
+
+test('disk-watch W2: only reads hang; then every operation fails, and close does not wait', async () => {
+  const { time, watch, outcomes, follow, takes } = watching(1)
+  const never = () => takes(FOR_EVER)
+  const store = watch.around({ length: never, close: never, sync: async () => {} } as unknown as LogStore)
+  follow(store.length(logKey('a')))
+  await time.run(4 * diskTimeoutMs)
+  follow(store.sync())
+  follow(store.close())
+  await time.run(1)
+  expect(outcomes).toEqual(Array(3).fill(expect.stringContaining('/data hangs: an operation')))
+})
+
+test('an opening may take long while the disk answers', async () => {
+  const { time, watch, outcomes, follow, takes } = watching(1)
+  follow(watch.wait(takes(10 * diskTimeoutMs), true))
+  await time.run(11 * diskTimeoutMs)
+  expect(outcomes).toEqual(['done'])
+})
+
+test('disk-watch W3: time in which the process does not run is not held against the disk', async () => {
+  const time = new VirtualClock()
+  const clock = new PeerClock(time, (run) => run(), 0)
+  const answer = Promise.withResolvers<void>()
+  const watch = new DiskWatch({ clock, path: '/data', timeoutMs: diskTimeoutMs, probe: () => answer.promise })
+  const waiting = watch.wait(answer.promise)
+  await time.run(5000)
+  for (let pause = 0; pause < 100; pause++) {
+    time.skip(60_000)
+    time.step()
+  }
+  answer.resolve()
+  await expect(waiting).resolves.toBeUndefined()
+})

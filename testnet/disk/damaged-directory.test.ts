@@ -1,0 +1,255 @@
+// Real peers whose data directories lose files: each repairs itself, or gives advice that works.
+
+import { randomBytes } from 'node:crypto'
+import {
+  copyFileSync,
+  existsSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { pino } from 'pino'
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
+import { ControlClient } from '../../node/control/client.ts'
+import { findingsIn } from '../../node/directory/findings.ts'
+import { MeshDriver } from '../../node/driver/driver.ts'
+import { Actor, createNode } from '../../node/index.ts'
+import { writeCheckedFile } from '../../node/transport/checked-file.ts'
+import { isWhole } from '../view.ts'
+import { DAMAGES, damageFile } from './damage.ts'
+
+class Counter extends Actor<{ count: number }> {
+  override state = { count: 0 }
+  add(): number {
+    return ++this.state.count
+  }
+}
+
+const open: MeshNode[] = []
+const dirs: string[] = []
+const log: string[] = []
+afterEach(async () => {
+  await Promise.all(open.splice(0).map((node) => node.close()))
+  for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
+  log.length = 0
+})
+
+function tempDir(): string {
+  dirs.push(mkdtempSync(join(tmpdir(), 'damaged-')))
+  return dirs.at(-1)!
+}
+
+async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
+  const logger = pino({ level: 'warn' }, { write: (line) => void log.push(JSON.parse(line).msg) })
+  const node = await createNode({ dataDir: tempDir(), actors: [Counter], logger, ...options })
+  open.push(node)
+  return node
+}
+
+const add = (node: MeshNode): Promise<number> => node.actor(Counter, 'c').add()
+const lose = (dataDir: string, ...names: string[]): void => {
+  for (const name of names) rmSync(join(dataDir, name), { recursive: true })
+}
+const refusal = (text: string) => ({ code: 'DATA_DIR_UNREADABLE', message: expect.stringContaining(text) })
+
+const whole = (nodes: readonly MeshNode[]): Promise<void> =>
+  vi.waitFor(
+    () => {
+      for (const node of nodes) {
+        const seen = { status: node.status(), members: node.members(), actors: node.actors() }
+        expect(seen.status).toMatchObject({ admitted: true, members: nodes.length })
+        expect(isWhole(seen)).toBe(true)
+      }
+    },
+    { timeout: 30_000 },
+  )
+
+/** A mesh whose counter is at 1. */
+async function meshOf(size: number, options: Partial<NodeOptions> = {}): Promise<[MeshNode, ...MeshNode[]]> {
+  const nodes: [MeshNode, ...MeshNode[]] = [await start(options)]
+  while (nodes.length < size) nodes.push(await start({ ...options, invite: await nodes[0].invite() }))
+  await add(nodes[0])
+  await whole(nodes)
+  return nodes
+}
+
+/** The directory of a stopped peer that was alone. */
+async function loneDirectory(): Promise<string> {
+  const [node] = await meshOf(1)
+  await node.close()
+  return node.dataDir
+}
+
+describe('small files', () => {
+  const CHECKED = [
+    'identity.key',
+    'mesh.secret',
+    'peer.json',
+    'access.json',
+    'key.id',
+    'features.json',
+    'listen.json',
+  ]
+  const FILES = [...CHECKED, 'store/place.json']
+
+  test.each([1, 3].flatMap((size) => DAMAGES.map((damage) => [damage, size] as const)))(
+    '%s each, in a mesh of %i: the same peer returns, with the same secret',
+    { timeout: 120_000 },
+    async (damage, size) => {
+      const options = { encryption: { key: randomBytes(32) } }
+      let [node, ...others] = await meshOf(size, options)
+      const { dataDir, peerId } = node
+      const read = (name: string) => readFileSync(join(dataDir, name))
+      const keys = () => [read('identity.key'), read('mesh.secret')]
+      const before = keys()
+      for (const [round, name] of FILES.entries()) {
+        await node.close()
+        const file = join(dataDir, name)
+        if (name === 'features.json') await writeCheckedFile(file, { used: [] })
+        damageFile(file, damage)
+        const isNoticed = damage !== 'delete' && CHECKED.includes(name)
+        if (isNoticed)
+          expect(await findingsIn(dataDir)).toEqual([{ heals: true, text: expect.stringContaining(file) }])
+        node = await start({ ...options, dataDir })
+        if (isNoticed) expect(log).toContainEqual(expect.stringContaining(file))
+        expect([node.peerId, keys(), await add(node)], name).toEqual([peerId, before, round + 2])
+        expect(await findingsIn(dataDir)).toEqual([])
+      }
+      await whole([node, ...others])
+    },
+  )
+
+  test('control.json of a running peer: commands still reach it', async () => {
+    const { dataDir, peerId } = await start({ control: true })
+    const file = join(dataDir, 'control.json')
+    const sound = readFileSync(file)
+    for (const damage of DAMAGES)
+      for (let at = 0; at < sound.length; at += 5) {
+        writeFileSync(file, sound)
+        damageFile(file, damage, at / sound.length)
+        expect(await new ControlClient(dataDir).status()).toMatchObject({ peerId })
+      }
+  })
+
+  test('both copies of the identity: the peer refuses until the file is back', async () => {
+    const dataDir = await loneDirectory()
+    const [file, copy] = [join(dataDir, 'identity.key'), join(tempDir(), 'copy')]
+    copyFileSync(file, copy)
+    lose(dataDir, 'peer.json')
+    for (const damage of ['flip', 'delete'] as const) {
+      damageFile(file, damage, 0.2)
+      await expect(start({ dataDir })).rejects.toMatchObject(refusal('Put a copy of the file back'))
+      expect(await findingsIn(dataDir)).toMatchObject([{ heals: false }])
+    }
+    copyFileSync(copy, file)
+    expect(await add(await start({ dataDir }))).toBe(2)
+  })
+
+  test('the identity of another peer is refused until it is moved away', async () => {
+    const [dataDir, other] = [await loneDirectory(), await loneDirectory()]
+    copyFileSync(join(other, 'identity.key'), join(dataDir, 'identity.key'))
+    await expect(start({ dataDir })).rejects.toMatchObject(refusal('is the key of another peer'))
+    lose(dataDir, 'identity.key')
+    expect(await add(await start({ dataDir }))).toBe(2)
+  })
+
+  test('both copies of the secret: the peer refuses until it has a new one, with which others join', async () => {
+    const dataDir = await loneDirectory()
+    const file = join(dataDir, 'mesh.secret')
+    lose(dataDir, 'access.json')
+    for (const damage of ['cut', 'delete'] as const) {
+      damageFile(file, damage)
+      await expect(start({ dataDir })).rejects.toMatchObject(refusal('write a new secret into it'))
+    }
+    writeFileSync(file, randomBytes(32).toString('hex'))
+    const node = await start({ dataDir })
+    expect(await add(await start({ invite: await node.invite() }))).toBe(2)
+  })
+})
+
+describe('the store', () => {
+  /** Nothing of it can be read, but all its files are there. */
+  function ruin(dataDir: string): void {
+    const store = join(dataDir, 'store')
+    for (const entry of readdirSync(store, { withFileTypes: true }))
+      if (entry.isFile()) writeFileSync(join(store, entry.name), 'garbage')
+  }
+  const asides = (dataDir: string) => readdirSync(dataDir).filter((name) => name.startsWith('store.damaged-'))
+
+  test.each([
+    ['gone', (dataDir: string) => lose(dataDir, 'store'), 0],
+    ['unreadable', ruin, 1],
+  ])('own-store O2: it is %s, and the founder rejoins by itself', async (_how, spoil, kept) => {
+    const [a, ...others] = await meshOf(3)
+    const { dataDir, peerId } = a
+    await a.close()
+    spoil(dataDir)
+    lose(dataDir, 'listen.json') // so the others do not find it
+    const again = await start({ dataDir })
+    expect([again.peerId, await add(again)]).toEqual([peerId, 2])
+    expect(log).toContainEqual(expect.stringContaining('rejoins with a new disk'))
+    expect(asides(dataDir)).toHaveLength(kept)
+    await whole([again, ...others])
+  })
+
+  test('own-store O1, O3: a peer that was alone refuses, and continues once its store is back', async () => {
+    const dataDir = await loneDirectory()
+    const [store, away] = [join(dataDir, 'store'), join(tempDir(), 'away')]
+    renameSync(store, away)
+    for (const alsoLost of [[], ['peer.json'], ['access.json']]) {
+      lose(dataDir, ...alsoLost)
+      await expect(start({ dataDir })).rejects.toMatchObject(refusal('put the store back'))
+      expect(await findingsIn(dataDir)).toMatchObject([{ heals: false }])
+      expect(existsSync(store)).toBe(false)
+    }
+    renameSync(away, store)
+    const node = await start({ dataDir })
+    expect(await add(node)).toBe(2)
+    await node.close()
+    ruin(dataDir)
+    await expect(start({ dataDir })).rejects.toMatchObject(refusal('mesh restore'))
+    expect(asides(dataDir)).toEqual([])
+  })
+
+  test('own-store O1: all stores are gone, so all peers wait, and say what helps', async () => {
+    const nodes = await meshOf(3)
+    await Promise.all(nodes.map((node) => node.close()))
+    for (const { dataDir } of nodes) lose(dataDir, 'store')
+    const failure = {
+      code: 'JOIN_FAILED',
+      message: expect.stringMatching(/has lost its store.+mesh restore/),
+    }
+    await Promise.all(
+      nodes.map(({ dataDir }) =>
+        expect(start({ dataDir, joinTimeoutMs: 1000 })).rejects.toMatchObject(failure),
+      ),
+    )
+  })
+
+  test('own-store O1: without peer.json as well, it takes an invite, also after a failed join', async () => {
+    const [a, b] = await meshOf(3)
+    const { dataDir, peerId } = a
+    await a.close()
+    lose(dataDir, 'store', 'peer.json', 'listen.json')
+    const nowhere = { dataDir, join: ['127.0.0.1:1'], joinTimeoutMs: 100 }
+    await expect(start(nowhere)).rejects.toMatchObject({ code: 'JOIN_FAILED' })
+    await expect(start({ dataDir })).rejects.toMatchObject(refusal('with an invite'))
+    const again = await start({ dataDir, invite: await b!.invite() })
+    expect([again.peerId, await add(again)]).toEqual([peerId, 2])
+  })
+
+  test('a first start that ended before the founding is no member yet', async () => {
+    const dataDir = tempDir()
+    const crash = vi.spyOn(MeshDriver.prototype, 'start').mockRejectedValueOnce(new Error('crash'))
+    await expect(start({ dataDir })).rejects.toThrow('crash')
+    crash.mockRestore()
+    expect(readdirSync(dataDir)).toEqual(expect.arrayContaining(['identity.key', 'mesh.secret']))
+    expect(await add(await start({ dataDir }))).toBe(1)
+  })
+})
