@@ -1,19 +1,25 @@
 // The directory of a store: its files, whether it can be used, and what an error at the opening means.
 //
-//     facts         the facts journal; written last, so a directory without it has never promised anything
-//     logs/         the corestore, with the lock that keeps a second process out
-//     write-ahead   the newest blocks, until the corestore has them (write-ahead-file.ts)
-//     place.json    the store's place, by which a copy is recognised (place.ts)
+//     facts, facts.copy   the facts, twice (facts-journal.ts)
+//     logs/               the corestore
+//     write-ahead         the newest blocks, until the corestore has them (write-ahead-file.ts)
+//     lengths             how many blocks each log must have (lengths-file.ts)
+//     place.json          the store's place, by which a copy is recognised (place.ts)
+//     lock                keeps a second process out
+//     logs.*              a damaged corestore, or the note that `logs/` is one (salvage.ts)
 
-import { chmod, mkdir, readdir, rm, stat } from 'node:fs/promises'
+import { open } from 'node:fs'
+import { chmod, mkdir, rm, stat } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+import FDLock from 'fd-lock'
+import { isError } from '../realms.ts'
 import {
   codeOf,
   DirectoryInUseError,
   DirectoryUnreadableError,
   NotAStoreError,
   reasonOf,
-  StoreDamagedError,
   StoreError,
   StoreFailedError,
 } from './errors.ts'
@@ -21,34 +27,35 @@ import { syncDirectory, syncFile } from './files.ts'
 
 export interface StoreDirectory {
   readonly path: string
-  readonly facts: string
+  readonly facts: readonly string[]
   readonly logs: string
   readonly ahead: string
-  /** False while a new store is being made. */
-  readonly complete: boolean
+  readonly lengths: string
+  readonly condemned: string
+  readonly salvage: string
 }
 
-/** Creates the directory if necessary, and ignores other files in it. Throws if the store is damaged. */
+/** Creates the directory if necessary, and ignores other files in it. */
 export async function prepareDirectory(path: string): Promise<StoreDirectory> {
   const directory = {
     path,
-    facts: join(path, 'facts'),
+    facts: [join(path, 'facts'), join(path, 'facts.copy')],
     logs: join(path, 'logs'),
     ahead: join(path, 'write-ahead'),
+    lengths: join(path, 'lengths'),
+    condemned: join(path, 'logs.condemned'),
+    salvage: join(path, 'logs.salvage'),
   }
-  try {
-    await mkdir(path, { recursive: true, mode: 0o700 })
-    const names = await readdir(path)
-    const complete = names.includes('facts')
-    if (complete && !names.includes('logs'))
-      throw new StoreDamagedError(`The logs of the store in ${path} are gone`)
-    await chmod(path, 0o700)
-    await mkdir(directory.logs, { recursive: true, mode: 0o700 })
-    if (await exists(join(directory.logs, 'db', 'RECOVERING'))) throw lostLogs(path)
-    return { ...directory, complete }
-  } catch (error) {
-    throw meaningOf(error, path)
-  }
+  await mkdir(directory.logs, { recursive: true, mode: 0o700 })
+  await chmod(path, 0o700)
+  return directory
+}
+
+/** Corestore has a lock of its own, but holds it only while it is open, and a damaged one does not open. */
+export async function lockDirectory({ path }: StoreDirectory): Promise<FDLock> {
+  const lock = new FDLock(await promisify(open)(join(path, 'lock'), 'a', 0o600))
+  await lock.ready()
+  return lock
 }
 
 /** Corestore then records again on which disk and in which file it is. */
@@ -65,35 +72,40 @@ export async function syncNewDirectory({ path, logs }: StoreDirectory): Promise<
   for (const directory of [join(logs, 'db'), logs, path, dirname(path)]) await syncDirectory(directory)
 }
 
+const LOCKED = /could not be locked|lock hold by current process|Resource temporarily unavailable/i
+const FORBIDDEN = /permission denied|operation not permitted|read-only file system/i
+const EXHAUSTED = /no space left|quota exceeded|file too large|too many open files|cannot allocate/i
+/** How rocksdb begins the message about a system call that was to change something. */
+const WRITING =
+  /While (append|pwrite|f(data)?sync|sync|fallocate|ftruncate|renam|mkdir|clos|open a file for app)/i
+
 /** Translates an error at the opening into a StoreError. StoreErrors stay as they are. */
 export function meaningOf(error: unknown, path: string): StoreError {
   if (error instanceof StoreError) return error
   const reason = reasonOf(error)
-  switch (codeOf(error)) {
-    case 'EACCES':
-    case 'EPERM':
-    case 'EROFS':
-      return new DirectoryUnreadableError(path, error)
-    case 'EEXIST':
-    case 'ENOTDIR':
-      return new NotAStoreError(path, 'it is not a directory', error)
-    case 'ENOSPC':
-    case 'EDQUOT':
-    case 'EIO':
-      return new StoreFailedError(`Could not open the store in ${path}`, error)
-  }
-  if (/could not be locked|lock hold by current process|Resource temporarily unavailable/i.test(reason)) {
-    return new DirectoryInUseError(path, error)
-  }
-  if (/permission denied|read-only file system/i.test(reason))
-    return new DirectoryUnreadableError(path, error)
-  if (/no space left/i.test(reason)) return new StoreFailedError(`Could not open the store in ${path}`, error)
-  return new StoreDamagedError(`Could not open the store in ${path} (${reason})`, error)
+  if (['EEXIST', 'ENOTDIR'].includes(codeOf(error)))
+    return new NotAStoreError(path, 'it is not a directory', error)
+  if (LOCKED.test(reason)) return new DirectoryInUseError(path, error)
+  if (FORBIDDEN.test(reason)) return new DirectoryUnreadableError(path, error)
+  return new StoreFailedError(`Could not open the store in ${path}`, error)
 }
 
-/** hypercore-storage repairs some damage by deleting rocksdb's log files, which loses acknowledged blocks. */
-function lostLogs(path: string): StoreDamagedError {
-  return new StoreDamagedError(`The store in ${path} lost its last writes to a damaged file`)
+/**
+ * True if the corestore blames what is in its files, and not a lock, a permission, a lack of resources or a failed
+ * write. rocksdb has one code for nearly all of these, so the message decides.
+ */
+export function isDamage(error: unknown): boolean {
+  if (!isError(error) || error instanceof StoreError || 'syscall' in error) return false
+  if (error.cause !== undefined) return isDamage(error.cause)
+  return (
+    codeOf(error) !== '' && ![LOCKED, FORBIDDEN, EXHAUSTED, WRITING].some((text) => text.test(error.message))
+  )
+}
+
+/** For `catch`, where damaged means not there. */
+export function unlessDamage(error: unknown): undefined {
+  if (!isDamage(error)) throw error
+  return undefined
 }
 
 export async function exists(path: string): Promise<boolean> {

@@ -54,6 +54,17 @@ export class StoreHungError extends StoreError {
   }
 }
 
+/** rocksdb has met a damaged file where it cannot go on, such as in a compaction. The next opening mends that. */
+export class LogsCondemnedError extends StoreError {
+  constructor(directory: string, cause: unknown) {
+    super(
+      'STORE_FAILED',
+      `A file in ${directory} is damaged: ${reasonOf(cause)}. Start the peer again: it then copies what is sound, and fetches the rest from other peers.`,
+      cause,
+    )
+  }
+}
+
 /** Acknowledged data is missing. Such a store must not vote, and starts again as a new one. */
 export class StoreDamagedError extends StoreError {
   /** The message without its advice. */

@@ -1,16 +1,19 @@
-// The facts on disk: one file of entries with checksums. The first entry is a snapshot, later ones are patches. At
-// every open, and when the file has grown past a limit, a new file with one snapshot replaces it.
+// The facts on disk: two equal files of entries with checksums. The first entry is a snapshot, later ones are patches,
+// and each has the next version. At every open, and when the files have grown past a limit, new files with one snapshot
+// replace them.
 //
-// F1 an entry is synced before it is acknowledged and before the next one is written, so only the last one can be torn.
-// F2 a bad entry with a good one after it is damage, never a torn end. Ignoring it would silently forget promises.
+// F1 an entry is synced in both files before it is acknowledged and before the next one is written, so only the last
+//    one can be torn, and either file is enough.
+// F2 the newer file counts. If anything shows that there was a still newer version, the store is damaged. Going on
+//    would silently forget promises.
 // F3 a new file replaces the old one only after it was synced.
 
 import { type FileHandle, readFile } from 'node:fs/promises'
 import type { FactsPatch, StoreFacts } from '../mesh-types.ts'
 import { entriesBehind, entryAt, entryHeader } from './entries.ts'
-import { reasonOf, StoreDamagedError } from './errors.ts'
+import { StoreDamagedError } from './errors.ts'
 import { decodeFactsEntry, encodeFactsEntry, type FactsEntry, FactsTable } from './facts.ts'
-import { replaceFile, writeAll } from './files.ts'
+import { readIfThere, replaceFile, writeAll } from './files.ts'
 
 /** The digit is the format of the whole store, including the blocks in its logs. */
 const MAGIC = Buffer.from('AMF2')
@@ -19,82 +22,89 @@ const OLDER_MAGIC = Buffer.from('AMF1')
 const REWRITE_FACTOR = 4
 const REWRITE_MIN_BYTES = 4 * 1024 * 1024
 
+export interface VersionedFacts {
+  readonly facts: StoreFacts
+  readonly version: number
+}
+
+export interface FoundFacts extends VersionedFacts {
+  /** Files that lack more than a crash can explain. */
+  readonly damaged: readonly string[]
+}
+
 export class FactsJournal {
-  readonly #path: string
-  readonly #table: FactsTable
-  readonly #rewriteMinBytes: number
-  #file: FileHandle
-  #size: number
-  #snapshotSize: number
-  #sequence = 1
+  readonly table: FactsTable
+  readonly #paths: readonly string[]
+  #files: readonly FileHandle[] = []
+  #size = 0
+  #snapshotSize = 0
+  #version: number
 
-  private constructor(
-    path: string,
-    table: FactsTable,
-    file: FileHandle,
-    size: number,
-    rewriteMinBytes: number,
-  ) {
-    this.#path = path
-    this.#table = table
-    this.#file = file
-    this.#size = size
-    this.#snapshotSize = size
-    this.#rewriteMinBytes = rewriteMinBytes
+  private constructor(paths: readonly string[], { facts, version }: VersionedFacts) {
+    this.#paths = paths
+    this.table = new FactsTable(facts)
+    this.#version = version
   }
 
-  static async create(
-    path: string,
-    facts: StoreFacts,
-    rewriteMinBytes = REWRITE_MIN_BYTES,
-  ): Promise<FactsJournal> {
-    const bytes = frame(0, { kind: 'snapshot', facts })
-    return new FactsJournal(
-      path,
-      new FactsTable(facts),
-      await replaceFile(path, bytes),
-      bytes.byteLength,
-      rewriteMinBytes,
-    )
+  /** Replaces the files. */
+  static async create(paths: readonly string[], content: VersionedFacts): Promise<FactsJournal> {
+    const journal = new FactsJournal(paths, content)
+    await journal.#rewrite()
+    return journal
   }
 
-  static async open(path: string, rewriteMinBytes = REWRITE_MIN_BYTES): Promise<FactsJournal> {
-    return FactsJournal.create(path, await FactsJournal.read(path), rewriteMinBytes)
-  }
-
-  static async read(path: string): Promise<StoreFacts> {
-    return readFacts(await readFile(path), path)
-  }
-
-  get table(): FactsTable {
-    return this.#table
+  /** Counts the entries of patches since the store was made. */
+  get version(): number {
+    return this.#version
   }
 
   /** Resolves when all these patches are durable. */
   async append(patches: readonly FactsPatch[]): Promise<void> {
-    for (const patch of patches) this.#table.apply(patch)
-    if (this.#size > Math.max(this.#rewriteMinBytes, REWRITE_FACTOR * this.#snapshotSize))
-      return this.#rewrite()
-    const bytes = frame(this.#sequence, { kind: 'patches', patches })
-    await writeAll(this.#file, bytes, this.#size)
-    await this.#file.datasync()
+    for (const patch of patches) this.table.apply(patch)
+    this.#version += 1
+    if (this.#size > Math.max(REWRITE_MIN_BYTES, REWRITE_FACTOR * this.#snapshotSize)) return this.#rewrite()
+    const bytes = frame(this.#version, { kind: 'patches', patches })
+    await Promise.all(
+      this.#files.map(async (file) => {
+        await writeAll(file, bytes, this.#size)
+        await file.datasync()
+      }),
+    )
     this.#size += bytes.byteLength
-    this.#sequence += 1
   }
 
   async close(): Promise<void> {
-    await this.#file.close()
+    for (const file of this.#files) await file.close()
   }
 
   async #rewrite(): Promise<void> {
-    const bytes = frame(0, { kind: 'snapshot', facts: this.#table.snapshot() })
-    const old = this.#file
-    this.#file = await replaceFile(this.#path, bytes)
+    const bytes = frame(this.#version, { kind: 'snapshot', facts: this.table.snapshot() })
+    const results = await Promise.allSettled(this.#paths.map((path) => replaceFile(path, bytes)))
+    await this.close()
+    this.#files = results.flatMap((result) => (result.status === 'fulfilled' ? [result.value] : []))
+    for (const result of results) {
+      if (result.status === 'fulfilled') continue
+      await this.close()
+      throw result.reason
+    }
     this.#size = bytes.byteLength
     this.#snapshotSize = bytes.byteLength
-    this.#sequence = 1
-    await old.close()
   }
+}
+
+/**
+ * The newest facts in these files. `acknowledged` is a version that all of them are known to have had. Throws
+ * {@link StoreDamagedError} (F2).
+ */
+export async function readFacts(paths: readonly string[], acknowledged: number): Promise<FoundFacts> {
+  const files = await Promise.all(
+    paths.map(async (path) => ({ path, ...readOne((await readIfThere(path)) ?? Buffer.alloc(0)) })),
+  )
+  const { facts, version } = files.reduce((one, other) => (other.version > one.version ? other : one))
+  if (facts === undefined || version < Math.max(acknowledged, ...files.map(({ seen }) => seen)))
+    throw new StoreDamagedError(`The facts in ${paths.join(' and in ')} are damaged`)
+  const least = Math.max(acknowledged, version - 1) // A crash can come between the writes to the two files.
+  return { facts, version, damaged: files.filter((file) => file.version < least).map(({ path }) => path) }
 }
 
 /** False for a file that is missing or damaged. */
@@ -103,56 +113,37 @@ export async function hasOlderFormat(path: string): Promise<boolean> {
   return typeof entryAt(bytes, OLDER_MAGIC, 0) !== 'string'
 }
 
-function frame(sequence: number, entry: FactsEntry): Buffer {
+function frame(version: number, entry: FactsEntry): Buffer {
   const payload = encodeFactsEntry(entry)
-  return Buffer.concat([entryHeader(MAGIC, sequence, [payload]), payload])
+  return Buffer.concat([entryHeader(MAGIC, version, [payload]), payload])
 }
 
-/** The entry at `offset` and its end; undefined if it is cut off or a checksum is wrong. */
-function factsAt(
-  bytes: Buffer,
-  offset: number,
-): { sequence: number; entry: FactsEntry; end: number } | undefined {
-  const found = entryAt(bytes, MAGIC, offset)
-  if (typeof found === 'string') return undefined
-  const entry = decodeFactsEntry(found.payload)
-  return entry === undefined ? undefined : { sequence: found.number, entry, end: found.end }
-}
-
-function readFacts(bytes: Buffer, path: string): StoreFacts {
-  const first = factsAt(bytes, 0)
-  if (first === undefined || first.entry.kind !== 'snapshot') {
-    throw new StoreDamagedError(`The facts in ${path} don't begin with a readable snapshot`)
+/** The facts up to the first bad entry, with version -1 if there are none. `seen` is the highest version behind it. */
+function readOne(bytes: Buffer): { facts: StoreFacts | undefined; version: number; seen: number } {
+  let table: FactsTable | undefined
+  let version = -1
+  let offset = 0
+  for (;;) {
+    const found = entryAt(bytes, MAGIC, offset)
+    if (typeof found === 'string') break
+    const entry = decodeFactsEntry(found.payload)
+    if (table === undefined && entry?.kind === 'snapshot') table = new FactsTable(entry.facts)
+    else if (table === undefined || entry?.kind !== 'patches' || found.number !== version + 1) break
+    else if (!applyAll(table, entry.patches)) return { facts: undefined, version: -1, seen: found.number }
+    version = found.number
+    offset = found.end
   }
-  const table = new FactsTable(first.entry.facts)
-  let offset = first.end
-  for (let sequence = 1; offset < bytes.byteLength; sequence += 1) {
-    const next = factsAt(bytes, offset)
-    if (next === undefined || next.sequence !== sequence || next.entry.kind !== 'patches') {
-      refuseDamage(bytes, offset, path)
-      break
-    }
-    applyAll(table, next.entry.patches, path)
-    offset = next.end
-  }
-  return table.snapshot()
+  let seen = version
+  for (const { number } of entriesBehind(bytes, MAGIC, offset)) seen = Math.max(seen, number)
+  return { facts: table?.snapshot(), version, seen }
 }
 
-function applyAll(table: FactsTable, patches: readonly FactsPatch[], path: string): void {
+/** False if one of them is no change of facts. */
+function applyAll(table: FactsTable, patches: readonly FactsPatch[]): boolean {
   try {
     for (const patch of patches) table.apply(patch)
-  } catch (error) {
-    throw new StoreDamagedError(`An entry of ${path} is not a change of facts (${reasonOf(error)})`, error)
-  }
-}
-
-/** Throws unless the unreadable bytes at `offset` are the torn end of the file (F2). */
-function refuseDamage(bytes: Buffer, offset: number, path: string): void {
-  for (const { payload } of entriesBehind(bytes, MAGIC, offset)) {
-    if (decodeFactsEntry(payload) !== undefined) {
-      throw new StoreDamagedError(
-        `The facts in ${path} are damaged at byte ${offset}, with readable entries behind it`,
-      )
-    }
+    return true
+  } catch {
+    return false
   }
 }

@@ -1,9 +1,10 @@
 // Small file operations that must be durable. A file is durable once both the file and its directory are synced.
 
 import { constants, fdatasync, fsync } from 'node:fs'
-import { type FileHandle, open, rename } from 'node:fs/promises'
+import { type FileHandle, open, readFile, rename } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { promisify } from 'node:util'
+import { codeOf } from './errors.ts'
 
 /** Opens a file that can be synced. Yarn's Plug'n'Play replaces the handles of Node.js by its own, which cannot. */
 export async function openFile(...how: Parameters<typeof open>): Promise<FileHandle> {
@@ -13,6 +14,16 @@ export async function openFile(...how: Parameters<typeof open>): Promise<FileHan
     sync: () => promisify(fsync)(handle.fd),
     datasync: () => promisify(fdatasync)(handle.fd),
   })
+}
+
+/** Undefined if the file does not exist, or lies on a bad sector. */
+export async function readIfThere(path: string): Promise<Buffer | undefined> {
+  try {
+    return await readFile(path)
+  } catch (error) {
+    if (['ENOENT', 'EIO'].includes(codeOf(error))) return undefined
+    throw error
+  }
 }
 
 export async function syncDirectory(directory: string): Promise<void> {

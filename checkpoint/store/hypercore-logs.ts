@@ -17,7 +17,9 @@ import Hypercore, { type Core, type KeyPair } from 'hypercore'
 import Bitfield from 'hypercore/lib/bitfield.js'
 import { type Batch, MerkleTree, type TreeNode } from 'hypercore/lib/merkle-tree.js'
 import Verifier from 'hypercore/lib/verifier.js'
-import { InvalidProofError, StoreDamagedError } from './errors.ts'
+import type { LogKey } from '../mesh-types.ts'
+import { isDamage, unlessDamage } from './directory.ts'
+import { codeOf, DamagedCopyError, InvalidProofError } from './errors.ts'
 import {
   blockOf,
   encodeProof,
@@ -27,6 +29,7 @@ import {
   sameRoots,
   seamOf,
   treeOf,
+  verifyProofs,
 } from './hypercore-proof.ts'
 import { SharedRun } from './shared-run.ts'
 
@@ -54,10 +57,25 @@ export class HypercoreLogs {
       await store.ready()
       await removeOldReports(storage.rocks.path)
     } catch (error) {
+      await storage.close().catch(() => {})
       await storage.deviceFile?.close().catch(() => {})
       throw error
     }
     return new HypercoreLogs(store)
+  }
+
+  /** False if the directory is a copy, according to corestore's own record of its place. Opens no database. */
+  static async isInPlace(directory: string): Promise<boolean> {
+    const { deviceFile } = Hypercore.defaultStorage(directory, {})
+    try {
+      await deviceFile?.ready()
+      return true
+    } catch (error) {
+      if (codeOf(error) !== 'DEVICE_FILE') throw error
+      return false
+    } finally {
+      await deviceFile?.close().catch(() => {})
+    }
   }
 
   async isEmpty(): Promise<boolean> {
@@ -94,14 +112,21 @@ export class HypercoreLogs {
     return this.#open(key)
   }
 
-  /** The log of this writer. Makes it if necessary. */
-  async adopt(key: Buffer, publicKey: Buffer): Promise<OpenLog> {
-    return this.#open(key, Buffer.from(publicKey))
+  /** Makes the log that this proof belongs to. Throws {@link InvalidProofError}. */
+  async adopt(key: Buffer, proof: Proof): Promise<OpenLog> {
+    // This check comes first, or a peer could fill the disk with logs that do not exist.
+    verifyProofs(key, [proof])
+    return this.#open(key, Buffer.from(proof.publicKey))
   }
 
   /** Removes the log with all its data. */
   async remove(log: OpenLog): Promise<void> {
     const { storage } = log.core.core.state
+    // deleteCore reads these two, and if both are damaged, it leaves a rejection unhandled, which ends the process.
+    const reader = storage.read()
+    const notes = Promise.all([reader.getAuth(), reader.getSessions()])
+    reader.tryFlush()
+    await notes
     const writer = storage.write()
     writer.deleteHead()
     writer.deleteBlockRange(0, -1)
@@ -122,7 +147,9 @@ export class HypercoreLogs {
   }
 
   async close(): Promise<void> {
-    await this.#store.close()
+    // corestore gives up closing at a core that could not be opened.
+    await this.#store.close().catch(unlessDamage)
+    await this.#store.storage.close()
   }
 
   async #open(key: Buffer, publicKey?: Buffer, keyPair?: KeyPair): Promise<OpenLog> {
@@ -135,13 +162,17 @@ export class HypercoreLogs {
     await core.ready()
     spareTrips(core.core) // H4
     const writer = core.manifest?.signers[0]?.publicKey
-    if (writer === undefined || core.recovering !== 0 || core.contiguousLength !== core.length) {
+    const hasRoots = core.length === 0 || core.core.state.roots.length > 0
+    if (writer === undefined || !hasRoots || core.recovering !== 0 || core.contiguousLength !== core.length) {
       await core.close()
-      throw new StoreDamagedError(`Log ${key.toString('hex')} lost blocks that it had`)
+      const error = new Error(`log ${key.toString('hex')} lost blocks that it had`)
+      throw Object.assign(error, { code: 'EIO' }) // as rocksdb reports damage
     }
     return new OpenLog(core, writer, keyPair)
   }
 }
+
+export const isLogKey = (log: unknown): log is LogKey => typeof log === 'string' && /^[0-9a-f]{64}$/.test(log)
 
 export interface NewLog {
   readonly key: Buffer
@@ -260,7 +291,11 @@ export class OpenLog {
   }
 
   async hash(length: number): Promise<string> {
-    return length === 0 ? '' : (await this.core.treeHash(length)).toString('hex')
+    return length === 0
+      ? ''
+      : treeOf(await this.#rootsAt(length), length)
+          .hash()
+          .toString('hex')
   }
 
   async read(from: number, to: number, maxBytes: number): Promise<Buffer[]> {
@@ -278,7 +313,7 @@ export class OpenLog {
   async prove(from: number, to: number, maxBytes: number): Promise<Buffer[]> {
     const end = Math.min(to, this.length)
     if (from >= end) return []
-    const tree = treeOf(await MerkleTree.getRoots(this.core.core.state, from), from)
+    const tree = treeOf(await this.#rootsAt(from), from)
     const publicKey = this.#publicKey
     const proofs: Buffer[] = []
     let bytes = 0
@@ -306,6 +341,19 @@ export class OpenLog {
     await this.core.close()
   }
 
+  /** The roots of the tree of that many blocks. */
+  async #rootsAt(length: number): Promise<readonly TreeNode[]> {
+    if (length === this.length) return this.#head.roots
+    return MerkleTree.getRoots(this.core.core.state, length).catch((error: unknown) => {
+      throw this.#unreadable(0, error)
+    })
+  }
+
+  #unreadable(index: number, cause?: unknown): unknown {
+    if (cause !== undefined && !isDamage(cause)) return cause
+    return new DamagedCopyError(this.core.key.toString('hex') as LogKey, index, cause)
+  }
+
   async *#stored(from: number, to: number): AsyncGenerator<[number, Buffer]> {
     let window = windowFor(this.byteLength / Math.max(1, this.length), FIRST_WINDOW)
     for (let start = from; start < to; ) {
@@ -314,8 +362,10 @@ export class OpenLog {
       const reads = Array.from({ length: end - start }, (_, i) => reader.getBlock(start + i))
       reader.tryFlush()
       let bytes = 0
-      for (const [i, stored] of (await Promise.all(reads)).entries()) {
-        if (stored === null) throw new StoreDamagedError(`Block ${start + i} of a log is missing`)
+      for (const [i, read] of (await Promise.allSettled(reads)).entries()) {
+        if (read.status === 'rejected') throw this.#unreadable(start + i, read.reason)
+        const stored = read.value
+        if (stored === null) throw this.#unreadable(start + i)
         bytes += stored.byteLength
         yield [start + i, stored]
       }

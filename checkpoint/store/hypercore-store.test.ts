@@ -24,7 +24,7 @@ import { type HypercoreStoreOptions, openHypercoreStore } from './hypercore-stor
 import type { LogStore } from './port.ts'
 import { RemoteDisk } from './test-support/remote-store.ts'
 import { temporaryDirectory } from './test-support/temporary-directory.ts'
-import { losePower, sizeOf, WatchedDisk, walsOf } from './test-support/watched-disk.ts'
+import { afterKill, losePower, sizeOf, WatchedDisk, walsOf } from './test-support/watched-disk.ts'
 
 const random = () => randomBytes(16).toString('hex')
 /** The user `nobody`, on Debian and most others. */
@@ -310,35 +310,16 @@ describe('hypercore store: the directory', () => {
 
   it('starts again only if the first start was not finished', async () => {
     const directory = await temporaryDirectory()
-    await mkdir(join(directory, 'logs'))
+    const lose = (...names: string[]) => Promise.all(names.map((name) => rm(join(directory, name))))
     await (await open(directory)).close()
-    await rm(join(directory, 'facts'))
+    await lose('facts', 'facts.copy')
     const store = await open(directory)
     await store.append(await store.createLog(), bytes('x'))
     await store.close()
-    await rename(join(directory, 'facts'), join(directory, 'facts.next'))
+    await lose('facts', 'facts.copy')
     await expect(open(directory)).rejects.toMatchObject({ code: 'STORE_DAMAGED' })
-    await rename(join(directory, 'facts.next'), join(directory, 'facts'))
-    await rm(join(directory, 'logs'), { recursive: true })
+    await lose('lengths')
     await expect(open(directory)).rejects.toMatchObject({ code: 'STORE_DAMAGED' })
-  })
-
-  it('refuses a store whose log files hypercore-storage has deleted', async () => {
-    const directory = await temporaryDirectory()
-    await (await open(directory)).close()
-    await writeFile(join(directory, 'logs', 'db', 'RECOVERING'), '')
-    await expect(open(directory)).rejects.toMatchObject({ code: 'STORE_DAMAGED' })
-  })
-
-  it('refuses a log that is shorter than its seal', async () => {
-    const directory = await temporaryDirectory()
-    const { store, log } = await filled(directory, 2)
-    const seal = { length: 3, hash: 'ff', tainted: false }
-    await store.persist({ logs: { [log]: { key: log, class: 'synced', systemBoot: '', order: 1, seal } } })
-    await store.close()
-    const again = await open(directory)
-    await expect(again.length(log)).rejects.toMatchObject({ code: 'STORE_DAMAGED' })
-    await again.close()
   })
 })
 
@@ -349,26 +330,13 @@ async function unsafe(directory: string, { safe }: WatchedDisk): Promise<string[
   return wals.filter((wal, i) => (sizes[i] ?? 0) > (safe.get(wal) ?? 0))
 }
 
-/** Copies a store as a kill at this moment would leave it. */
-async function afterKill(directory: string): Promise<string> {
-  const copy = join(await temporaryDirectory(), 'copy')
-  // rocksdb works in the background, so this copies until nothing has changed meanwhile.
-  for (let before = ''; ; ) {
-    const files = await readdir(join(directory, 'logs', 'db'))
-    if (before === files.join()) break
-    await rm(copy, { recursive: true, force: true })
-    await cp(directory, copy, { recursive: true }).catch(() => {})
-    before = files.join()
-  }
-  await rm(join(copy, 'logs', 'CORESTORE')) // This file would show that the store is a copy.
-  return copy
-}
-
-/** Copies a store as a power failure at this moment would leave it. */
-async function afterPowerFailure(directory: string, { safe }: WatchedDisk): Promise<string> {
+/** Opens a copy of a store as a power failure at this moment would leave it. That is never damage. */
+async function afterPowerFailure(directory: string, { safe }: WatchedDisk): Promise<LogStore> {
   const copy = await afterKill(directory)
   await losePower(copy, (path) => safe.get(join(directory, relative(copy, path))) ?? 0, 0)
-  return copy
+  const store = await open(copy, { systemBoot: 'the next' })
+  expect(store.mended).toEqual([])
+  return store
 }
 
 describe('hypercore store: syncing', () => {
@@ -382,7 +350,7 @@ describe('hypercore store: syncing', () => {
       await store.sync()
       const held = await store.length(log)
       for (let i = 0; i < round; i += 1) await store.append(log, randomBytes(3000))
-      const after = await open(await afterPowerFailure(directory, walDisk))
+      const after = await afterPowerFailure(directory, walDisk)
       expect(await after.length(log)).toBeGreaterThanOrEqual(held)
       expect(await after.hash(log, held)).toBe(await store.hash(log, held))
       await after.close()
@@ -413,7 +381,7 @@ describe('hypercore store: syncing', () => {
     await store.append(log, bytes('synced'))
     await store.sync()
     await store.append(log, bytes('not synced'))
-    const after = await open(await afterPowerFailure(directory, walDisk))
+    const after = await afterPowerFailure(directory, walDisk)
     expect(await after.length(log)).toBe(1)
     await Promise.all([after.close(), store.close()])
   })
@@ -439,7 +407,7 @@ describe('hypercore store: syncing', () => {
     const append = store.append(log, bytes('counted'))
     await append
     await store.persist({ boots: [] })
-    const after = await open(await afterPowerFailure(directory, walDisk))
+    const after = await afterPowerFailure(directory, walDisk)
     expect(await after.length(log)).toBe(1)
     await Promise.all([after.close(), store.close()])
   })
@@ -508,7 +476,7 @@ describe('hypercore store: the write-ahead file', () => {
     const walDisk = new WatchedDisk()
     const next = await open(killed, { walDisk })
     await next.sync()
-    const after = await open(await afterPowerFailure(killed, walDisk))
+    const after = await afterPowerFailure(killed, walDisk)
     expect(await after.length(log)).toBe(3)
     await Promise.all([store.close(), next.close(), after.close()])
   })
@@ -532,7 +500,7 @@ describe('hypercore store: the write-ahead file', () => {
     const copy = await afterKill(directory)
     await truncate(join(copy, 'write-ahead'), walDisk.safe.get(join(directory, 'write-ahead')))
     const lengthAfter = async () => {
-      const after = await open(copy)
+      const after = await open(copy, { systemBoot: 'the next' })
       return after.length(log).finally(() => after.close())
     }
     await expect(lengthAfter()).resolves.toBe(0)
@@ -546,8 +514,10 @@ describe('hypercore store: the write-ahead file', () => {
     const log = await store.createLog()
     const { proof } = await store.append(log, bytes('x'))
     await store.drop(log)
-    for (const copy of [await afterKill(directory), await afterPowerFailure(directory, walDisk)]) {
-      const after = await open(copy)
+    for (const after of [
+      await open(await afterKill(directory)),
+      await afterPowerFailure(directory, walDisk),
+    ]) {
       expect(await after.length(log)).toBe(0)
       expect(await after.ingest(log, [proof])).toBe(1)
       await after.close()
@@ -562,12 +532,12 @@ describe('hypercore store: the write-ahead file', () => {
     const directory = await temporaryDirectory()
     const walDisk = new WatchedDisk()
     // So small that a few dropped logs fill the file.
-    const store = await open(directory, { walDisk, maxAheadBytes: 100 })
+    const store = await open(directory, { walDisk, maxAheadBytes: 50 })
     const log = await store.createLog()
     await store.append(log, bytes('x'))
     await store.drop(log)
     await store.sync()
-    const after = await open(await afterPowerFailure(directory, walDisk))
+    const after = await afterPowerFailure(directory, walDisk)
     expect(await after.length(log)).toBe(0)
     await Promise.all([store.close(), after.close()])
   })
@@ -597,7 +567,7 @@ describe('hypercore store: the write-ahead file', () => {
       }
     })()
     // So small that the file begins anew at each sync while it lists a dropped log.
-    const store = await open(directory, { walDisk, maxAheadBytes: 100 })
+    const store = await open(directory, { walDisk, maxAheadBytes: 50 })
     const log = await store.createLog()
     await store.append(log, bytes('x'))
     await store.sync()
@@ -606,7 +576,7 @@ describe('hypercore store: the write-ahead file', () => {
     dropped = dropping
     await store.sync()
     slow.mockRestore()
-    const after = await open(await afterPowerFailure(directory, walDisk))
+    const after = await afterPowerFailure(directory, walDisk)
     expect(await after.length(log)).toBe(0)
     await Promise.all([store.close(), after.close()])
   })
@@ -641,21 +611,6 @@ describe('hypercore store: the write-ahead file', () => {
     const after = await open(await afterKill(directory))
     expect(await after.length(log)).toBe(2)
     await after.close()
-  })
-
-  it('is refused if one byte was changed', async () => {
-    const directory = await temporaryDirectory()
-    const { store } = await filled(directory, 3)
-    const killed = await afterKill(directory)
-    await store.close()
-    const file = join(killed, 'write-ahead')
-    const whole = await readFile(file)
-    for (let at = 0; at < whole.byteLength; at += 211) {
-      const damaged = Buffer.from(whole)
-      damaged[at]! ^= 1
-      await writeFile(file, damaged)
-      await expect(open(killed)).rejects.toMatchObject({ code: 'STORE_DAMAGED' })
-    }
   })
 
   it('adds nothing to a log that lacks earlier blocks', async () => {
@@ -699,10 +654,10 @@ describe('hypercore store: the write-ahead file', () => {
     expect((await stat(join(directory, 'write-ahead'))).size).toBeLessThan(2000)
     const killed = await open(await afterKill(directory))
     expect(await killed.length(log)).toBe(4)
-    const lost = await open(await afterPowerFailure(directory, walDisk))
+    const lost = await afterPowerFailure(directory, walDisk)
     expect(await lost.length(log)).toBe(0)
     await store.sync()
-    const after = await open(await afterPowerFailure(directory, walDisk))
+    const after = await afterPowerFailure(directory, walDisk)
     expect(await after.hash(log, 4)).toBe(await store.hash(log, 4))
     await Promise.all([store, killed, lost, after].map((each) => each.close()))
   })
@@ -719,46 +674,5 @@ describe('hypercore store: the write-ahead file', () => {
     const after = await open(await afterKill(directory))
     for (const log of logs) expect(await after.hash(log, 30)).toBe(await store.hash(log, 30))
     await Promise.all([store.close(), after.close()])
-  })
-})
-
-describe('hypercore store: facts on disk', () => {
-  async function withFacts(): Promise<{ directory: string; file: string; whole: Buffer }> {
-    const directory = await temporaryDirectory()
-    const store = await open(directory)
-    for (const address of ['one', 'two', 'three'])
-      await store.persist({ peers: { ['p' as never]: [address] } })
-    await store.close()
-    const file = join(directory, 'facts')
-    return { directory, file, whole: await readFile(file) }
-  }
-  const addressIn = async (directory: string) => {
-    const store = await open(directory)
-    await store.close()
-    return Object.values(store.facts.peers)[0]?.[0]
-  }
-
-  it('ignores a torn last entry, wherever it ends', async () => {
-    const { directory, file, whole } = await withFacts()
-    const last = whole.lastIndexOf('AMF2')
-    for (let size = last; size < whole.byteLength; size += 9) {
-      await writeFile(file, whole.subarray(0, size))
-      expect(await addressIn(directory)).toBe('two')
-    }
-    await writeFile(file, Buffer.concat([whole, Buffer.alloc(100)]))
-    expect(await addressIn(directory)).toBe('three')
-  })
-
-  it('refuses damage before the last entry', async () => {
-    const { directory, file, whole } = await withFacts()
-    const last = whole.lastIndexOf('AMF2')
-    for (let at = 0; at < last; at += 13) {
-      const damaged = Buffer.from(whole)
-      damaged[at] = (damaged[at] ?? 0) ^ 1
-      await writeFile(file, damaged)
-      await expect(open(directory)).rejects.toMatchObject({ code: 'STORE_DAMAGED' })
-    }
-    await writeFile(file, '')
-    await expect(open(directory)).rejects.toMatchObject({ code: 'STORE_DAMAGED' })
   })
 })

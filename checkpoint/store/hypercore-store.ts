@@ -1,5 +1,5 @@
-// The LogStore on a real disk: one corestore with the logs, a file with their newest blocks (write-ahead-file.ts), and
-// a journal with the facts.
+// The LogStore on a real disk: one corestore with the logs, a file with their newest blocks (write-ahead-file.ts), one
+// with their lengths (lengths-file.ts), and a journal with the facts. opening.ts compares them.
 //
 // S1 operations on one log take turns (turns.ts). Every promise about a log depends on this.
 // S2 facts are written after the logs are synced, so a seal becomes durable together with the blocks that it counts.
@@ -8,58 +8,41 @@
 // S5 a new log is in no corestore before its first block. If the process ends before it has written facts about the
 //    log, nothing of the log is left.
 
-import { logKey, storeId } from '../../mesh/ids.ts'
+import { logKey } from '../../mesh/ids.ts'
 import type { FactsPatch, LogKey, StoreFacts } from '../mesh-types.ts'
-import {
-  exists,
-  forgetPlace,
-  meaningOf,
-  prepareDirectory,
-  type StoreDirectory,
-  syncNewDirectory,
-} from './directory.ts'
+import { isDamage, unlessDamage } from './directory.ts'
 import {
   BlockTooLargeError,
-  codeOf,
   DamagedCopyError,
   InvalidProofError,
+  LogsCondemnedError,
   NotHeldError,
   NotWritableError,
+  reasonOf,
   StoreClosedError,
-  StoreDamagedError,
   StoreError,
   StoreFailedError,
 } from './errors.ts'
-import { FactsJournal } from './facts-journal.ts'
-import { HypercoreLogs, type NewLog, newLog, type OpenLog } from './hypercore-logs.ts'
-import { blockOf, decodeProof, type Proof, verifyProofs } from './hypercore-proof.ts'
-import { judgeCopy, writePlace } from './place.ts'
+import type { FactsJournal } from './facts-journal.ts'
+import { type HypercoreLogs, isLogKey, type NewLog, newLog, type OpenLog } from './hypercore-logs.ts'
+import { blockOf, decodeProof, verifyProofs } from './hypercore-proof.ts'
+import type { LengthsFile } from './lengths-file.ts'
+import { type OpenFiles, type OpeningOptions, openFiles } from './opening.ts'
+import { writePlace } from './place.ts'
 import { type LogStore, MAX_BLOCK_BYTES, type VerifiedBlock } from './port.ts'
-import { replay } from './replay.ts'
+import { condemn } from './salvage.ts'
 import { SharedRun } from './shared-run.ts'
-import { systemBoot } from './system-boot.ts'
 import { Turns } from './turns.ts'
-import { WriteAhead, type WriteAheadOptions } from './write-ahead.ts'
-import { readAhead } from './write-ahead-file.ts'
+import type { WriteAhead } from './write-ahead.ts'
 
-export interface HypercoreStoreOptions extends WriteAheadOptions {
-  /** Created with mode 0700 if it does not exist. */
-  readonly directory: string
-  /** 128 random bits in hex. */
-  readonly random: () => string
-  /** Data that rocksdb holds in memory before it begins a new WAL. */
-  readonly writeBufferBytes?: number
+export interface HypercoreStoreOptions extends OpeningOptions {
   readonly maxOpenLogs?: number
   /** After logs of this size were dropped, the rest is rewritten to free their space. */
   readonly compactAfterBytes?: number
-  /** The directory was copied, and its original will never run again (place.ts). */
-  readonly moved?: boolean
 }
 
 /** An open log costs 14 to 18 KB, so this many take 16 MB. Logs created here stay open in addition. */
 const MAX_OPEN_LOGS = 1024
-/** A quarter of rocksdb's default. Limits the memory of a small peer, and what an open after a crash reads again. */
-const WRITE_BUFFER_BYTES = 16 * 1024 * 1024
 /** Compaction rewrites all live data, so it pays only if about this much becomes free. */
 const COMPACT_AFTER_BYTES = 64 * 1024 * 1024
 
@@ -68,63 +51,19 @@ const COMPACT_AFTER_BYTES = 64 * 1024 * 1024
  * DIRECTORY_UNREADABLE, NOT_A_STORE, STORE_DAMAGED, STORE_COPIED and STORE_FAILED.
  */
 export async function openHypercoreStore(options: HypercoreStoreOptions): Promise<LogStore> {
-  const directory = await prepareDirectory(options.directory)
-  let logs: HypercoreLogs | undefined
-  try {
-    const { writeBufferBytes = WRITE_BUFFER_BYTES, moved = false } = options
-    const opening = { writeBufferSize: writeBufferBytes }
-    logs = await HypercoreLogs.open(directory.logs, opening).catch(async (error: unknown) => {
-      if (codeOf(error) !== 'DEVICE_FILE') throw error
-      await settle(directory, moved)
-      return HypercoreLogs.open(directory.logs, opening)
-    })
-    await replay(logs, await readAhead(directory.ahead))
-    const journal = await openFacts(directory, logs, options.random)
-    if (moved && journal.table.copied) await journal.append([{ copied: null }])
-    await writePlace(directory.path, journal.table.storeId, false)
-    return new HypercoreStore(logs, journal, await WriteAhead.begin(directory.ahead, logs, options), options)
-  } catch (error) {
-    await logs?.close().catch(() => {})
-    throw meaningOf(error, directory.path)
-  }
-}
-
-/** Makes a copy the store of its new place, or throws {@link StoreCopiedError}. Its facts first record that it is a copy. */
-async function settle(directory: StoreDirectory, moved: boolean): Promise<void> {
-  const logs = await HypercoreLogs.open(directory.logs, { allowBackup: true })
-  try {
-    if (directory.complete && !moved) {
-      const copied = await judgeCopy(directory.path, await FactsJournal.read(directory.facts))
-      const journal = await FactsJournal.open(directory.facts)
-      await journal.append([{ copied: copied ?? null }])
-      await journal.close()
-    }
-    await forgetPlace(directory)
-  } finally {
-    await logs.close()
-  }
-}
-
-/** Runs under the lock of the logs, and checks again, because another process may have made the store meanwhile. */
-async function openFacts(
-  directory: StoreDirectory,
-  logs: HypercoreLogs,
-  random: () => string,
-): Promise<FactsJournal> {
-  if (await exists(directory.facts)) return FactsJournal.open(directory.facts)
-  if (!(await logs.isEmpty()))
-    throw new StoreDamagedError(`The facts of the store in ${directory.path} are gone`)
-  await syncNewDirectory(directory)
-  return FactsJournal.create(directory.facts, { storeId: storeId(random()), boots: [], logs: {}, peers: {} })
+  return new HypercoreStore(await openFiles(options), options)
 }
 
 class HypercoreStore implements LogStore {
   readonly facts: StoreFacts
-  readonly systemBoot = systemBoot()
+  readonly systemBoot: string
+  readonly mended: readonly string[]
   readonly #logs: HypercoreLogs
   readonly #journal: FactsJournal
   readonly #ahead: WriteAhead
-  readonly #directory: string
+  readonly #lengths: LengthsFile
+  readonly #directory: OpenFiles['directory']
+  readonly #lock: OpenFiles['lock']
   readonly #maxOpenLogs: number
   readonly #compactAfterBytes: number
   readonly #turns = new Turns<LogKey>()
@@ -132,25 +71,32 @@ class HypercoreStore implements LogStore {
   readonly #open = new Map<LogKey, OpenLog>()
   /** New logs without a block (S5). */
   readonly #new = new Map<LogKey, NewLog>()
-  readonly #syncing = new SharedRun(() => this.#guard('A sync failed', () => this.#ahead.sync()))
+  readonly #syncing = new SharedRun(() =>
+    this.#guard('A sync failed', () => this.#lengths.covering(() => this.#ahead.sync())),
+  )
   readonly #persisting = new SharedRun(() =>
     this.#guard('Writing facts failed', () => this.#persistPending()),
   )
   #pending: FactsPatch[] = []
   #droppedBytes = 0
   #compacting: Promise<void> = Promise.resolve()
+  #condemning: Promise<void> | undefined
   #damaged: (log: LogKey, index: number) => void = () => {}
-  #failure: StoreFailedError | undefined
+  #failure: StoreError | undefined
   #closing: Promise<void> | undefined
 
-  constructor(logs: HypercoreLogs, journal: FactsJournal, ahead: WriteAhead, options: HypercoreStoreOptions) {
-    this.#logs = logs
-    this.#journal = journal
-    this.#ahead = ahead
-    this.#directory = options.directory
+  constructor(files: OpenFiles, options: HypercoreStoreOptions) {
+    this.systemBoot = files.systemBoot
+    this.mended = files.mended
+    this.#logs = files.logs
+    this.#journal = files.journal
+    this.#ahead = files.ahead
+    this.#lengths = files.lengths
+    this.#directory = files.directory
+    this.#lock = files.lock
     this.#maxOpenLogs = options.maxOpenLogs ?? MAX_OPEN_LOGS
     this.#compactAfterBytes = options.compactAfterBytes ?? COMPACT_AFTER_BYTES
-    this.facts = journal.table.snapshot()
+    this.facts = files.journal.table.snapshot()
   }
 
   async createLog(): Promise<LogKey> {
@@ -180,9 +126,9 @@ class HypercoreStore implements LogStore {
       const found = await this.#find(log)
       const held = found?.length ?? 0
       const run = decoded.filter((proof) => proof.index >= held)
-      const first = run[0]
-      if (first === undefined || run.some((proof, i) => proof.index !== held + i)) return held
-      const open = found ?? (await this.#adopt(log, run))
+      const last = run.at(-1)
+      if (last === undefined || run.some((proof, i) => proof.index !== held + i)) return held
+      const open = found ?? (await this.#remember(log, await this.#logs.adopt(keyOf(log), last)))
       while (this.#ahead.isFull) await this.#syncing.request()
       open.ingest(run)
       await this.#write(
@@ -195,11 +141,18 @@ class HypercoreStore implements LogStore {
   }
 
   length(log: LogKey): Promise<number> {
-    return this.#inTurn(log, async () => (await this.#find(log))?.length ?? 0)
+    return this.#inTurn(
+      log,
+      async () => (await this.#find(log).catch(unlessDamage))?.length ?? this.#lengths.lengthOf(log),
+    )
   }
 
   size(log: LogKey): Promise<number> {
-    return this.#inTurn(log, async () => (await this.#settled(log))?.byteLength ?? 0)
+    return this.#inTurn(log, async () => {
+      const open = await this.#find(log).catch(unlessDamage)
+      await open?.settle()
+      return open?.byteLength ?? 0
+    })
   }
 
   hash(log: LogKey, length: number): Promise<string> {
@@ -255,8 +208,10 @@ class HypercoreStore implements LogStore {
   drop(log: LogKey): Promise<void> {
     return this.#inTurn(log, async () => {
       this.#new.delete(log)
-      const open = await this.#settled(log)
+      await this.#lengths.remove(log)
+      const open = await this.#find(log)
       if (open === undefined) return
+      await open.settle()
       while (this.#ahead.isFull) await this.#syncing.request()
       this.#ahead.drop(log, open)
       await this.#syncing.request() // write-ahead-file A4
@@ -283,15 +238,22 @@ class HypercoreStore implements LogStore {
     await this.#syncing.request().catch(() => {})
     await this.#guard('Closing failed', () => this.#ahead.finish()).catch(() => {})
     await this.#compacting
-    await this.#ahead.close()
-    await this.#journal.close()
-    await this.#logs.close()
-    if (!this.#failure) await writePlace(this.#directory, this.#journal.table.storeId, true)
+    await this.#condemning
+    try {
+      await this.#ahead.close()
+      await this.#lengths.close()
+      await this.#journal.close()
+      await this.#logs.close()
+      if (!this.#failure) await writePlace(this.#directory.path, this.#journal.table.storeId, true)
+    } finally {
+      await this.#lock.close()
+    }
   }
 
-  #write(log: LogKey, open: OpenLog, proofs: readonly Uint8Array[]): Promise<void> {
+  async #write(log: LogKey, open: OpenLog, proofs: readonly Uint8Array[]): Promise<void> {
     if (this.#ahead.isSyncDue) this.#syncing.request().catch(() => {}) // the next operation reports it (S3)
-    return this.#ahead.write(log, open, proofs)
+    await this.#ahead.write(log, open, proofs)
+    this.#lengths.written(log, open.length)
   }
 
   async #persistPending(): Promise<void> {
@@ -300,6 +262,7 @@ class HypercoreStore implements LogStore {
     if (patches.length === 0) return
     await this.#syncing.request() // S2
     await this.#journal.append(patches)
+    this.#lengths.factsSynced(this.#journal.version)
   }
 
   #compact(): void {
@@ -322,7 +285,12 @@ class HypercoreStore implements LogStore {
     } catch (error) {
       if (error instanceof DamagedCopyError) this.#damaged(error.log, error.index)
       if (error instanceof StoreError) throw error
+      if (this.#failure === undefined && isDamage(error)) {
+        this.#failure = new LogsCondemnedError(this.#directory.logs, error)
+        this.#condemning = condemn(this.#directory, reasonOf(error)).catch(() => {}) // It would be found again.
+      }
       this.#failure ??= new StoreFailedError(what, error)
+      await this.#condemning
       throw this.#failure
     }
   }
@@ -342,18 +310,14 @@ class HypercoreStore implements LogStore {
     if (!isLogKey(log)) return undefined
     const found = await this.#logs.find(keyOf(log))
     if (found === undefined) return undefined
-    const facts = this.#journal.table.log(log)
-    if (facts?.seal !== undefined && !facts.retired && facts.seal.length > found.length) {
-      throw new StoreDamagedError(
-        `Log ${log} was sealed at ${facts.seal.length} blocks and has ${found.length}`,
-      )
-    }
     return this.#remember(log, found)
   }
 
-  /** The log, once hypercore has all its blocks. */
+  /** The log for a reader, once hypercore has all its blocks. */
   async #settled(log: LogKey): Promise<OpenLog | undefined> {
-    const open = await this.#find(log)
+    const open = await this.#find(log).catch((error: unknown) => {
+      throw isDamage(error) ? new DamagedCopyError(log, 0, error) : error
+    })
     await open?.settle()
     return open
   }
@@ -366,15 +330,6 @@ class HypercoreStore implements LogStore {
     this.#new.delete(log)
     this.#open.set(log, open)
     return open
-  }
-
-  async #adopt(log: LogKey, run: readonly Proof[]): Promise<OpenLog> {
-    const key = keyOf(log)
-    const last = run.at(-1)
-    // This check comes first, or a peer could fill the disk with logs that do not exist.
-    if (last === undefined) throw new Error('no proofs to adopt a log from')
-    verifyProofs(key, [last])
-    return this.#remember(log, await this.#logs.adopt(key, last.publicKey))
   }
 
   async #remember(log: LogKey, opened: OpenLog): Promise<OpenLog> {
@@ -390,8 +345,6 @@ class HypercoreStore implements LogStore {
     return opened
   }
 }
-
-const isLogKey = (log: LogKey): boolean => typeof log === 'string' && /^[0-9a-f]{64}$/.test(log)
 
 function keyOf(log: LogKey): Buffer {
   if (!isLogKey(log)) throw new InvalidProofError('there is no such log key')

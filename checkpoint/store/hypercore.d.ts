@@ -6,6 +6,8 @@ declare module 'hypercore' {
 
   /** One read of rocksdb, which begins with `tryFlush`. */
   interface CoreReader {
+    getAuth(): Promise<unknown>
+    getSessions(): Promise<unknown>
     getBlock(index: number): Promise<Buffer | null>
     /** The stored blocks of that page, one bit each, lowest first. */
     getBitfieldPage(index: number): Promise<Buffer | null>
@@ -48,7 +50,7 @@ declare module 'hypercore' {
   interface StoreStorage {
     readonly rocks: RocksDB
     readonly db: { flush(): Promise<void> }
-    readonly deviceFile: { close(): Promise<void> } | null
+    readonly deviceFile: { ready(): Promise<void>; close(): Promise<void> } | null
     hasCore(discoveryKey: Buffer): Promise<boolean>
     getAuth(discoveryKey: Buffer): Promise<{ readonly keyPair: unknown } | null>
     deleteCore(pointer: CorePointer): Promise<void>
@@ -85,6 +87,7 @@ declare module 'hypercore' {
     static defaultStorage(directory: string, options: Readonly<Record<string, unknown>>): StoreStorage
     /** Shared by all sessions of one log. Stays open for some seconds after the last one is closed. */
     readonly core: Core
+    readonly key: Buffer
     readonly manifest: Manifest | null
     readonly length: number
     readonly contiguousLength: number
@@ -98,7 +101,6 @@ declare module 'hypercore' {
     ): Promise<{ length: number }>
     /** True if the block is stored, as far as the core has read. */
     has(index: number): Promise<boolean>
-    treeHash(length: number): Promise<Buffer>
     close(): Promise<void>
   }
 
@@ -125,6 +127,19 @@ declare module 'corestore' {
 
   // biome-ignore lint/style/noDefaultExport: what the package exports.
   export { Corestore as default }
+}
+
+declare module 'fd-lock' {
+  /** The lock that corestore uses. It owns the file descriptor. */
+  class FDLock {
+    constructor(fd: number)
+    /** Rejects if the file is locked, also by this process. */
+    ready(): Promise<void>
+    close(): Promise<void>
+  }
+
+  // biome-ignore lint/style/noDefaultExport: what the package exports.
+  export { FDLock as default }
 }
 
 declare module 'hypercore/lib/bitfield.js' {

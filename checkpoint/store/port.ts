@@ -30,6 +30,8 @@ export interface LogStore {
   readonly facts: StoreFacts
   /** Identifies the present start of the operating system. Unsynced data of an earlier one may be lost (tainted). */
   readonly systemBoot: string
+  /** Damage that the opening has found and dealt with, as sentences for a person. */
+  readonly mended?: readonly string[]
 
   /** Creates a log with a new key pair, writable until `close`. It is only in memory until its first `append`. */
   createLog(): Promise<LogKey>

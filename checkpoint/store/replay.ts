@@ -1,9 +1,9 @@
 // After a crash, puts the blocks of the write-ahead file into hypercore if they are missing there.
 
 import type { LogKey } from '../mesh-types.ts'
-import { InvalidProofError, reasonOf, StoreDamagedError } from './errors.ts'
+import { InvalidProofError } from './errors.ts'
 import type { HypercoreLogs } from './hypercore-logs.ts'
-import { decodeProof, verifyProofs } from './hypercore-proof.ts'
+import { decodeProof, type Proof } from './hypercore-proof.ts'
 import type { Ahead } from './write-ahead-file.ts'
 
 export async function replay(logs: HypercoreLogs, ahead: readonly Ahead[]): Promise<void> {
@@ -23,27 +23,27 @@ export async function replay(logs: HypercoreLogs, ahead: readonly Ahead[]): Prom
     const found = await logs.find(Buffer.from(log, 'hex'))
     if (found !== undefined) await logs.remove(found)
   }
-  for (const [log, run] of blocks) await replayLog(logs, log, run)
+  for (const [log, run] of blocks) await extend(logs, Buffer.from(log, 'hex'), run)
 }
 
-async function replayLog(logs: HypercoreLogs, log: LogKey, proofs: readonly Buffer[]): Promise<void> {
-  const key = Buffer.from(log, 'hex')
-  const found = await logs.find(key)
+/**
+ * Adds those of the blocks that continue the log. Gaps are normal: a power failure can take a large block, which is not
+ * in the file. Whether the log is long enough then is for the caller to judge (lengths-file.ts).
+ */
+async function extend(logs: HypercoreLogs, key: Buffer, proofs: readonly Buffer[]): Promise<void> {
+  let open = await logs.find(key)
   try {
-    const run = proofs.map(decodeProof)
-    const [first] = run
-    if (first === undefined || (found === undefined && first.index > 0)) return
-    if (found === undefined) verifyProofs(key, [first])
-    const open = found ?? (await logs.adopt(key, first.publicKey))
-    const newer = run.filter(({ index }) => index >= open.length)
-    // A power failure can take a large block, which is not in the file. The blocks after it were not synced either.
-    const gap = newer.findIndex(({ index }, i) => index !== open.length + i)
-    const missing = gap === -1 ? newer : newer.slice(0, gap)
-    if (missing.length > 0) open.ingest(missing)
+    const run: Proof[] = []
+    for (const proof of proofs.map(decodeProof))
+      if (proof.index === (open?.length ?? 0) + run.length) run.push(proof)
+    const last = run.at(-1)
+    if (last === undefined) return
+    open ??= await logs.adopt(key, last)
+    open.ingest(run)
     await open.settle()
-    await open.close()
   } catch (error) {
     if (!(error instanceof InvalidProofError)) throw error
-    throw new StoreDamagedError(`The newest blocks of log ${log} are damaged (${reasonOf(error)})`, error)
+  } finally {
+    await open?.close()
   }
 }

@@ -8,9 +8,6 @@ import { temporaryDirectory } from './test-support/temporary-directory.ts'
 import { WatchedDisk } from './test-support/watched-disk.ts'
 import { readAhead, WriteAheadFile } from './write-ahead-file.ts'
 
-const system = vi.hoisted(() => ({ boot: 'first' }))
-vi.mock('./system-boot.ts', () => ({ systemBoot: () => system.boot }))
-
 /** Leaves only this many bytes on the disk. */
 const disk = vi.hoisted(() => ({ left: Number.POSITIVE_INFINITY }))
 vi.mock('node:fs', async (original) => {
@@ -24,16 +21,13 @@ vi.mock('node:fs', async (original) => {
 
 const LOG = logKey('ab'.repeat(32))
 const proofs = ['one', 'two', 'three', 'four'].map((text) => Buffer.from(text.repeat(5)))
-const SYNCED = 2
 
-/** Writes four entries and syncs the first two. Returns where each ends. */
+/** Writes four entries. Returns where each ends. */
 async function written() {
-  system.boot = 'first'
   const path = join(await temporaryDirectory(), 'write-ahead')
   const file = await WriteAheadFile.create(path, new WatchedDisk())
   const ends = [(await readFile(path)).byteLength]
-  for (const [i, proof] of proofs.entries()) {
-    if (i === SYNCED) await file.sync()
+  for (const proof of proofs) {
     file.write(LOG, [proof])
     ends.push((await readFile(path)).byteLength)
   }
@@ -49,36 +43,24 @@ async function written() {
   return { path, ends, whole, damagedAt }
 }
 
-const found = async (path: string) => (await readAhead(path)).map(({ proof }) => proof?.toString())
+const found = async (path: string) => (await readAhead(path)).blocks.map(({ proof }) => proof?.toString())
 const first = (count: number) => proofs.slice(0, count).map((proof) => proof.toString())
-const DAMAGED = { code: 'STORE_DAMAGED' }
 
-it('write-ahead-file A3: an incomplete entry was not answered, and all entries before it are kept', async () => {
+it('write-ahead-file A3: all entries before an incomplete one are kept', async () => {
   const { path, ends, whole } = await written()
-  for (const boot of ['first', 'second']) {
-    system.boot = boot
-    for (let size = ends[0]!; size <= whole.byteLength; size += 1) {
-      await writeFile(path, whole.subarray(0, size))
-      expect(await found(path)).toEqual(first(ends.filter((end) => end <= size).length - 1))
-    }
+  for (let size = 0; size <= whole.byteLength; size += 1) {
+    await writeFile(path, whole.subarray(0, size))
+    expect(await found(path)).toEqual(first(ends.filter((end) => end <= size).length - 1))
+    expect((await readAhead(path)).flaw).toBe(ends.includes(size) ? undefined : 'cut')
   }
 })
 
-it('write-ahead-file A3: a changed byte is damage, because no kill can cause it', async () => {
-  const { whole, damagedAt } = await written()
-  for (let at = 0; at < whole.byteLength; at += 1) await expect(damagedAt(at)).rejects.toMatchObject(DAMAGED)
-})
-
-it('write-ahead-file A3: after a power failure, only unsynced entries may be unreadable', async () => {
+it('write-ahead-file A3: a changed byte costs one entry, and is noticed', async () => {
   const { path, ends, whole, damagedAt } = await written()
-  system.boot = 'second'
   for (let at = 0; at < whole.byteLength; at += 1) {
-    const entry = ends.findIndex((end) => at < end)
-    if (entry <= SYNCED) await expect(damagedAt(at)).rejects.toMatchObject(DAMAGED)
-    else expect(await damagedAt(at)).toEqual(first(entry - 1))
+    expect(await damagedAt(at)).toEqual(first(4).toSpliced(ends.findIndex((end) => at < end) - 1, 1))
+    expect((await readAhead(path)).flaw).toBe('bad')
   }
-  await writeFile(path, Buffer.concat([whole, Buffer.alloc(5000)]))
-  expect(await found(path)).toEqual(first(4))
 })
 
 it('write-ahead-file A3: stays readable after the disk was full, whatever is written then', async () => {
@@ -103,12 +85,8 @@ it('write-ahead-file A2: begins anew in a new file, so that a power failure leav
   await file.beginAnew([dropped])
   file.write(LOG, proofs.slice(0, 1))
   expect(await found(`${path}.old`)).toEqual(first(4))
-  expect(await readAhead(path)).toEqual([{ log: dropped }, { log: LOG, proof: proofs[0] }])
+  expect((await readAhead(path)).blocks).toEqual([{ log: dropped }, { log: LOG, proof: proofs[0] }])
   await file.close()
-})
-
-it('counts as empty if it does not exist', async () => {
-  expect(await readAhead(join(await temporaryDirectory(), 'write-ahead'))).toEqual([])
 })
 
 it('syncs all earlier writes once', async () => {

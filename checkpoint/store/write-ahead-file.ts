@@ -3,19 +3,16 @@
 //
 // A1 a block is acknowledged when it is in the file. Large blocks go directly to hypercore, and are acknowledged there.
 // A2 the file begins anew only when hypercore has all its blocks and has synced them.
-// A3 an unreadable entry is the end of the file if a kill or a power failure can explain it: the entry is cut off, or
-//    it was written under an earlier start of the operating system and not synced. Anything else is damage, because
-//    ignoring it would silently forget acknowledged blocks.
+// A3 all readable entries count, also those behind an unreadable one. The file alone cannot tell a torn end from a
+//    damaged one: lengths-file.ts knows whether acknowledged blocks are missing.
 // A4 when a log is dropped, the file says so, and is synced, before the blocks are deleted. Otherwise the next start
 //    would bring them back.
 
 import { writevSync } from 'node:fs'
-import { type FileHandle, readFile } from 'node:fs/promises'
+import type { FileHandle } from 'node:fs/promises'
 import type { LogKey } from '../mesh-types.ts'
-import { type Entry, entriesBehind, entryAt, entryHeader } from './entries.ts'
-import { codeOf, StoreDamagedError } from './errors.ts'
-import { replaceFile } from './files.ts'
-import { systemBoot } from './system-boot.ts'
+import { entriesBehind, entryAt, entryHeader, HEADER_BYTES } from './entries.ts'
+import { readIfThere, replaceFile } from './files.ts'
 import type { WalDisk } from './wal-sync.ts'
 
 const KIND = Buffer.from('AMW1')
@@ -61,9 +58,9 @@ export class WriteAheadFile {
     const key = Buffer.from(log, 'hex')
     const entries: Uint8Array[] = []
     for (const payload of proofs.length === 0 ? [[key]] : proofs.map((proof) => [key, proof]))
-      entries.push(entryHeader(KIND, this.#synced, payload), ...payload)
+      entries.push(entryHeader(KIND, 0, payload), ...payload)
     const bytes = entries.reduce((sum, { byteLength }) => sum + byteLength, 0)
-    // A shorter entry in its place would leave a rest of the torn one, which the next start would see as damage (A3).
+    // A shorter entry in its place would leave a rest of the torn one, which the next start would report as damage.
     if (this.#isTorn) throw new Error('the file system did not take what was written before')
     this.#isTorn = true
     const written = writevSync(this.#file.fd, entries, this.#size)
@@ -102,39 +99,30 @@ export class WriteAheadFile {
   }
 }
 
-/** The first entry, which names the present start of the operating system. */
 function beginning(dropping: Iterable<LogKey>): Buffer {
-  const payloads = [Buffer.from(systemBoot()), ...Array.from(dropping, (log) => Buffer.from(log, 'hex'))]
-  return Buffer.concat(payloads.flatMap((payload) => [entryHeader(KIND, 0, [payload]), payload]))
+  const keys = Array.from(dropping, (log) => Buffer.from(log, 'hex'))
+  return Buffer.concat(keys.flatMap((key) => [entryHeader(KIND, 0, [key]), key]))
 }
 
-/** The content of the file, oldest first. Empty if there is no file. */
-export async function readAhead(path: string): Promise<readonly Ahead[]> {
-  const bytes = await readFile(path).catch((error: unknown) => {
-    if (codeOf(error) === 'ENOENT') return Buffer.alloc(0)
-    throw error
-  })
-  const entries: Entry[] = []
-  for (let offset = 0; offset < bytes.byteLength; offset = entries.at(-1)!.end) {
-    const entry = entryAt(bytes, KIND, offset)
-    if (typeof entry === 'object') {
-      entries.push(entry)
-      continue
-    }
-    const isSameBoot = entries[0]?.payload.toString() === systemBoot()
-    if (entry === 'bad' && (isSameBoot || wasSynced(bytes, offset)))
-      throw new StoreDamagedError(`The newest blocks in ${path} are damaged at byte ${offset}`) // A3
-    break
-  }
-  return entries.slice(1).map(({ payload }) => {
+export interface AheadContent {
+  /** Oldest first. */
+  readonly blocks: readonly Ahead[]
+  /** What is wrong with the file, if anything. A kill can leave it `cut`, a power failure also `bad`. */
+  readonly flaw: 'missing' | 'cut' | 'bad' | undefined
+}
+
+export async function readAhead(path: string): Promise<AheadContent> {
+  const bytes = await readIfThere(path)
+  if (bytes === undefined) return { blocks: [], flaw: 'missing' }
+  const blocks: Ahead[] = []
+  /** The end of the entries that have no gap between them. */
+  let sound = 0
+  for (const { payload, end } of entriesBehind(bytes, KIND, 0)) {
+    if (end === sound + HEADER_BYTES + payload.byteLength) sound = end
+    if (payload.byteLength < KEY_BYTES) continue
     const log = payload.toString('hex', 0, KEY_BYTES) as LogKey
-    return payload.byteLength === KEY_BYTES ? { log } : { log, proof: payload.subarray(KEY_BYTES) }
-  })
-}
-
-/** The first entry is always synced. For other entries, a later one shows it. */
-function wasSynced(bytes: Buffer, offset: number): boolean {
-  if (offset === 0) return true
-  for (const { number } of entriesBehind(bytes, KIND, offset)) if (number > offset) return true
-  return false
+    blocks.push(payload.byteLength === KEY_BYTES ? { log } : { log, proof: payload.subarray(KEY_BYTES) })
+  }
+  if (sound === bytes.byteLength) return { blocks, flaw: undefined }
+  return { blocks, flaw: entryAt(bytes, KIND, sound) === 'cut' ? 'cut' : 'bad' }
 }

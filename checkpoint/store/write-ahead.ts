@@ -2,8 +2,8 @@
 // has the rules.
 
 import type { LogKey } from '../mesh-types.ts'
-import type { HypercoreLogs, OpenLog } from './hypercore-logs.ts'
-import { RealWalDisk, type WalDisk, WalSync } from './wal-sync.ts'
+import type { OpenLog } from './hypercore-logs.ts'
+import { RealWalDisk, type WalDisk, type WalSync } from './wal-sync.ts'
 import { WriteAheadFile } from './write-ahead-file.ts'
 
 export interface WriteAheadOptions {
@@ -50,14 +50,12 @@ export class WriteAhead {
     this.#maxBytes = maxBytes
   }
 
-  /** Call it when hypercore has everything from the file (replay.ts). */
+  /** Call it when hypercore has everything from the file (replay.ts), and has synced it. */
   static async begin(
     path: string,
-    logs: HypercoreLogs,
+    wal: WalSync,
     { walDisk = new RealWalDisk(), maxAheadBytes = MAX_AHEAD_BYTES }: WriteAheadOptions,
   ): Promise<WriteAhead> {
-    const wal = new WalSync(logs.walDirectory, () => logs.currentWal(), walDisk)
-    await wal.sync() // write-ahead-file A2
     return new WriteAhead(await WriteAheadFile.create(path, walDisk), wal, maxAheadBytes)
   }
 
@@ -114,7 +112,7 @@ export class WriteAhead {
     await this.#file.sync()
   }
 
-  /** Leaves an empty file, with all blocks in hypercore. */
+  /** Leaves an empty file, so that the next start has nothing to replay. */
   async finish(): Promise<void> {
     await this.#beginAnew()
   }

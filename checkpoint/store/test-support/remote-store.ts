@@ -5,14 +5,14 @@ import { type ChildProcess, fork } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
-import { onTestFinished } from 'vitest'
+import { expect, onTestFinished } from 'vitest'
 import type { StoreFacts } from '../../mesh-types.ts'
 import type { CrashableDisk } from '../conformance-model.ts'
 import { HypercoreLogs } from '../hypercore-logs.ts'
 import type { LogStore } from '../port.ts'
 import { growingFiles, losePower, sizeOf } from './watched-disk.ts'
 
-type Method = Exclude<keyof LogStore, 'facts' | 'systemBoot'>
+type Method = Exclude<keyof LogStore, 'facts' | 'systemBoot' | 'mended'>
 
 export interface StoreQuestion {
   readonly id: number
@@ -20,7 +20,12 @@ export interface StoreQuestion {
   readonly args: readonly unknown[]
 }
 export type StoreAnswer =
-  | { readonly kind: 'open'; readonly facts: StoreFacts; readonly systemBoot: string }
+  | {
+      readonly kind: 'open'
+      readonly facts: StoreFacts
+      readonly systemBoot: string
+      readonly mended: unknown
+    }
   | { readonly kind: 'synced'; readonly path: string; readonly bytes: number }
   | { readonly kind: 'done'; readonly id: number; readonly value: unknown }
   | { readonly kind: 'failed'; readonly id: number; readonly code: string; readonly text: string }
@@ -49,6 +54,7 @@ interface Waiting {
 export class RemoteDisk implements CrashableDisk {
   readonly #directory: string
   readonly #safe = new Map<string, number>()
+  #powerFailures = 0
   #process: ChildProcess | undefined
 
   constructor(directory: string) {
@@ -56,7 +62,10 @@ export class RemoteDisk implements CrashableDisk {
   }
 
   async open(): Promise<LogStore> {
-    const child = fork(PROGRAM, [this.#directory], { execArgv: [], serialization: 'advanced' })
+    const child = fork(PROGRAM, [this.#directory, `boot ${this.#powerFailures}`], {
+      execArgv: [],
+      serialization: 'advanced',
+    })
     onTestFinished(() => void child.kill('SIGKILL'))
     this.#process = child
     const waiting = new Map<number, Waiting>()
@@ -71,7 +80,8 @@ export class RemoteDisk implements CrashableDisk {
         else failed(Object.assign(new Error(answer.text), { code: answer.code }))
       })
     })
-    const { facts, systemBoot } = await opened
+    const { facts, systemBoot, mended } = await opened
+    expect(mended, 'a crash is no damage').toEqual([])
     let next = 0
     const ask = (method: Method, args: readonly unknown[]) =>
       new Promise<unknown>((resolve, reject) => {
@@ -93,6 +103,7 @@ export class RemoteDisk implements CrashableDisk {
     const child = this.#process!
     await this.#ended(child, () => child.kill('SIGKILL'))
     if (!power) return
+    this.#powerFailures += 1
     await losePower(this.#directory, (path) => this.#safe.get(path) ?? 0, survives)
     for (const path of (await growingFiles(this.#directory)).flat()) this.#safe.set(path, await sizeOf(path))
   }

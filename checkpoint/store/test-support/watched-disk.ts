@@ -1,8 +1,9 @@
 // Records how much of each file was synced, and cuts files down to that, as a power failure does.
 
-import { readdir, stat, truncate } from 'node:fs/promises'
+import { cp, readdir, rm, stat, truncate } from 'node:fs/promises'
 import { join } from 'node:path'
 import { RealWalDisk } from '../wal-sync.ts'
+import { temporaryDirectory } from './temporary-directory.ts'
 
 export class WatchedDisk extends RealWalDisk {
   /** Synced bytes by path. */
@@ -58,4 +59,19 @@ export async function losePower(
       await truncate(path, (sizes[i] ?? 0) - (unsafe[i] ?? 0) + kept)
     }
   }
+}
+
+/** Copies a store as a kill at this moment would leave it. */
+export async function afterKill(directory: string): Promise<string> {
+  const copy = join(await temporaryDirectory(), 'copy')
+  // rocksdb works in the background, so this copies until nothing has changed meanwhile.
+  for (let before = ''; ; ) {
+    const files = await readdir(join(directory, 'logs', 'db'))
+    if (before === files.join()) break
+    await rm(copy, { recursive: true, force: true })
+    await cp(directory, copy, { recursive: true }).catch(() => {})
+    before = files.join()
+  }
+  await rm(join(copy, 'logs', 'CORESTORE'), { force: true }) // This file would show that the store is a copy.
+  return copy
 }

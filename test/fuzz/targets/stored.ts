@@ -39,7 +39,7 @@ import { replay } from '../../../checkpoint/records/replay.ts'
 import { atOnce } from '../../../checkpoint/records/slices.ts'
 import { entryHeader } from '../../../checkpoint/store/entries.ts'
 import { InvalidProofError, StoreDamagedError } from '../../../checkpoint/store/errors.ts'
-import { FactsJournal } from '../../../checkpoint/store/facts-journal.ts'
+import { FactsJournal, readFacts } from '../../../checkpoint/store/facts-journal.ts'
 import {
   decodeProof,
   encodeProof,
@@ -47,6 +47,7 @@ import {
   treeOf,
   verifyProofs,
 } from '../../../checkpoint/store/hypercore-proof.ts'
+import { LengthsFile, readPromised } from '../../../checkpoint/store/lengths-file.ts'
 import { readAhead } from '../../../checkpoint/store/write-ahead-file.ts'
 import type { ActorKey, BootId, LogKey, StoreId } from '../../../mesh/ids.ts'
 import type { Pointer } from '../../../mesh/log-types.ts'
@@ -177,7 +178,10 @@ async function written(write: (path: string) => Promise<unknown>): Promise<Buffe
 
 const peers = pointer.addresses
 const facts = await written(async (file) => {
-  const journal = await FactsJournal.create(file, { storeId: 's' as StoreId, boots: [boot], logs: {}, peers })
+  const journal = await FactsJournal.create([file], {
+    facts: { storeId: 's' as StoreId, boots: [boot], logs: {}, peers },
+    version: 0,
+  })
   await journal.append([
     { pointer, logs: { [log]: { key: log, class: 'synced', systemBoot: 'b', order: 1 } } },
   ])
@@ -188,13 +192,13 @@ const facts = await written(async (file) => {
   await journal.close()
 })
 
-/** By hand, because a real file names the start of this machine, and would differ from run to run. */
+const lengths = await written(async (file) => {
+  await (await LengthsFile.create(file, 'a start', new Map([[log, 3]]), 2)).close()
+})
+
 const key = Buffer.from(log, 'hex')
 const ahead = Buffer.concat(
-  [[Buffer.from('a start')], [key, proofs[0]!], [key]].flatMap((payload, at) => [
-    entryHeader(Buffer.from('AMW1'), 30 * at, payload),
-    ...payload,
-  ]),
+  [[key, proofs[0]!], [key]].flatMap((payload) => [entryHeader(Buffer.from('AMW1'), 0, payload), ...payload]),
 )
 
 const ofPeer = { at: 1, identity: none, secret: none, keyId: 'k', pointer, peers } as PeerHead
@@ -259,14 +263,18 @@ export const stored: Targets = {
     envelope: envelopes.entries,
     share: 20,
     refusal: StoreDamagedError,
-    read: (bytes) => FactsJournal.read(asFile(bytes)),
+    read: (bytes) => readFacts([asFile(bytes)], 0),
   }),
   'write-ahead-file': target({
     seeds: [ahead],
     envelope: envelopes.entries,
     share: 10,
-    refusal: StoreDamagedError,
     read: (bytes) => readAhead(asFile(bytes)),
+  }),
+  'lengths-file': target({
+    seeds: [lengths],
+    share: 5,
+    read: (bytes) => readPromised(asFile(bytes), 'a start'),
   }),
   backups: target({
     seeds: backups,

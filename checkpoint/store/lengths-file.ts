@@ -1,0 +1,216 @@
+// How many blocks each log must have. The numbers are kept apart from the blocks, so that the store notices when a
+// damaged file has lost some: rocksdb and the write-ahead file both take damage for their end.
+//
+// L1 `written` is with the operating system before blocks are acknowledged, and after the blocks themselves. It holds
+//    until the operating system restarts.
+// L2 `synced` is written after a sync has covered that many blocks, and holds for ever. This file is synced shortly
+//    after, so that no call waits for a second sync.
+// L3 a log's numbers are durably removed before its blocks are.
+// L4 damage to this file is noticed. Records are changed in place, and none crosses a sector, so a crash tears none.
+//    The header counts only records that were synced.
+//
+// A record has 64 bytes: a name (32), two numbers (6 each, big endian), zeros, and a CRC-32 (4). The first has the hash
+// of the system's start, the number of records, and the version of the facts. The others have the key of a log,
+// `written` and `synced`, or zeros if they are free.
+
+import { createHash } from 'node:crypto'
+import { writeSync } from 'node:fs'
+import type { FileHandle } from 'node:fs/promises'
+import { crc32 } from 'node:zlib'
+import type { LogKey } from '../mesh-types.ts'
+import { readIfThere, replaceFile } from './files.ts'
+import { SharedRun } from './shared-run.ts'
+
+const RECORD_BYTES = 64
+const NAME_BYTES = 32
+const NUMBER_BYTES = 6
+const CHECKED_BYTES = RECORD_BYTES - 4
+const FREE = Buffer.alloc(NAME_BYTES)
+/** Blocks that were synced within this time before a power failure could be damaged unnoticed. */
+const SYNC_AFTER_MS = 100
+
+/** What a store must have when it opens. */
+export interface Promised {
+  readonly lengths: ReadonlyMap<LogKey, number>
+  readonly factsVersion: number
+  /** The operating system has not restarted, so all that was written must be there. */
+  readonly isSameBoot: boolean
+  /** False if the file is damaged or missing. Then the store may have promised more. */
+  readonly isComplete: boolean
+}
+
+interface Slot {
+  readonly position: number
+  readonly key: Buffer
+  written: number
+  synced: number
+}
+
+export class LengthsFile {
+  readonly #file: FileHandle
+  readonly #boot: Buffer
+  readonly #slots: Map<LogKey, Slot>
+  readonly #free: number[] = []
+  readonly #unsynced = new Set<Slot>()
+  readonly #syncing = new SharedRun(() => this.#sync())
+  #records: number
+  #syncedRecords: number
+  #factsVersion: number
+  #timer: NodeJS.Timeout | undefined
+  /** A sync failed. The operating system reports that only once. */
+  #failure: unknown
+
+  private constructor(file: FileHandle, boot: Buffer, slots: Map<LogKey, Slot>, factsVersion: number) {
+    this.#file = file
+    this.#boot = boot
+    this.#slots = slots
+    this.#records = slots.size + 1
+    this.#syncedRecords = this.#records
+    this.#factsVersion = factsVersion
+  }
+
+  /** Replaces the file. These blocks and this version of the facts must be synced. */
+  static async create(
+    path: string,
+    systemBoot: string,
+    lengths: ReadonlyMap<LogKey, number>,
+    factsVersion: number,
+  ): Promise<LengthsFile> {
+    const boot = nameOf(systemBoot)
+    const slots = new Map<LogKey, Slot>()
+    const records = [record(boot, lengths.size + 1, factsVersion)]
+    for (const [log, length] of lengths) {
+      const key = Buffer.from(log, 'hex')
+      slots.set(log, { position: records.length, key, written: length, synced: length })
+      records.push(record(key, length, length))
+    }
+    return new LengthsFile(await replaceFile(path, Buffer.concat(records)), boot, slots, factsVersion)
+  }
+
+  /** 0 for an unknown log. */
+  lengthOf(log: LogKey): number {
+    return this.#slots.get(log)?.written ?? 0
+  }
+
+  /** The operating system has that many blocks of the log (L1). */
+  written(log: LogKey, length: number): void {
+    const slot = this.#slots.get(log) ?? this.#newSlot(log)
+    slot.written = length
+    this.#unsynced.add(slot)
+    this.#write(slot.position, record(slot.key, slot.written, slot.synced))
+  }
+
+  /** Runs a sync of the blocks, and then records what it has covered (L2). One call at a time. */
+  async covering(sync: () => Promise<void>): Promise<void> {
+    const covered = Array.from(this.#unsynced, (slot) => ({ slot, length: slot.written }))
+    await sync()
+    for (const { slot, length } of covered) {
+      if (!this.#unsynced.has(slot)) continue // It was removed meanwhile.
+      if (slot.written === length) this.#unsynced.delete(slot)
+      slot.synced = length
+      this.#write(slot.position, record(slot.key, slot.written, slot.synced))
+      this.#syncSoon()
+    }
+  }
+
+  /** This version of the facts is synced. */
+  factsSynced(version: number): void {
+    this.#factsVersion = version
+    this.#writeHeader()
+    this.#syncSoon()
+  }
+
+  /** Resolves when the blocks of the log may be deleted (L3). */
+  async remove(log: LogKey): Promise<void> {
+    const slot = this.#slots.get(log)
+    if (slot === undefined) return
+    this.#slots.delete(log)
+    this.#unsynced.delete(slot)
+    this.#write(slot.position, record(FREE, 0, 0))
+    this.#free.push(slot.position)
+    await this.#syncing.request() // L3
+  }
+
+  async close(): Promise<void> {
+    clearTimeout(this.#timer)
+    await this.#syncing.request().catch(() => {}) // Lower numbers are true as well.
+    await this.#file.close()
+  }
+
+  #newSlot(log: LogKey): Slot {
+    const position = this.#free.pop() ?? this.#records++
+    const slot = { position, key: Buffer.from(log, 'hex'), written: 0, synced: 0 }
+    this.#slots.set(log, slot)
+    return slot
+  }
+
+  #syncSoon(): void {
+    this.#timer ??= setTimeout(() => {
+      this.#timer = undefined
+      this.#syncing.request().catch(() => {}) // The next write reports it.
+    }, SYNC_AFTER_MS)
+  }
+
+  async #sync(): Promise<void> {
+    const records = this.#records
+    await this.#file.datasync().catch((error: unknown) => {
+      this.#failure ??= error
+    })
+    if (this.#failure !== undefined) throw this.#failure
+    if (records === this.#syncedRecords) return
+    this.#syncedRecords = records // L4
+    this.#writeHeader()
+  }
+
+  #writeHeader(): void {
+    this.#write(0, record(this.#boot, this.#syncedRecords, this.#factsVersion))
+  }
+
+  #write(position: number, bytes: Buffer): void {
+    if (this.#failure !== undefined) throw this.#failure
+    const written = writeSync(this.#file.fd, bytes, 0, RECORD_BYTES, position * RECORD_BYTES)
+    if (written !== RECORD_BYTES) throw new Error(`the file system took only ${written} bytes of a length`)
+  }
+}
+
+/** Takes all sound records of the file, whatever its content. */
+export async function readPromised(path: string, systemBoot: string): Promise<Promised> {
+  const bytes = (await readIfThere(path)) ?? Buffer.alloc(0)
+  const header = recordAt(bytes, 0)
+  const [records, factsVersion] = header?.numbers ?? [1, 0]
+  const isSameBoot = header?.name.equals(nameOf(systemBoot)) ?? false
+  const lengths = new Map<LogKey, number>()
+  let isComplete = header !== undefined && bytes.byteLength >= records * RECORD_BYTES // L4
+  for (let position = 1; position * RECORD_BYTES < bytes.byteLength; position++) {
+    const found = recordAt(bytes, position)
+    if (found === undefined) isComplete &&= position >= records
+    else if (!found.name.equals(FREE)) {
+      const [written, synced] = found.numbers
+      lengths.set(found.name.toString('hex') as LogKey, isSameBoot ? written : synced)
+    }
+  }
+  return { lengths, factsVersion, isSameBoot, isComplete }
+}
+
+const nameOf = (systemBoot: string): Buffer => createHash('sha256').update(systemBoot).digest()
+
+function record(name: Buffer, first: number, second: number): Buffer {
+  const bytes = Buffer.allocUnsafe(RECORD_BYTES).fill(0)
+  name.copy(bytes)
+  bytes.writeUIntBE(first, NAME_BYTES, NUMBER_BYTES)
+  bytes.writeUIntBE(second, NAME_BYTES + NUMBER_BYTES, NUMBER_BYTES)
+  bytes.writeUInt32BE(crc32(bytes.subarray(0, CHECKED_BYTES)), CHECKED_BYTES)
+  return bytes
+}
+
+/** Undefined if the record is cut off, or its checksum is wrong. */
+function recordAt(file: Buffer, position: number): { name: Buffer; numbers: [number, number] } | undefined {
+  const bytes = file.subarray(position * RECORD_BYTES, (position + 1) * RECORD_BYTES)
+  if (bytes.byteLength < RECORD_BYTES) return undefined
+  if (bytes.readUInt32BE(CHECKED_BYTES) !== crc32(bytes.subarray(0, CHECKED_BYTES))) return undefined
+  const numberAt = (offset: number) => bytes.readUIntBE(offset, NUMBER_BYTES)
+  return {
+    name: bytes.subarray(0, NAME_BYTES),
+    numbers: [numberAt(NAME_BYTES), numberAt(NAME_BYTES + NUMBER_BYTES)],
+  }
+}

@@ -1,0 +1,255 @@
+// Opens the files of a store, compares them with what the store has promised, and mends what it can.
+//
+// O1 a log that is shorter than promised is `owed` in the facts before the promise is forgotten. Otherwise the store
+//    would vote as if it had never had more.
+// O2 one damaged file never keeps a store shut. But if the lengths are damaged together with blocks, nobody can tell
+//    what is missing, and the store does not open.
+
+import { rm } from 'node:fs/promises'
+import { join } from 'node:path'
+import { storeId } from '../../mesh/ids.ts'
+import type { LogFacts, LogKey, StoreFacts } from '../mesh-types.ts'
+import {
+  exists,
+  forgetPlace,
+  isDamage,
+  lockDirectory,
+  meaningOf,
+  prepareDirectory,
+  type StoreDirectory,
+  syncNewDirectory,
+} from './directory.ts'
+import { reasonOf, StoreDamagedError } from './errors.ts'
+import { FactsJournal, type FoundFacts, readFacts } from './facts-journal.ts'
+import { readIfThere, replaceFile } from './files.ts'
+import { HypercoreLogs, isLogKey } from './hypercore-logs.ts'
+import { LengthsFile, type Promised, readPromised } from './lengths-file.ts'
+import { judgeCopy, writePlace } from './place.ts'
+import { replay } from './replay.ts'
+import { endSalvage, removeDamaged, salvage, setAside } from './salvage.ts'
+import { systemBoot } from './system-boot.ts'
+import { WalSync } from './wal-sync.ts'
+import { WriteAhead, type WriteAheadOptions } from './write-ahead.ts'
+import { type Ahead, readAhead } from './write-ahead-file.ts'
+
+export interface OpeningOptions extends WriteAheadOptions {
+  /** Created with mode 0700 if it does not exist. */
+  readonly directory: string
+  /** 128 random bits in hex. */
+  readonly random: () => string
+  /** Data that rocksdb holds in memory before it begins a new WAL. */
+  readonly writeBufferBytes?: number
+  /** The directory was copied, and its original will never run again (place.ts). */
+  readonly moved?: boolean
+  /** By default the present start of the operating system. */
+  readonly systemBoot?: string
+}
+
+export interface OpenFiles {
+  readonly directory: StoreDirectory
+  readonly systemBoot: string
+  readonly logs: HypercoreLogs
+  readonly journal: FactsJournal
+  readonly lengths: LengthsFile
+  readonly ahead: WriteAhead
+  /** Close it last. */
+  readonly lock: Closable
+  readonly mended: readonly string[]
+}
+
+interface Closable {
+  close(): Promise<void>
+}
+
+/** A corestore with the blocks of the write-ahead file, and the length of each log that is still needed. */
+interface Loaded {
+  readonly logs: HypercoreLogs
+  readonly held: ReadonlyMap<LogKey, number>
+}
+
+/** A quarter of rocksdb's default. Limits the memory of a small peer, and what an open after a crash reads again. */
+const WRITE_BUFFER_BYTES = 16 * 1024 * 1024
+
+/** Throws only StoreErrors, and then leaves nothing open. */
+export async function openFiles(options: OpeningOptions): Promise<OpenFiles> {
+  const opened: Closable[] = []
+  try {
+    return await new Opening(await prepareDirectory(options.directory), options, opened).run()
+  } catch (error) {
+    for (const each of opened.reverse()) await each.close().catch(() => {})
+    throw meaningOf(error, options.directory)
+  }
+}
+
+class Opening {
+  readonly #directory: StoreDirectory
+  readonly #options: OpeningOptions
+  readonly #opened: Closable[]
+
+  constructor(directory: StoreDirectory, options: OpeningOptions, opened: Closable[]) {
+    this.#directory = directory
+    this.#options = options
+    this.#opened = opened
+  }
+
+  async run(): Promise<OpenFiles> {
+    const directory = this.#directory
+    const { systemBoot: boot = systemBoot(), moved = false, walDisk } = this.#options
+    const lock = this.#keep(await lockDirectory(directory))
+    if (!(await Promise.all(directory.facts.map(exists))).includes(true)) await this.#create(boot)
+
+    const promised = await readPromised(directory.lengths, boot)
+    const found = await readFacts(directory.facts, promised.factsVersion)
+    const { blocks, flaw } = await readAhead(directory.ahead)
+    const damaged = [...found.damaged]
+    if (flaw === 'missing' || (flaw === 'bad' && (promised.isSameBoot || !promised.isComplete))) {
+      this.#assertKnown(promised, directory.ahead)
+      damaged.push(directory.ahead)
+    }
+    if (!promised.isComplete) damaged.push(directory.lengths)
+    const mended = damaged.map((path) => `${path} was damaged or missing, and was written anew.`)
+
+    const journal = this.#keep(await FactsJournal.create(directory.facts, await this.#located(found)))
+    if (moved && journal.table.copied) await journal.append([{ copied: null }])
+    const needed = neededLogs(found.facts, promised)
+    const usable = await this.#loadIfSound(needed, blocks)
+    if (typeof usable === 'string') this.#assertKnown(promised, directory.logs)
+    const { logs, held } = typeof usable === 'string' ? await this.#rebuild(needed, blocks) : usable
+
+    const wal = this.#keep(new WalSync(logs.walDirectory, () => logs.currentWal(), walDisk))
+    await wal.sync() // write-ahead-file A2
+    const owing = debts(found.facts, needed, held)
+    const news = owing.filter(({ key, owed }) => owed !== found.facts.logs[key]?.owed)
+    if (news.length > 0)
+      await journal.append([{ logs: Object.fromEntries(news.map((log) => [log.key, log])) }]) // O1
+    const lengths = this.#keep(await LengthsFile.create(directory.lengths, boot, held, journal.version))
+    if (typeof usable === 'string') {
+      await rm(directory.condemned, { force: true })
+      const kept = await endSalvage(directory)
+      const outcome =
+        owing.length === 0
+          ? 'Nothing is missing.'
+          : `Blocks of ${owing.length} of them are missing, and must come from other peers. ` +
+            `The damaged files are kept in ${kept} until a start finds nothing missing.`
+      mended.push(`The logs in ${directory.logs} were damaged (${usable}), and were copied anew. ${outcome}`)
+    }
+    if (owing.length === 0) await removeDamaged(directory) // salvage V1
+    await writePlace(directory.path, found.facts.storeId, false)
+    const ahead = await WriteAhead.begin(directory.ahead, wal, this.#options)
+    return { directory, systemBoot: boot, logs, journal, lengths, ahead, lock, mended }
+  }
+
+  /** Makes the files of a new store, or finishes that. The facts come last: without them, nothing was ever promised. */
+  async #create(boot: string): Promise<void> {
+    const directory = this.#directory
+    const { lengths, factsVersion } = await readPromised(directory.lengths, boot)
+    const gone = new StoreDamagedError(`The facts of the store in ${directory.path} are gone`)
+    if (lengths.size > 0 || factsVersion > 0) throw gone
+    await forgetPlace(directory)
+    const logs = await this.#openLogs(true)
+    if (!(await logs.isEmpty().finally(() => logs.close()))) throw gone
+    await syncNewDirectory(directory)
+    await (await LengthsFile.create(directory.lengths, boot, lengths, 0)).close()
+    await (await replaceFile(directory.ahead, Buffer.alloc(0))).close()
+    const facts = { storeId: storeId(this.#options.random()), boots: [], logs: {}, peers: {} }
+    await (await FactsJournal.create(directory.facts, { facts, version: 0 })).close()
+  }
+
+  /** The corestore, or the reason why it must be replaced. */
+  async #loadIfSound(
+    needed: ReadonlyMap<LogKey, number>,
+    blocks: readonly Ahead[],
+  ): Promise<Loaded | string> {
+    const directory = this.#directory
+    const condemned = await readIfThere(directory.condemned)
+    if (condemned !== undefined) return condemned.toString().trim()
+    if (await exists(directory.salvage)) return 'an earlier start has found that' // salvage V2
+    if (await exists(join(directory.logs, 'db', 'RECOVERING')))
+      return 'hypercore has deleted their last writes'
+    let logs: HypercoreLogs | undefined
+    try {
+      logs = this.#keep(await this.#openLogs(false))
+      const held = await load(logs, needed, blocks)
+      if ([...needed].every(([log, length]) => (held.get(log) ?? 0) >= length)) return { logs, held }
+      await logs.close()
+      return 'they had fewer blocks than were acknowledged'
+    } catch (error) {
+      if (!isDamage(error)) throw error
+      await logs?.close()
+      return reasonOf(error)
+    }
+  }
+
+  async #rebuild(needed: ReadonlyMap<LogKey, number>, blocks: readonly Ahead[]): Promise<Loaded> {
+    await setAside(this.#directory)
+    const logs = this.#keep(await this.#openLogs(true))
+    await syncNewDirectory(this.#directory)
+    await salvage(this.#directory, needed.keys(), logs)
+    return { logs, held: await load(logs, needed, blocks) }
+  }
+
+  /** Makes a copy the store of its new place, or throws {@link StoreCopiedError}. Its facts first record that it is a copy. */
+  async #located(found: FoundFacts): Promise<FoundFacts> {
+    const directory = this.#directory
+    if (await HypercoreLogs.isInPlace(directory.logs)) return found
+    if (!this.#options.moved) {
+      const copied = await judgeCopy(directory.path, found.facts)
+      const journal = await FactsJournal.create(directory.facts, found)
+      await journal.append([{ copied: copied ?? null }]).finally(() => journal.close())
+    }
+    await forgetPlace(directory)
+    return readFacts(directory.facts, found.version)
+  }
+
+  /** rocksdb would take a database whose file `CURRENT` is lost for a new one, and delete its data. */
+  #openLogs(createIfMissing: boolean): Promise<HypercoreLogs> {
+    const { writeBufferBytes: writeBufferSize = WRITE_BUFFER_BYTES } = this.#options
+    return HypercoreLogs.open(this.#directory.logs, { writeBufferSize, createIfMissing })
+  }
+
+  /** O2. */
+  #assertKnown({ isComplete }: Promised, damaged: string): void {
+    if (!isComplete) throw new StoreDamagedError(`Both ${this.#directory.lengths} and ${damaged} are damaged`)
+  }
+
+  #keep<Open extends Closable>(open: Open): Open {
+    this.#opened.push(open)
+    return open
+  }
+}
+
+/** The logs that are not retired, each with the length that was recorded for it. */
+function neededLogs({ logs }: StoreFacts, { lengths }: Promised): Map<LogKey, number> {
+  const keys = [...Object.keys(logs).filter(isLogKey), ...lengths.keys()]
+  return new Map(keys.filter((log) => !logs[log]?.retired).map((log) => [log, lengths.get(log) ?? 0]))
+}
+
+async function load(
+  logs: HypercoreLogs,
+  needed: ReadonlyMap<LogKey, number>,
+  blocks: readonly Ahead[],
+): Promise<Map<LogKey, number>> {
+  await replay(logs, blocks)
+  const held = new Map<LogKey, number>()
+  for (const log of new Set([...needed.keys(), ...blocks.map(({ log }) => log)])) {
+    const found = await logs.find(Buffer.from(log, 'hex'))
+    if (found === undefined) continue
+    held.set(log, found.length)
+    await found.close()
+  }
+  return held
+}
+
+/** The facts of all logs that are shorter than they once were, with `owed`. */
+function debts(
+  { logs }: StoreFacts,
+  needed: ReadonlyMap<LogKey, number>,
+  held: ReadonlyMap<LogKey, number>,
+): LogFacts[] {
+  return [...needed].flatMap(([log, length]) => {
+    const facts = logs[log]
+    if (facts === undefined) return []
+    const owed = Math.max(length, facts.seal?.length ?? 0, facts.owed ?? 0)
+    return (held.get(log) ?? 0) < owed ? [{ ...facts, owed }] : []
+  })
+}
