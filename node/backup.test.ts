@@ -294,3 +294,59 @@ test('a backup ends with its node, at once', async () => {
   await Promise.all([node.close(), under.catch(() => {})])
   await expect(node.backup(file)).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
 }, 30_000) // half of the time that a backup waits for a lost peer
+
+class Watch extends Actor<{ ticks: number }> {
+  override state = { ticks: 0 }
+  protected override onActivate(restored: boolean): void {
+    if (this.state.ticks < 0) throw new RangeError('it runs backwards')
+    if (!restored) this.state.ticks = 0
+  }
+  wind(ticks: number): void {
+    this.state.ticks = ticks
+    this.schedule.every(3_600_000 + ticks, this.tick)
+  }
+  tick(): void {
+    this.state.ticks++
+  }
+  look(): object {
+    return { ticks: this.state.ticks, alarms: this.schedule.list().map(({ everyMs }) => everyMs) }
+  }
+}
+
+test.each([
+  'deleted',
+  'stopped',
+  'deleted and made again',
+  'deleted and made again with a start that throws',
+])('a restored actor that was %s has its alarms again, each once', async (what) => {
+  const node = await start({ actors: { Watch } })
+  const watch = node.actor(Watch, 'one')
+  await watch.wind(5)
+  const file = join(tempDir(), 'mesh')
+  await node.backup(file)
+  await (what === 'stopped' ? node.stopActor('Watch', 'one') : node.deleteActor('Watch', 'one'))
+  if (what.includes('again')) await watch.wind(-1)
+  if (what.includes('throws')) await node.killActor('Watch', 'one')
+  await node.restoreActor(file, 'Watch', 'one')
+  expect(await watch.look()).toEqual({ ticks: 5, alarms: [3_600_005] })
+})
+
+test('an actor that was restored after its deletion rings without a call', async () => {
+  let rung = false
+  class Bell extends Actor {
+    set(): void {
+      this.schedule.every(1000, this.ring)
+    }
+    ring(): void {
+      rung = true
+    }
+  }
+  const node = await start({ actors: { Bell } })
+  await node.actor(Bell, 'one').set()
+  const file = join(tempDir(), 'mesh')
+  await node.backup(file)
+  await node.deleteActor('Bell', 'one')
+  rung = false
+  await node.restoreActor(file, 'Bell', 'one')
+  await vi.waitFor(() => expect(rung).toBe(true), 20_000)
+})

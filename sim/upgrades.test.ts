@@ -122,7 +122,7 @@ test('copies of a newer state that are made on a peer with an older class move t
   const origin = at.runtimes.get(one)!.ref('Ledger', 'a')
   const names = Array.from({ length: 8 }, (_, n) => `copy${n}`)
   await at.mesh.await(Promise.all(names.map((name) => origin.fork(name))))
-  for (const name of names) expect([at.home(name), await at.tokens(zero, name)]).toEqual([two, tokens])
+  for (const name of names) expect([await at.tokens(zero, name), at.home(name)]).toEqual([tokens, two])
   let isBrought = false
   at.onFrame = ({ frame }) => {
     isBrought ||= frame.t === 'call' && frame.method === '#become'
@@ -135,7 +135,7 @@ test('copies of a newer state that are made on a peer with an older class move t
   await at.mesh.clock.run(8000)
   await at.mesh.start(two)
   await at.mesh.await(late)
-  expect([at.home('late'), await at.tokens(zero, 'late')]).toEqual([two, tokens])
+  expect([await at.tokens(zero, 'late'), at.home('late')]).toEqual([tokens, two])
 })
 
 test('a migration that throws: the actor returns to a peer that can read its state', async () => {

@@ -188,7 +188,7 @@ describe('actor log', () => {
       isGone: () => false,
       mark: () => void marked++,
     })
-    log.migrate({ list: [] }, 1)
+    log.migrate({ state: { list: [] }, version: 1, fields: [] })
     expect([marked, log.sequence, log.durable]).toEqual([1, 5, 4])
     expect(log.take(J)).toMatchObject([{ head: { kind: 'snapshot', sequence: 5 } }])
     log.acknowledged(5, J, 0)
@@ -323,7 +323,7 @@ describe('actor log', () => {
     commit(log, 1, (state) => void state.list.push(1))
     flush()
     expect(replay(life, blocks)).toMatchObject({ version: 0, sequence: 2 })
-    log.migrate({ list: ['1'] }, 7)
+    log.migrate({ state: { list: ['1'] }, version: 7, fields: [] })
     log.commit(encode([{ op: 'add', path: ['list', 1], value: '2' }]), undefined)
     flush()
     log.commit(encode([{ op: 'add', path: ['list', 2], value: '3' }]), undefined)

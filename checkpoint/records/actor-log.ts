@@ -38,7 +38,7 @@ import {
   type RecordKind,
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
-import { applyPatches } from './replay.ts'
+import { applyPatches, type StoredState } from './replay.ts'
 import { inSlices, type Sliced } from './slices.ts'
 
 /** With fewer bytes of deltas since the last snapshot, another snapshot saves nothing. */
@@ -103,11 +103,6 @@ interface Making {
   parts: readonly Uint8Array[] | undefined
 }
 
-interface First {
-  readonly state: object
-  readonly version: number
-}
-
 interface Waiter {
   readonly sequence: number
   readonly resolve: () => void
@@ -119,6 +114,8 @@ export interface ActorLogOptions {
   readonly state: object
   /** Version of the class that the state belongs to. Default 0. */
   readonly version?: number
+  /** See {@link StoredState.fields}. Default: none. */
+  readonly fields?: readonly string[]
   readonly calls: CallTable
   /** Answers of calls that changed nothing, if the snapshot has them. */
   readonly unrecorded?: CallTable
@@ -153,6 +150,7 @@ export class ActorLog implements RecordSource {
   readonly #options: Pick<ActorLogOptions, 'life' | 'isGone' | 'makeRef' | 'cipher' | 'mark' | 'slicing'>
   #state: object
   #version: number
+  #fields: readonly string[]
   #sequence: number
   #durable: number
   #durableState: object
@@ -181,16 +179,28 @@ export class ActorLog implements RecordSource {
   #stateBytes: number
   #making: Making | undefined
   /** Record 1, until it is taken. */
-  #first: First | undefined
+  #first: StoredState | undefined
 
   constructor(options: ActorLogOptions) {
-    const { state, version = 0, calls, agenda, sequence, unrecorded, snapshot, bytes = 0, ...rest } = options
+    const {
+      state,
+      version = 0,
+      fields = [],
+      calls,
+      agenda,
+      sequence,
+      unrecorded,
+      snapshot,
+      bytes = 0,
+      ...rest
+    } = options
     this.#options = rest // without the first state, which would stay in memory
     this.calls = calls
     this.agenda = agenda ?? new Agenda()
     this.unrecorded = unrecorded
     this.#state = state
     this.#version = version
+    this.#fields = fields
     this.#durableState = state
     this.#sequence = sequence
     this.#durable = sequence
@@ -209,6 +219,9 @@ export class ActorLog implements RecordSource {
   }
   get version(): number {
     return this.#version
+  }
+  get fields(): readonly string[] {
+    return this.#fields
   }
   get sequence(): number {
     return this.#sequence
@@ -257,7 +270,8 @@ export class ActorLog implements RecordSource {
   }
 
   /** Replaces the state by its migrated form, in a record of its own that contains everything. */
-  migrate(state: object, version: number): void {
+  migrate({ state, version, fields }: StoredState): void {
+    this.#fields = fields
     this.#state = state
     this.#version = version
     this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' })
@@ -346,7 +360,7 @@ export class ActorLog implements RecordSource {
    * Undefined where there are none, or one snapshot of all is better.
    */
   #fromFirst(
-    { state, version }: First,
+    { state, version, fields }: StoredState,
     pending: readonly Pending[],
     journal: LogKey,
   ): readonly EncodedRecord[] | undefined {
@@ -354,7 +368,7 @@ export class ActorLog implements RecordSource {
     if (pending.length === 1 || this.#stateBytes >= (slicing?.largeBytes ?? Number.POSITIVE_INFINITY))
       return undefined
     const head: RecordHead = { ...life, sequence: 1, kind: 'snapshot' }
-    const tables = { calls: [], agenda: new Agenda().toData(), unrecorded: undefined, version }
+    const tables = { calls: [], agenda: new Agenda().toData(), unrecorded: undefined, version, fields }
     const body = this.#encrypted(head, encodeSnapshot({ state: encode(state), ...tables }))
     const snapshot: Snapshot = { head, calls: 0, unrecorded: 0, folded: [] }
     this.#wrote(snapshot, body.length, journal)
@@ -395,6 +409,7 @@ export class ActorLog implements RecordSource {
       agenda: this.agenda.toData(),
       unrecorded,
       version: this.#version,
+      fields: this.#fields,
     }
     if (slicing !== undefined && this.#stateBytes >= slicing.largeBytes) {
       void this.#make(snapshot, { state: this.#state, ...tables }, slicing)
@@ -481,7 +496,7 @@ export class ActorLog implements RecordSource {
     if (item.kind === 'release') this.#released = true
     this.#sequence = item.sequence
     if (item.sequence === 1 && item.change === undefined)
-      this.#first = { state: this.#state, version: this.#version }
+      this.#first = { state: this.#state, version: this.#version, fields: this.#fields }
     this.#pending.push(item)
     if (!putOff) return this.#ask()
     this.#pendingBytes += sizeOf(item)

@@ -45,7 +45,14 @@ describe('large snapshots', () => {
         fc.integer({ min: 1, max: 300 }),
         fc.integer({ min: 1, max: 99 }),
         (state, piece, part) => {
-          const whole = { state: { state }, calls, agenda: undefined, unrecorded: undefined, version: 3 }
+          const whole = {
+            state: { state },
+            calls,
+            agenda: undefined,
+            unrecorded: undefined,
+            version: 3,
+            fields: ['state'],
+          }
           const parts = atOnce(encodeLarge(whole, piece, part))
           expect(isLarge(parts)).toBe(true)
           expect(parts.every(({ length }, n) => length === part || n === parts.length - 1)).toBe(true)

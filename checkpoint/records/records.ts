@@ -47,6 +47,8 @@ export interface SnapshotBody {
   readonly unrecorded: CallTableData | undefined
   /** Version of the class that the state, and the deltas to it, belong to. 0 if the class has none. */
   readonly version: number
+  /** The top-level fields whose initial values the state has been given. If it lacks one of them, a method has deleted it. */
+  readonly fields?: readonly string[] | undefined
 }
 
 /** A call with its change, or a change of the agenda without a call. */
@@ -89,26 +91,52 @@ const KINDS: readonly EncodedRecord['head']['kind'][] = ['snapshot', 'delta', 'r
 
 // Most actors do not have the last fields, which are left out then.
 
-export function encodeSnapshot({ state, calls, agenda, unrecorded, version }: SnapshotBody): Uint8Array {
-  const rest = [agenda ?? null, unrecorded ?? null, version === 0 ? null : version]
+export function encodeSnapshot({
+  state,
+  calls,
+  agenda,
+  unrecorded,
+  version,
+  fields,
+}: SnapshotBody): Uint8Array {
+  const rest = [
+    agenda ?? null,
+    unrecorded ?? null,
+    version === 0 ? null : version,
+    fields?.length ? fields : null,
+  ]
   while (rest.at(-1) === null) rest.pop()
   return encode([state, calls, ...rest], state.length)
 }
 
 /** What a snapshot has besides its state. */
-export type Besides = [CallTableData, (AgendaData | null)?, (CallTableData | null)?, number?]
+export type Besides = [
+  CallTableData,
+  (AgendaData | null)?,
+  (CallTableData | null)?,
+  (number | null)?,
+  (readonly string[])?,
+]
 export const BESIDES = [
   callTableData,
   optional(nullable(agendaData)),
   optional(nullable(callTableData)),
-  optional(number),
+  optional(nullable(number)),
+  optional(list(text())),
 ]
 const snapshotFields = tuple<[Uint8Array, ...Besides]>(bytes, ...BESIDES)
 
 /** Throws on other bytes. */
 export function decodeSnapshot(bytes: Uint8Array): SnapshotBody {
-  const [state, calls, agenda, unrecorded, version = 0] = snapshotFields(decode(bytes))
-  return { state, calls, agenda: agenda ?? undefined, unrecorded: unrecorded ?? undefined, version }
+  const [state, calls, agenda, unrecorded, version, fields] = snapshotFields(decode(bytes))
+  return {
+    state,
+    calls,
+    agenda: agenda ?? undefined,
+    unrecorded: unrecorded ?? undefined,
+    version: version ?? 0,
+    fields,
+  }
 }
 
 export function encodeDelta({ patches, calls, agenda }: DeltaBody): Uint8Array {

@@ -15,14 +15,20 @@ import { type BlockEntry, decodeDelta, decodeSnapshot, type RecordKind } from '.
 import type { MakeRef } from './reference.ts'
 import { atOnce, type Sliced } from './slices.ts'
 
-export interface Replayed {
+/** A state, with what a class needs to know to use it. */
+export interface StoredState {
   readonly state: object
+  /** Version of the class that the state belongs to. */
+  readonly version: number
+  /** The top-level fields whose initial values it has been given. */
+  readonly fields: readonly string[]
+}
+
+export interface Replayed extends StoredState {
   readonly calls: CallTable
   readonly agenda: Agenda
   /** Answers of calls that changed nothing, if a record has them. */
   readonly unrecorded?: CallTable
-  /** Version of the class that the state belongs to. */
-  readonly version: number
   /** Sequence of the last record. */
   readonly sequence: number
   readonly kind: RecordKind
@@ -153,6 +159,7 @@ export function* replaying(
     agenda,
     ...unrecorded,
     version: snapshot.version,
+    fields: snapshot.fields ?? [],
     sequence: last.sequence,
     kind: last.kind,
     endsWithCall,

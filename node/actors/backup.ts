@@ -3,7 +3,6 @@
 
 import type { BackupPiece } from '../../checkpoint/records/backup-file.ts'
 import { BackupUnreadable, readBackup, writeBackup } from '../../checkpoint/records/backup-file.ts'
-import { encode } from '../../checkpoint/records/codec.ts'
 import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import { readHeader } from '../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
@@ -18,6 +17,8 @@ import { decodeRegistry } from '../../mesh/registry/state.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import { BadInputError } from '../api/errors.ts'
 import type { BackupOutcome } from '../api/node.ts'
+import { toSend } from './activation/system-calls.ts'
+import { setTo } from './agenda/alarms.ts'
 import type { Client } from './call/client.ts'
 import type { Target } from './call/target.ts'
 import { makeWith } from './fork.ts'
@@ -77,19 +78,22 @@ export class Backups {
     }
   }
 
-  /** Gives the actor its state from the moment of the backup. Creates the actor if it does not exist. */
+  /** Gives the actor its state from the moment of the backup. If it was deleted since, it also gets its alarms. */
   async restoreActor(file: string, type: string, name: string): Promise<void> {
     const { mesh, client, cipher } = this.#init
     const target = this.#init.target(type, name)
     const options = {}
-    const { entry, state, version } = await this.#stateIn(file, target.key)
-    const first = { state: encode(state), version }
+    const { entry, agenda, ...stored } = await this.#stateIn(file, target.key)
     await mesh.catchUp()
-    const status = mesh.registry?.actors.get(target.key)?.status.kind
-    if (status === undefined || status === 'stopped' || status === 'dead')
+    const now = mesh.registry?.actors.get(target.key)
+    const isOver = now === undefined || now.status.kind === 'stopped' || now.status.kind === 'dead'
+    // Its sends stay out: they were delivered since, and their targets would take them for new ones.
+    const alarms = [...agenda.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
+    const first = { ...toSend(stored), alarms: isOver || now.incarnation !== entry.incarnation ? alarms : [] }
+    if (isOver)
       await makeWith(
         { mesh, client: client(), cipher },
-        { target, entry, of: `${target.key} in a backup`, first, options },
+        { target, entry, of: `${target.key} in a backup`, first, isRestored: true, options },
       )
     else await client().call(target, RESTORE, [first], options, 'system')
   }

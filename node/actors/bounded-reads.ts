@@ -13,7 +13,7 @@
 
 import { decodeUser } from '../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
-import { replay } from '../../checkpoint/records/replay.ts'
+import { replay, type StoredState } from '../../checkpoint/records/replay.ts'
 import { type ActorKey, peerOfBoot } from '../../mesh/ids.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import type { ActorContext, AnyActor } from '../api/actor.ts'
@@ -32,6 +32,7 @@ import { Draft } from './execute/draft.ts'
 import type { WatchRun } from './execute/executor.ts'
 import { makeInstance } from './execute/instance.ts'
 import { explain, refuseChange } from './execute/method-errors.ts'
+import { withNewFields } from './execute/migration.ts'
 import type { JournalReader } from './journal/journal-reader.ts'
 import type { Newest } from './messages/journal-frames.ts'
 import { fromFrame, toFrame } from './messages/remote-error.ts'
@@ -44,12 +45,11 @@ const REFRESH_MS = 1000
 const MAX_LAG_MS = 3_600_000
 const METHOD_MS = 30_000
 
-interface Copy {
+interface Copy extends StoredState {
   /** When the host was asked for the copy (D1). */
   readonly asOf: number
   readonly newest: Newest
   readonly entry: ActorEntry
-  readonly state: object
 }
 
 interface Known {
@@ -102,7 +102,8 @@ export class BoundedReads {
     if (!this.#isFresh(known, maxLagMs)) await this.#refresh(key, known)
     else if (!this.#isFresh(known, maxLagMs / 2)) void this.#refresh(key, known)
     const { copy } = known
-    if (copy !== undefined && this.#isFresh(known, maxLagMs)) {
+    // During an upgrade, the host may have another version of the class than this peer.
+    if (copy?.version === info.version && this.#isFresh(known, maxLagMs)) {
       const answer = await this.#run(info, copy, method, encodeArguments(args, `${key}.${method}`))
       if (this.#isFresh({ copy, floor: known.floor }, maxLagMs)) return answer() // D3
     }
@@ -167,7 +168,9 @@ export class BoundedReads {
     const source = { journal: newest.journal, length: newest.index + 1, epoch, order: 0 }
     const blocks = await reader.readUpTo(source, life, newest.sequence)
     const restored = replay(life, blocks, makeRef, undefined, newest.sequence) // D2
-    return restored?.sequence === newest.sequence ? { asOf, newest, entry, state: restored.state } : undefined
+    if (restored?.sequence !== newest.sequence) return undefined
+    const { state, version, fields } = restored
+    return { asOf, newest, entry, state, version, fields }
   }
 
   async #ask(
@@ -184,10 +187,12 @@ export class BoundedReads {
   async #run(info: TypeInfo, copy: Copy, method: string, args: Uint8Array): Promise<() => unknown> {
     const { makeRef, clock, context } = this.#init
     const strayed = (error: unknown): void => this.#init.strayed(copy.entry.key, error)
-    const draft = new Draft(copy.state)
+    let draft: Draft | undefined
     try {
       const init = decodeInit(copy.entry.init, makeRef).args
-      const { actor } = makeInstance(info, context(copy.entry), init, strayed)
+      const { actor, initial } = makeInstance(info, context(copy.entry), init, strayed)
+      const { state } = withNewFields(copy, decodeUser(initial(), makeRef) as object)
+      draft = new Draft(state)
       const run = {
         id: undefined,
         floors: { own: 0, all: 0 },
@@ -204,14 +209,14 @@ export class BoundedReads {
         const returned = scope.run(() => methods[method]!(...given))
         const watched = this.#init.watchRun?.({ kind: 'read', method, scope: run }, returned)
         const result = draft.encodeResult(await (watched ?? returned))
-        refuseChange(info, method, draft.finish(copy.state))
+        refuseChange(info, method, draft.finish(state))
         return () => decodeUser(result, makeRef)
       } finally {
         scope.open = false
       }
     } catch (error) {
       const frame = toFrame(passedOn(explain(info, method, error), copy.entry.key, method))
-      draft.discard() // comes last, because the error may contain a part of the state
+      draft?.discard() // comes last, because the error may contain a part of the state
       return () => {
         throw about(copy.entry.key, fromFrame(frame, makeRef))
       }

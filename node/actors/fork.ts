@@ -1,7 +1,6 @@
 // Makes a new actor with the state of another one. The actor is created first, which reserves the name. It answers
 // nothing until its state comes with a call that takes effect once. So nobody ever sees it with another first state.
 
-import { encode } from '../../checkpoint/records/codec.ts'
 import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
@@ -11,8 +10,7 @@ import type { ForkOptions } from '../api/history.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { sleep } from '../timing.ts'
-import type { FirstState } from './activation/system-calls.ts'
-import { encodeCopy } from './activation/system-calls.ts'
+import { encodeCopy, type SentState, toSend } from './activation/system-calls.ts'
 import type { Client } from './call/client.ts'
 import { createAgain } from './call/creation.ts'
 import { currentScope } from './call/scope.ts'
@@ -65,12 +63,12 @@ export async function fork(
   if (isTaken()) await mesh.catchUp() // it may have ended a moment ago
   if (isTaken()) throw new BadInputError(takenText(target))
   const until = clock.now() + (options.timeoutMs ?? STATE_MS)
-  const { state, version } =
+  const first =
     record === undefined
-      ? ((await client.call(origin, STATE, [], options, 'system')) as FirstState)
+      ? ((await client.call(origin, STATE, [], options, 'system')) as SentState)
       : await stateAt(parts, entry, record, until)
   const of = record === undefined ? origin.key : `${origin.key} at record ${record}`
-  await makeWith(parts, { target, entry, of, first: { state, version }, options })
+  await makeWith(parts, { target, entry, of, first, options })
 }
 
 export interface Copy {
@@ -79,21 +77,23 @@ export interface Copy {
   readonly entry: ActorEntry
   /** Names the source of the state, for people. */
   readonly of: string
-  readonly first: FirstState
+  readonly first: SentState
+  /** It continues a deleted actor. */
+  readonly isRestored?: true
   readonly options: CallOptions
 }
 
 /** Makes an actor that begins with that state. Rejects with BAD_INPUT if the name is taken. */
 export async function makeWith(
   { mesh, client, cipher }: Pick<ForkParts, 'mesh' | 'client' | 'cipher'>,
-  { target, entry, of, first: { state, version }, options }: Copy,
+  { target, entry, of, first, isRestored, options }: Copy,
 ): Promise<void> {
-  const init = encodeCopy({ copyOf: of, init: initOf(entry, cipher) })
+  const init = encodeCopy({ copyOf: of, init: initOf(entry, cipher), ...(isRestored && { isRestored }) })
   const { keyId: _, ...own } = entry.options
   const result = await createAgain(mesh, target.key, { options: own, init }, cipher)
   if (!result.ok) throw new BadInputError(`${takenText(target)} (${result.detail})`)
   await mesh.catchUp()
-  await client.call(target, BECOME, [state, of, version], options, 'system')
+  await client.call(target, BECOME, [first, of], options, 'system')
 }
 
 /** Retries, because an unreadable record may become readable when a lost host is recovered. */
@@ -102,11 +102,10 @@ async function stateAt(
   entry: ActorEntry,
   record: number,
   until: number,
-): Promise<FirstState> {
+): Promise<SentState> {
   for (;;) {
     try {
-      const { state, version } = await history.stateAt(entry, record, makeRef)
-      return { state: encode(state), version }
+      return toSend(await history.stateAt(entry, record, makeRef))
     } catch (error) {
       if (!(error instanceof MeshUnavailableError) || clock.now() >= until) throw error
     }

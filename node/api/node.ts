@@ -460,8 +460,8 @@ export interface MeshNode {
   backupPeer(file: string): Promise<void>
   /**
    * Gives an actor its state from a backup of the mesh, as a new record. Creates the actor if it does not exist.
-   * Answered calls stay answered, and alarms and sends are not restored. Rejects with BAD_INPUT if the actor is not in
-   * the file.
+   * If it was deleted since, it also gets its alarms back. Answered calls stay answered, and sends are not restored. It
+   * works even if the actor cannot start. Rejects with BAD_INPUT if the actor is not in the file.
    */
   restoreActor(backup: string, type: string, name: string): Promise<void>
   /**

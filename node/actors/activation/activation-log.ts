@@ -8,8 +8,7 @@ import { isError } from '../../../checkpoint/realms.ts'
 import { ActorLog, type Position } from '../../../checkpoint/records/actor-log.ts'
 import { Agenda } from '../../../checkpoint/records/agenda.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
-import { decodeUser } from '../../../checkpoint/records/codec.ts'
-import type { Replayed } from '../../../checkpoint/records/replay.ts'
+import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { Backoff, sleep } from '../../timing.ts'
 import { SourceUnreachable } from '../journal/journal-reader.ts'
@@ -47,6 +46,8 @@ export class ActivationLog {
   #restoring: Promise<(Replayed & Partial<RestoredFrom>) | undefined> | undefined
   #recovered: Pick<RestoredFrom, 'sequence' | 'source' | 'endsWithCall'> | undefined
   #log: ActorLog | undefined
+  /** It is a copy whose state came too late, and must not begin any more (fork-state N2). */
+  isGivenUp = false
 
   constructor(init: ActivationLogInit) {
     this.#init = init
@@ -97,11 +98,10 @@ export class ActivationLog {
     await this.#log?.whenDurable(this.#log.sequence).catch(() => {})
   }
 
-  /** Makes a log for an unwritten state, which the constructor has set, encoded. It counts only after `begin`. */
-  fresh(initial: Uint8Array, version: number): ActorLog {
-    const state = decodeUser(initial, this.#init.services.makeRef) as object
+  /** Makes a log for a first state of about that size. It counts only after `begin`. */
+  fresh(first: StoredState, bytes: number): ActorLog {
     const tables = { calls: new CallTable(), agenda: new Agenda() }
-    return this.#make({ state, version, ...tables, sequence: 0, bytes: initial.length })
+    return this.#make({ ...first, ...tables, sequence: 0, bytes })
   }
 
   /** Writes the first record. From then on, every start continues from it. */
@@ -121,6 +121,7 @@ export class ActivationLog {
   #make({
     state,
     version,
+    fields,
     calls,
     agenda,
     sequence,
@@ -135,6 +136,7 @@ export class ActivationLog {
       life: { actor: entry.key, incarnation: entry.incarnation, epoch: entry.epoch },
       state,
       version,
+      fields,
       calls,
       agenda,
       ...(unrecorded === undefined ? {} : { unrecorded }),

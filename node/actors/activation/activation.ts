@@ -11,7 +11,7 @@ import { isHalted } from '../../../mesh/registry/endings.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
-import { within } from '../../timing.ts'
+import { sleep, within } from '../../timing.ts'
 import { deliverLastSends } from '../agenda/last-sends.ts'
 import { callerGone } from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
@@ -21,11 +21,13 @@ import { downgradeState } from '../execute/migration.ts'
 import { type Passive, passiveOf } from '../journal/passive.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import type { Newest } from '../messages/journal-frames.ts'
+import { SYSTEM_CALLS } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ActivationLog } from './activation-log.ts'
 import { Activator, type ActivatorOwner } from './activator.ts'
 import type { Activity, RunDetails, Unfinished } from './activity.ts'
 import type { LiveActor } from './live-actor.ts'
+import { ActorRepairs, SLOW_START_MS } from './repairs.ts'
 import type { HomeServices } from './services.ts'
 import { expecting } from './suspects.ts'
 import { WaitingCalls } from './waiting-calls.ts'
@@ -53,6 +55,8 @@ export class Activation implements ActivatorOwner {
   /** Calls that wait for its object. */
   readonly #waiting: WaitingCalls
   readonly #activator: Activator
+  /** Made on demand. */
+  #repairs: ActorRepairs | undefined
   #activating: Promise<LiveActor> | undefined
   #live: LiveActor | undefined
   /** Resolves when the object has ended: it accepts nothing more, its calls have returned, and onDeactivate has run. */
@@ -62,7 +66,7 @@ export class Activation implements ActivatorOwner {
   #releasing = false
   /** It was killed: what its object still does has no effect. */
   #isAbandoned = false
-  /** Number of copies and passivations that use the log now (passive P1). */
+  /** Number of copies, repairs and passivations that use the log now (passive P1). */
   #users = 0
   #ended: { readonly error: unknown } | undefined
 
@@ -83,6 +87,9 @@ export class Activation implements ActivatorOwner {
   /** It answers all calls, or only reads while its object ends (live-actor L8). */
   get isOpen(): boolean {
     return !this.#releasing || this.#live?.isOpen === true
+  }
+  get repairing(): Promise<void> | undefined {
+    return this.#repairs?.running
   }
   /** A move now would interrupt a long call or a generator. */
   get isBusy(): boolean {
@@ -139,10 +146,53 @@ export class Activation implements ActivatorOwner {
 
   receive(frame: CallFrame, reply: Reply): void {
     if (this.#ended !== undefined || !this.isOpen) return reply(MOVING) // H3
+    if (frame.system && this.#live?.isSpoiled) void this.#unblock(this.#live, frame)
     if (this.#live !== undefined) return this.#live.receive(frame, reply)
     const arrivedAt = this.#init.services.clock.now()
     const answer = this.#waiting.size === 0 ? expecting(this.entry, this.#init.services, frame, reply) : reply
-    if (this.#waiting.add({ frame, reply: answer, arrivedAt })) void this.activate()
+    const isRepeated = this.#waiting.has(frame.token)
+    if (!this.#waiting.add({ frame, reply: answer, arrivedAt })) return
+    const { info } = this.#init
+    if (!frame.system || info === undefined || !SYSTEM_CALLS.has(frame.method)) void this.activate()
+    else if (!isRepeated) void this.#repair(frame, info)
+  }
+
+  async #repair(frame: CallFrame, info: TypeInfo): Promise<void> {
+    const { services, passive } = this.#init
+    this.#repairs ??= new ActorRepairs({
+      entry: this.entry,
+      info,
+      services,
+      log: this.log,
+      waiting: this.#waiting,
+      owner: this,
+      lastWords: () => this.#lastWords?.promise,
+      replaced: () => {
+        this.#waiting.report('')
+        this.#activator.interrupt()
+        void this.activate()
+      },
+    })
+    this.#users++
+    await this.#repairs.run(frame)
+    this.#users--
+    // Only a start tells the host of the alarms and sends in a log that came from elsewhere.
+    if (this.isStaying && (passive === undefined || this.#waiting.size > 0)) void this.activate()
+    this.#rest()
+  }
+
+  /**
+   * Calls also wait while a spoiled object is replaced (own-state O2). If that fails or hangs, the actor goes on without an
+   * object, and the next attempt of the system call is a repair.
+   */
+  async #unblock(live: LiveActor, frame: CallFrame): Promise<void> {
+    await sleep(this.#init.services.clock, SLOW_START_MS)
+    if (this.#live !== live || !this.isStaying || !live.isSpoiled || !live.holder(frame)?.isQueued) return
+    this.#live = undefined
+    this.#activating = this.log.written().then(() => this.#activator.start()) // outbox S3
+    this.#activating.catch(() => {})
+    live.abandon({ kind: 'retry', why: 'its object does not start' })
+    this.#activator.interrupt()
   }
 
   cancel(frame: CancelFrame): void {
@@ -352,7 +402,7 @@ export class Activation implements ActivatorOwner {
     await this.#live?.drain()
     if (reason !== undefined) await this.#deactivate(this.#live, reason)
     this.#live?.executor.end()
-    this.#activator.stop()
+    this.#activator.interrupt()
   }
 
   /** Ends the object at once, also during a call, because the actor was killed. */
@@ -361,7 +411,7 @@ export class Activation implements ActivatorOwner {
     this.#isAbandoned = true
     this.#lastWords?.resolve()
     this.#live?.abandon({ kind: 'retry', why: 'the actor was killed' })
-    this.#activator.stop()
+    this.#activator.interrupt()
   }
 
   /** The actor has another home or none, or this boot is over. */
@@ -371,7 +421,7 @@ export class Activation implements ActivatorOwner {
     for (const { reply } of this.#waiting.takeAll()) reply(answer)
     this.log.now?.fail(error)
     this.#live?.abandon(answer)
-    this.#activator.stop()
+    this.#activator.interrupt()
   }
 
   #check(): void {

@@ -1,26 +1,27 @@
 // Makes the object of an actor at its home. It retries, with longer and longer pauses, until a start works. The registry
 // counts each failure (restarts.ts), and waiting callers learn the cause.
 
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { isHalted, whyHalted } from '../../../mesh/registry/endings.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { actorActivated } from '../../api/channels.ts'
-import { outside } from '../../api/running-call.ts'
 import { Backoff, sleep } from '../../timing.ts'
+import { unlessAborted } from '../call/cancellation.ts'
 import { besideCalls } from '../call/scope.ts'
 import { type Executor, ExecutorLost, versionOf } from '../execute/executor.ts'
-import { migrateState, UnfitState } from '../execute/migration.ts'
+import { fieldsOf, inPresentVersion, UnfitState, withNewFields } from '../execute/migration.ts'
 import { initOf } from '../messages/encryption.ts'
-import type { CallFrame } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
-import { firstStateOf } from './fork-state.ts'
+import { waitForFirstState } from './fork-state.ts'
 import { LiveActor } from './live-actor.ts'
 import { actorHere } from './measured.ts'
 import { type FailedStart, START_MOST_MS, STEADY_MS } from './restarts.ts'
 import type { HomeServices } from './services.ts'
-import { decodeInit, stateIn, UnreadableArguments } from './system-calls.ts'
+import { decodeInit, UnreadableArguments } from './system-calls.ts'
 import { type EndTrial, START, setAside } from './trials.ts'
 import type { WaitingCalls } from './waiting-calls.ts'
 
@@ -29,7 +30,12 @@ const START_AGAIN_MS = 50
 /** How often to look whether a start that was set aside may be retried. */
 const SET_ASIDE_LOOK_MS = 1000
 
+/** The record of a copy's first state, and that of the call which brought it. */
+const RECORDS_OF_A_FORK = 2
+
 export interface ActivatorOwner {
+  /** Resolves when the repairs that are changing the log are over (repairs.ts). */
+  readonly repairing: Promise<void> | undefined
   /** False if the actor has ended here, or is about to. */
   readonly isStaying: boolean
   /** Throws if it is false. */
@@ -53,8 +59,18 @@ export interface ActivatorInit {
 interface Origin {
   readonly info: TypeInfo
   readonly init: Uint8Array
-  /** The call with the first state of a copy. */
-  readonly brought?: CallFrame
+  /** False at the very first start. */
+  readonly restored: boolean
+}
+
+/** One try to make an object. */
+interface Attempt {
+  /** Aborted if the attempt no longer counts. Ends an object in its own thread, even while that starts. */
+  readonly signal: AbortSignal
+  /** Throws if the attempt no longer counts. */
+  readonly check: () => void
+  /** The constructor has returned. */
+  readonly made: () => void
 }
 
 export class Activator {
@@ -62,8 +78,8 @@ export class Activator {
   /** Pauses before the next object, after one was lost. */
   #pause: Backoff | undefined
   #servedAt = 0
-  /** Ends an object in its own thread, even while that starts. */
-  #closeExecutor: AbortController | undefined
+  /** Ends the present attempt, or the pause after it. */
+  #interrupt: AbortController | undefined
 
   constructor(init: ActivatorInit) {
     this.#init = init
@@ -75,12 +91,12 @@ export class Activator {
     const since = services.clock.now()
     await this.#pauseAfterFailures()
     await log.load()
-    return this.#untilStarted(async (made) => {
-      const origin = await this.#origin() // before the trial: waiting ends no host (trials B1)
-      return this.#onTrial(async () => {
-        const live = await this.#make(origin)
-        made()
-        await this.#serve(live, since)
+    return this.#untilStarted(async (attempt) => {
+      const origin = await this.#origin(attempt) // before the trial: waiting ends no host (trials B1)
+      return this.#onTrial(attempt, async () => {
+        const live = await this.#make(origin, attempt)
+        attempt.made()
+        await this.#serve(live, since, attempt)
         return live
       })
     })
@@ -91,21 +107,23 @@ export class Activator {
     const { services, log } = this.#init
     if (services.clock.now() - this.#servedAt >= STEADY_MS) this.#pause = undefined
     this.#pause ??= new Backoff(START_AGAIN_MS, START_MOST_MS)
-    await this.#failed('its object', cause, this.#pause)
+    this.#interrupt = new AbortController()
+    await unlessInterrupted(this.#interrupt.signal, this.#failed('its object', cause, this.#pause))
     // The last record says which sends were answered. The next agenda must not begin before it is written (outbox S3).
     await log.written()
     return this.start()
   }
 
-  /** Ends the executor, also one that is still being made. */
-  stop(): void {
-    this.#closeExecutor?.abort()
+  /** Discards the object that is being made. If the actor stays, the next attempt follows without a pause. */
+  interrupt(): void {
+    this.#interrupt?.abort()
   }
 
-  async #serve(live: LiveActor, since: number): Promise<void> {
+  async #serve(live: LiveActor, since: number, attempt: Attempt): Promise<void> {
     const { entry, services, log, owner } = this.#init
     try {
-      await this.#activate(live)
+      await this.#activate(live, live.restored, attempt)
+      attempt.check()
       live.executor.check() // the owner only learns of a loss after this
       if (live.log !== log.now) log.begin(live.log) // activation H2: every base is at or after it
       live.begin()
@@ -115,6 +133,7 @@ export class Activator {
         const { restored } = live
         actorActivated.publish({ ...actorHere(entry), restored, durationMs: this.#servedAt - since })
       }
+      this.#interrupt = undefined
       owner.serve(live)
     } catch (error) {
       live.executor.end()
@@ -125,11 +144,11 @@ export class Activator {
   /** Gives a live actor a new object if the fields of its own one differ from the log (own-state O2). */
   #renew(live: LiveActor): Promise<void> {
     return this.#untilStarted(
-      (made) =>
-        this.#onTrial(async () => {
+      (attempt) =>
+        this.#onTrial(attempt, async () => {
           await live.executor.renew(versionOf(live.log))
-          made()
-          await this.#activate(live)
+          attempt.made()
+          await this.#activate(live, true, attempt)
           this.#succeeded()
         }),
       () => live.executor.check(),
@@ -138,24 +157,35 @@ export class Activator {
 
   /** Calls `start` until it works. Rejects if the actor ends here first, or with errors from `check`. */
   async #untilStarted<Started>(
-    start: (made: () => void) => Promise<Started>,
+    start: (attempt: Attempt) => Promise<Started>,
     check: () => void = () => {},
   ): Promise<Started> {
     const { entry, services, log, owner } = this.#init
     const pause = new Backoff(START_AGAIN_MS, START_MOST_MS)
     for (;;) {
       if (this.#isHalted) await this.#waitWhileHalted()
+      while (owner.repairing !== undefined) await owner.repairing
       owner.checkStaying()
       check()
+      this.#interrupt = new AbortController()
+      const { signal } = this.#interrupt
       let isMade = false
-      const made = (): void => {
-        isMade = true
+      const attempt: Attempt = {
+        signal,
+        check: () => {
+          owner.checkStaying()
+          if (signal.aborted) throw interrupted()
+        },
+        made: () => {
+          isMade = true
+        },
       }
       try {
-        return await start(made)
+        return await unlessAborted(signal, start(attempt), interrupted)
       } catch (error) {
         owner.checkStaying()
         check()
+        if (signal.aborted) continue
         const isLost = isA(error, ExecutorLost)
         const isUnfit = isA(error, UnfitState)
         const what = isLost ? 'its object' : isMade ? 'onActivate' : 'its constructor'
@@ -164,7 +194,8 @@ export class Activator {
         services.warn(entry, 'an actor failed to start', error)
         // If the very first object cannot be made, no later one can. With a stored state, the cause may be repaired.
         const again = isLost || isMade || isUnfit || log.now !== undefined
-        await this.#failed(what, cause, pause, { again, counts: !isUnfit, ...(isUnfit && { unfit: true }) })
+        const how: FailedStart = { again, counts: !isUnfit, ...(isUnfit && { unfit: true }) }
+        await unlessInterrupted(signal, this.#failed(what, cause, pause, how))
       }
     }
   }
@@ -209,9 +240,10 @@ export class Activator {
     await sleep(services.clock, delayMs)
   }
 
-  async #onTrial<Started>(start: () => Promise<Started>): Promise<Started> {
-    const endTrial = await this.#tryStart()
+  async #onTrial<Started>({ check }: Attempt, start: () => Promise<Started>): Promise<Started> {
+    const endTrial = await this.#tryStart(check)
     try {
+      check()
       return await start()
     } finally {
       endTrial?.()
@@ -219,8 +251,8 @@ export class Activator {
   }
 
   /** Puts the start of an actor that has lost its host on record (trials.ts). If it is set aside, it waits here. */
-  async #tryStart(): Promise<EndTrial | undefined> {
-    const { entry, info, services, log, waiting, owner } = this.#init
+  async #tryStart(check: () => void): Promise<EndTrial | undefined> {
+    const { entry, info, services, log, waiting } = this.#init
     const { trials, clock, warn } = services
     // A class with its own fields gets a new object after each call that throws, and no record tells of that.
     const wasServing = log.endedWithCall && info?.ownState === false
@@ -228,54 +260,50 @@ export class Activator {
     while (trials.isSuspectStart(entry, wasServing)) {
       const end = await trials.begin(entry, START)
       if (end !== undefined) return end
-      owner.checkStaying()
+      check()
       const why = setAside(entry, START)
       waiting.report(why)
       if (!hasWarned) warn(entry, 'an actor waits', new Error(why))
       hasWarned = true
       await sleep(clock, SET_ASIDE_LOOK_MS)
-      owner.checkStaying()
+      check()
     }
     return undefined
   }
 
   /** A copy begins with a state that its creator brings, and waits for it here (fork-state N1). */
-  async #origin(): Promise<Origin> {
-    const { entry, info, services, log, waiting, owner } = this.#init
+  async #origin({ check }: Attempt): Promise<Origin> {
+    const { entry, info, services, log, waiting } = this.#init
     if (info === undefined) throw new Error(`this peer does not have the class of ${entry.key}`)
-    const { init, copyOf } = decodeInit(initOf(entry, services.cipher), services.makeRef)
-    if (copyOf === undefined || log.now !== undefined) return { info, init }
-    const check = (): void => owner.checkStaying()
-    return { info, init, brought: await firstStateOf(entry, { copyOf, services, waiting, check }) }
+    const { init, copyOf, isFork } = decodeInit(initOf(entry, services.cipher), services.makeRef)
+    if (copyOf !== undefined && log.now === undefined)
+      await waitForFirstState(entry, { copyOf, services, log, waiting, check })
+    return { info, init, restored: (log.now?.sequence ?? 0) > (isFork ? RECORDS_OF_A_FORK : 0) }
   }
 
-  /** Makes an object from the restored state, or from what its constructor sets. It does not serve yet. */
-  async #make({ info, init, brought }: Origin): Promise<LiveActor> {
+  /** Makes an object from the stored state, or from what its constructor sets. It does not serve yet. */
+  async #make({ info, init, restored }: Origin, { signal, check }: Attempt): Promise<LiveActor> {
     const { entry, services, log: stored, owner } = this.#init
-    const restored = stored.now !== undefined
-    const check = (): void => owner.checkStaying()
-    const first = brought && stateIn(brought, services.makeRef)
-    const isFresh = !restored && first === undefined
-    if (info.isolation !== undefined) this.#closeExecutor = new AbortController()
     const strayed = (error: unknown): void =>
       services.warn(entry, 'code of an actor failed outside of its calls', error)
     const executor = await services.openExecutor({
       info,
       context: services.context(entry, restored),
       init,
-      isFresh,
-      signal: this.#closeExecutor?.signal,
+      signal,
       lost: (lost, cause) => owner.lost(lost, cause),
       strayed,
     })
     try {
-      owner.checkStaying()
-      const { state, version } = first ?? { state: executor.initial, version: info.version }
-      const log = stored.now ?? stored.fresh(state, version)
-      const announce = (to: number): Promise<void> =>
-        outside(() => services.versions.announce(entry, to, check))
-      await besideCalls(() => migrateState(info, log, services.makeRef, announce), strayed)
-      owner.checkStaying()
+      check()
+      const initial = decodeUser(executor.initial, services.makeRef) as object
+      const log =
+        stored.now ??
+        stored.fresh(
+          { state: initial, version: info.version, fields: fieldsOf(initial) },
+          executor.initial.length,
+        )
+      await this.#upgrade(log, info, initial, { check, strayed })
       const live: LiveActor = new LiveActor({
         entry,
         info,
@@ -287,8 +315,9 @@ export class Activator {
         renew: () => this.#renew(live),
         lost: (cause) => owner.lost(executor, cause),
       })
-      await executor.begin(versionOf(log), isFresh)
-      owner.checkStaying()
+      check()
+      await executor.begin(versionOf(log), log !== stored.now)
+      check()
       return live
     } catch (error) {
       executor.end()
@@ -296,20 +325,48 @@ export class Activator {
     }
   }
 
+  /**
+   * Gives the log's state the version and the fields of its class, and begins to write that (activation H2). Throws
+   * UnfitState. The registry learns the version first. Otherwise the actor could get a home that cannot read its newest
+   * record (apply A9).
+   */
+  async #upgrade(
+    log: ActorLog,
+    info: TypeInfo,
+    initial: object,
+    { check, strayed }: { readonly check: () => void; readonly strayed: (error: unknown) => void },
+  ): Promise<void> {
+    const { entry, services } = this.#init
+    if (log.version > info.version) await services.versions.announce(entry, log.version, check)
+    const present = besideCalls(
+      () => withNewFields(inPresentVersion(info, log, services.makeRef), initial),
+      strayed,
+    )
+    await services.versions.announce(entry, info.version, check)
+    check()
+    if (present !== log) log.migrate(present)
+  }
+
   /** Runs onActivate. */
-  async #activate(live: LiveActor): Promise<void> {
+  async #activate(live: LiveActor, restored: boolean, { signal, check }: Attempt): Promise<void> {
     const { log, owner, waiting } = this.#init
     await live.runHook(
-      { name: 'onActivate', argument: live.log === log.now },
+      { name: 'onActivate', argument: restored },
       {
         waiting,
-        goesOn: () => owner.isStaying,
+        signal,
+        goesOn: () => owner.isStaying && !signal.aborted, // repairs F2
         leaves: () => {
-          owner.checkStaying()
+          check()
           if (live.log !== log.now) log.begin(live.log)
         },
       },
     )
-    owner.checkStaying()
+    check()
   }
 }
+
+const interrupted = (): Error => new Error('the start was interrupted')
+
+const unlessInterrupted = (signal: AbortSignal, pause: Promise<void>): Promise<void> =>
+  unlessAborted(signal, pause, interrupted).catch(() => {})

@@ -10,7 +10,7 @@ import { CallExpiredError } from '../../api/errors.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer } from '../messages/frames.ts'
 import { attemptOf } from './callers.ts'
-import type { LiveActorInit } from './live-actor-init.ts'
+import type { ActorParts } from './live-actor-init.ts'
 import { OPEN, type OutputGate } from './output-gate.ts'
 
 /** Once this many callers have answers in the log's `unrecorded`, those that are over are removed. */
@@ -22,7 +22,7 @@ export class AnsweredCalls {
   readonly #gate: OutputGate
   #sweepAt = MIN_CALLERS_TO_SWEEP
 
-  constructor({ log, services }: LiveActorInit, gate: OutputGate) {
+  constructor({ log, services }: ActorParts, gate: OutputGate) {
     this.#log = log
     this.#isGone = services.isGone
     this.#gate = gate

@@ -3,6 +3,7 @@
 
 import type { Patches } from 'mutative'
 import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
+import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
 import { type RunSpan, tracing } from '../../tracing.ts'
@@ -17,9 +18,11 @@ import {
   type Version,
   versionOf,
 } from '../execute/executor.ts'
-import { explain, tooLarge } from '../execute/method-errors.ts'
+import { explain } from '../execute/method-errors.ts'
+import { withNewFields } from '../execute/migration.ts'
 import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
+import { BECOME, STATE } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
 import { attemptOf, isSend } from './callers.ts'
@@ -27,7 +30,7 @@ import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
 import { GRACE_MS, type Job, type Jobs } from './jobs.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once, type ReadState } from './output-gate.ts'
-import { runSystemCall } from './system-calls.ts'
+import { encodeWithin, replacementIn, replacing, toSend, withAlarms } from './system-calls.ts'
 
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
 const NOTHING = new Uint8Array()
@@ -183,17 +186,28 @@ export class Execution {
 
   /** Runs no method of the class, see system-calls.ts. */
   async #runSystemCall(job: Job): Promise<void> {
-    const { entry, info, services, log, jobs, gate } = this.#init
-    const { sequence, state, version } = log
-    const { history, makeRef, cipher, limits } = services
-    const call = { frame: job.frame, entry, info, state, version, sequence, history, makeRef, cipher }
-    const { result, did, patches } = await this.#busy(() => runSystemCall(call), job, true)
+    const { services, log, jobs, gate, executor } = this.#init
+    const { frame } = job
+    if (frame.method === STATE) {
+      const result = encodeWithin(services, toSend(log))
+      return this.#answerUnrecorded(
+        job,
+        { kind: 'result', result },
+        log.sequence,
+        once(gate.confirmed(log.sequence)),
+      )
+    }
+    const replacement = await this.#busy(() => replacementIn(frame, this.#init), job, true)
     if (jobs.isOver) return
-    const size = Math.max(patches?.length ?? 0, result.length)
-    if (size > limits.maxBytes) throw tooLarge('state', size, limits.maxBytes)
-    if (patches !== undefined) this.spoil() // the object's fields still have the former state
-    if (did !== undefined) return this.#commit(job, { result, patches, left: true }, [], did)
-    this.#answerUnrecorded(job, { kind: 'result', result }, sequence, once(gate.confirmed(sequence)))
+    let patches: Uint8Array | undefined
+    // A copy that has an object has got its state from an earlier attempt of this call.
+    if (frame.method !== BECOME) {
+      const initial = decodeUser(executor.initial, services.makeRef) as object
+      patches = encodeWithin(services, replacing(withNewFields(replacement.stored, initial).state))
+      this.spoil() // the object's fields still have the former state
+    }
+    const done = { result: encode(log.sequence + 1), patches, left: true }
+    this.#commit(job, done, withAlarms(log.agenda, replacement), replacement.did)
   }
 
   /** Throws or rejects if the executor is lost. Then this live actor is being replaced. */

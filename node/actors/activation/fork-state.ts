@@ -1,4 +1,4 @@
-// An actor that was created as a copy waits for its state, which its creator brings with a call.
+// An actor that was created as a copy waits for its state, which its creator brings with a call (repairs.ts).
 //
 //  N1 Until then it has no state: it answers nothing, and the constructor's state never counts.
 //  N2 If the state does not come, the copy is abandoned, so that no journal is kept for it. After that, this home no
@@ -6,8 +6,7 @@
 
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { sleep, within } from '../../timing.ts'
-import type { CallFrame } from '../messages/frames.ts'
-import { BECOME } from '../type/reserved.ts'
+import type { ActivationLog } from './activation-log.ts'
 import type { HomeServices } from './services.ts'
 import type { WaitingCalls } from './waiting-calls.ts'
 
@@ -18,27 +17,26 @@ const AGAIN_MS = 5000
 export interface FirstStateParts {
   readonly copyOf: string
   readonly services: Pick<HomeServices, 'mesh' | 'clock'>
-  /** The call with the state arrives here. */
+  readonly log: ActivationLog
   readonly waiting: WaitingCalls
-  /** Throws if the actor has ended here. */
+  /** Throws if the actor has ended here, or its state has arrived. */
   readonly check: () => void
 }
 
-/** Resolves with the call that brings the state. */
-export async function firstStateOf(
+/** Ends only with the error from `check`. */
+export async function waitForFirstState(
   { key: actor, incarnation, epoch }: ActorEntry,
-  { copyOf, services, waiting, check }: FirstStateParts,
-): Promise<CallFrame> {
+  { copyOf, services, log, waiting, check }: FirstStateParts,
+): Promise<never> {
   const until = services.clock.now() + PATIENCE_MS
   for (;;) {
     check()
-    const frame = waiting.find(BECOME)
-    if (frame !== undefined) return frame
     const leftMs = until - services.clock.now()
     if (leftMs <= 0) break
     waiting.report(`it is a copy of ${copyOf}, and its state has not arrived yet`) // N1
     await within(services.clock, waiting.arrival(), leftMs, undefined)
   }
+  log.isGivenUp = true // N2
   for (;;) {
     waiting.report(`the copy of ${copyOf} failed, because its state did not arrive`)
     await services.mesh

@@ -7,7 +7,7 @@ import type { DeactivateReason } from '../../api/actor.ts'
 import { within } from '../../timing.ts'
 import type { AgendaRunner } from '../agenda/agenda-runner.ts'
 import { ActorHookTimeout } from '../call/call-errors.ts'
-import { Cancellation } from '../call/cancellation.ts'
+import { Cancellation, unlessAborted } from '../call/cancellation.ts'
 import { ACTIVATE_MS, type Outcome, versionOf } from '../execute/executor.ts'
 import { plainError } from '../messages/remote-error.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
@@ -27,6 +27,8 @@ export interface HookLife {
   readonly waiting: WaitingCalls
   /** False once the actor's life here is over. */
   readonly goesOn: () => boolean
+  /** Aborted if nobody waits for the hook any more. */
+  readonly signal?: AbortSignal
   /** Called before the hook's first call to another actor. Throws if it may not leave. */
   readonly leaves?: () => void
 }
@@ -47,7 +49,7 @@ export interface HookChange {
 export async function runHook(
   { info, entry, executor, log, agenda, gate, services }: HookParts,
   { name, argument }: Hook,
-  { waiting, goesOn, leaves }: HookLife,
+  { waiting, goesOn, leaves, signal }: HookLife,
 ): Promise<HookChange> {
   const limitMs = name === 'onActivate' ? ACTIVATE_MS : DEACTIVATE_MS
   // At the end of an object, nobody would carry out new entries.
@@ -79,7 +81,11 @@ export async function runHook(
       },
     })
   const late = new ActorHookTimeout(info.name, name, limitMs)
-  const outcome = await within(services.clock, done(), limitMs, late)
+  const abandon = (): Error => {
+    cancellation.cancel()
+    return new Error(`${name} was interrupted`)
+  }
+  const outcome = await within(services.clock, unlessAborted(signal, done(), abandon), limitMs, late)
   if (outcome instanceof ActorHookTimeout) {
     isLate = true
     cancellation.cancel() // Nobody waits for the hook any more.

@@ -7,6 +7,9 @@ import type { JournalSide } from '../journal/journal-writer.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { HomeServices } from './services.ts'
 
+/** The parts that answering needs, which works without an object. */
+export type ActorParts = Pick<LiveActorInit, 'entry' | 'info' | 'log' | 'journal' | 'services'>
+
 export interface LiveActorInit {
   readonly entry: ActorEntry
   readonly info: TypeInfo

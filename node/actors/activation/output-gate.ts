@@ -6,7 +6,7 @@ import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import type { Relaxed } from '../type/checkpoint-policy.ts'
 import { isSend } from './callers.ts'
 import { Checkpoints } from './checkpoints.ts'
-import type { LiveActorInit } from './live-actor-init.ts'
+import type { ActorParts } from './live-actor-init.ts'
 import { receiptFor, wantsReceipt } from './receipts.ts'
 
 /** Calls `open` when the answer may leave, at once or later. Never if the actor ends here first: its calls are ended then. */
@@ -28,13 +28,13 @@ export interface ReadState {
 }
 
 export class OutputGate {
-  readonly #init: LiveActorInit
+  readonly #init: ActorParts
   /** The last record from before the first call: a new state, or a change by onActivate. */
   #begun: number
   /** Made on demand, for a relaxed policy. */
   #checkpoints: Checkpoints | undefined
 
-  constructor(init: LiveActorInit) {
+  constructor(init: ActorParts) {
     this.#init = init
     this.#begun = init.log.sequence
   }

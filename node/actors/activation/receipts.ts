@@ -5,7 +5,7 @@ import type { Receipt } from '../../api/call-options.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
-import type { LiveActorInit } from './live-actor-init.ts'
+import type { ActorParts } from './live-actor-init.ts'
 
 /** Whether the call's result needs a sync or a receipt. Errors have no receipt. */
 export const wantsReceipt = ({ durability, receipt }: CallFrame, kind: Answer['kind']): boolean =>
@@ -16,7 +16,7 @@ export const wantsReceipt = ({ durability, receipt }: CallFrame, kind: Answer['k
  * has ended here.
  */
 export async function receiptFor(
-  { log, journal, entry }: LiveActorInit,
+  { log, journal, entry }: ActorParts,
   record: number,
   { durability, receipt }: CallFrame,
 ): Promise<Receipt | undefined> {

@@ -1,71 +1,104 @@
-// System calls belong to the runtime: no class has a method for them, and no method can have such a name. They wait in
-// the mailbox and settle like any other call, so each takes effect once.
+// System calls belong to the runtime: no class has a method for them, and no method can have such a name. They settle
+// like any other call, so each takes effect once. They need only the actor's log: execution.ts runs them in their turn
+// if the actor has an object, and repairs.ts if it has none.
 
 import { isBytes } from '../../../checkpoint/realms.ts'
+import { type Agenda, type AgendaChange, agendaChange } from '../../../checkpoint/records/agenda.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
-import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { StoredState } from '../../../checkpoint/records/replay.ts'
+import { bytes, count, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { BadInputError } from '../../api/errors.ts'
-import { migrated, UnfitState } from '../execute/migration.ts'
-import type { EarlierState, HistoryReader } from '../journal/history-reader.ts'
+import { besideCalls } from '../call/scope.ts'
+import { tooLarge } from '../execute/method-errors.ts'
+import { inPresentVersion, UnfitState } from '../execute/migration.ts'
 import { initOf } from '../messages/encryption.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { textOf } from '../messages/remote-error.ts'
-import { BECOME, STATE } from '../type/reserved.ts'
+import { BECOME } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import type { HomeServices } from './services.ts'
 
-export interface SystemCall {
-  readonly frame: CallFrame
+/** A state as calls carry it. */
+export interface SentState extends Omit<StoredState, 'state'> {
+  readonly state: Uint8Array
+  /** Sets the alarms of a former life of the actor. */
+  readonly alarms?: readonly AgendaChange[] | undefined
+}
+
+const sentState = object<SentState>({
+  state: bytes,
+  version: count,
+  fields: list(text()),
+  alarms: optional(list(agendaChange)),
+})
+
+export const toSend = ({ state, version, fields }: StoredState): SentState => ({
+  state: encode(state),
+  version,
+  fields,
+})
+
+interface Actor {
   readonly entry: ActorEntry
   readonly info: TypeInfo
-  readonly state: object
-  readonly version: number
-  /** Sequence of the last record. */
-  readonly sequence: number
-  readonly history: HistoryReader
-  readonly makeRef: MakeRef
-  readonly cipher: Keyring | undefined
+  readonly services: HomeServices
 }
 
-/** The result of a system call. Without `did`, it changes nothing. */
-export interface SystemOutcome {
-  readonly result: Uint8Array
-  readonly did?: string
-  readonly patches?: Uint8Array
+/** What `#restore` or `#become` gives an actor. */
+export interface Replacement {
+  /** For the history. */
+  readonly did: string
+  readonly stored: StoredState
+  readonly alarms: readonly AgendaChange[]
 }
 
-export async function runSystemCall(call: SystemCall): Promise<SystemOutcome> {
-  const { frame, entry, info, state, version, sequence, history, makeRef, cipher } = call
-  const [first, second] = decodeUser(frame.args, makeRef) as readonly unknown[]
-  if (frame.method === STATE) return { result: encode({ state: encode(state), version }) }
-  if (frame.method === BECOME) {
-    if (decodeInit(initOf(entry, cipher), makeRef).copyOf !== second)
-      throw new BadInputError(`${entry.key} was replaced while it was copied. Fork it again`)
-    return { result: encode(undefined), did: `#fork ${String(second)}` }
+/** Reads the state that the call names or brings. The present state plays no part. */
+export async function replacementIn(
+  frame: CallFrame,
+  { entry, info, services }: Actor,
+): Promise<Replacement> {
+  const { history, makeRef, cipher } = services
+  const [source, of] = decodeUser(frame.args, makeRef) as readonly unknown[]
+  if (typeof source === 'number') {
+    const earlier = await history.stateAt(entry, source, makeRef)
+    return { did: `#restore ${source}`, stored: presentOf(info, earlier, makeRef), alarms: [] }
   }
-  const isRecord = typeof first === 'number'
-  const earlier = isRecord ? await history.stateAt(entry, first, makeRef) : earlierIn(first, makeRef)
-  return {
-    result: encode(sequence + 1),
-    did: `#restore ${isRecord ? first : 'backup'}`,
-    patches: encode([{ op: 'replace', path: [], value: presentOf(info, earlier, makeRef) }]),
-  }
+  const sent = tryRead(sentState, source)
+  if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs the number of a record`)
+  const { version, fields, alarms = [] } = sent
+  const stored = { state: decodeUser(sent.state, makeRef) as object, version, fields }
+  if (frame.method !== BECOME)
+    return { did: '#restore backup', stored: presentOf(info, stored, makeRef), alarms }
+  if (decodeInit(initOf(entry, cipher), makeRef).copyOf !== of)
+    throw new BadInputError(`${entry.key} was replaced while it was copied. Fork it again`)
+  return { did: `#fork ${String(of)}`, stored, alarms }
 }
 
-function earlierIn(value: unknown, makeRef: MakeRef): EarlierState {
-  const { state, version } = value as FirstState
-  return { state: decodeUser(state, makeRef) as object, version }
-}
-
-/** Converts an earlier state to the present version of the class. */
-function presentOf(info: TypeInfo, { state, version }: EarlierState, makeRef: MakeRef): object {
+function presentOf(info: TypeInfo, earlier: StoredState, makeRef: MakeRef): StoredState {
   try {
-    return version === info.version ? state : migrated(info, state, version, makeRef)
+    return besideCalls(() => inPresentVersion(info, earlier, makeRef))
   } catch (error) {
     if (error instanceof UnfitState) throw new BadInputError(`restoring it failed: ${error.message}`)
     throw error
   }
+}
+
+/** Encodes the result of `#state`, or patches. Throws TooLargeError. */
+export function encodeWithin({ limits }: HomeServices, value: unknown): Uint8Array {
+  const encoded = encode(value)
+  if (encoded.length > limits.maxBytes) throw tooLarge('state', encoded.length, limits.maxBytes)
+  return encoded
+}
+
+export const replacing = (state: object): unknown => [{ op: 'replace', path: [], value: state }]
+
+/** An actor that was made again may have set the same alarms again. Those of the former life take their place. */
+export function withAlarms(agenda: Agenda, { alarms }: Replacement): readonly AgendaChange[] {
+  const methods = new Set(alarms.flatMap((change) => (change[0] === 'set' ? change[4] : [])))
+  const doubles = [...agenda.alarms()].filter(({ method }) => methods.has(method))
+  return [...doubles.map(({ id }): AgendaChange => ['gone', id]), ...alarms]
 }
 
 /**
@@ -74,6 +107,8 @@ function presentOf(info: TypeInfo, { state, version }: EarlierState, makeRef: Ma
  */
 interface Copy {
   readonly copyOf: string
+  /** It continues a deleted actor, so its first start is not the very first one. */
+  readonly isRestored?: true
   /** The arguments of the original actor. */
   readonly init: Uint8Array
 }
@@ -85,6 +120,7 @@ export interface DecodedInit {
   readonly args: readonly unknown[]
   readonly init: Uint8Array
   readonly copyOf: string | undefined
+  readonly isFork?: boolean
 }
 
 /** The actor's creation arguments are no list, or this release cannot read them. */
@@ -97,9 +133,10 @@ export function decodeInit(init: Uint8Array, makeRef: MakeRef): DecodedInit {
   if (init.length === 0) return { args: [], init, copyOf: undefined }
   const value = readInit(init, makeRef)
   if (Array.isArray(value)) return { args: value, init, copyOf: undefined }
-  const { copyOf, init: own } = (value ?? {}) as Partial<Copy>
+  const { copyOf, isRestored, init: own } = (value ?? {}) as Partial<Copy>
   const args = isBytes(own) ? (own.length === 0 ? [] : readInit(own, makeRef)) : undefined
-  if (typeof copyOf === 'string' && Array.isArray(args)) return { args, init: own!, copyOf }
+  if (typeof copyOf === 'string' && Array.isArray(args))
+    return { args, init: own!, copyOf, isFork: isRestored !== true }
   throw new UnreadableArguments('it was created with arguments that are not a list')
 }
 
@@ -109,17 +146,4 @@ function readInit(init: Uint8Array, makeRef: MakeRef): unknown {
   } catch (error) {
     throw new UnreadableArguments(`the arguments it was created with can't be read: ${textOf(error)}`)
   }
-}
-
-/** The state that such a call brings. */
-export function stateIn({ args }: CallFrame, makeRef: MakeRef): FirstState {
-  const [state, , version] = decodeUser(args, makeRef) as readonly unknown[]
-  if (isBytes(state) && typeof version === 'number') return { state, version }
-  throw new BadInputError('a copy of an actor needs a state')
-}
-
-/** An encoded state, and its version. */
-export interface FirstState {
-  readonly state: Uint8Array
-  readonly version: number
 }

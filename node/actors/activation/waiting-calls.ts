@@ -69,7 +69,8 @@ export class WaitingCalls {
   #push(call: WaitingCall): boolean {
     const { id, token } = call.frame
     this.#byToken ??= new Map()
-    if (this.#waiting.size >= this.#limit) {
+    // A repair gets in although the calls of a broken actor have filled the mailbox. It leaves again within moments.
+    if (this.#waiting.size >= this.#limit && call.frame.system !== true) {
       const giving = this.#waiting.giveWay(id.caller)
       this.#refuse(giving ?? call)
       if (giving === undefined) return false
@@ -81,26 +82,21 @@ export class WaitingCalls {
     return true
   }
 
-  #remove(token: string): WaitingCall | undefined {
+  /** Takes the call out. Undefined if it does not wait here. */
+  take(token: string): WaitingCall | undefined {
     const call = this.#byToken?.get(token)
     this.#byToken?.delete(token)
     if (call !== undefined) this.#waiting.remove(call.frame.id.caller, call)
     return call
   }
 
-  /** Finds a system call (system-calls.ts). */
-  find(method: string): CallFrame | undefined {
-    for (const { frame } of this.#waiting) if (frame.system && frame.method === method) return frame
-    return undefined
-  }
-
   cancel({ token }: CancelFrame): void {
-    this.#remove(token)
+    this.take(token)
   }
 
   /** False if the call does not wait here. */
   refuse({ token }: Pick<CancelFrame, 'token'>, answer: Answer): boolean {
-    const call = this.#remove(token)
+    const call = this.take(token)
     call?.reply(answer)
     return call !== undefined
   }

@@ -158,7 +158,7 @@ export function afterRun(alarm: AlarmEntry, wall: number): AgendaChange {
   return next === undefined ? ['gone', id] : setTo(alarm, next)
 }
 
-const setTo = ({ id, every, method, args }: AlarmEntry, at: number): AgendaChange => [
+export const setTo = ({ id, every, method, args }: AlarmEntry, at: number): AgendaChange => [
   'set',
   id,
   at,

@@ -66,7 +66,7 @@ export interface GeneratorRun {
 }
 
 export interface Executor {
-  /** The encoded state that the constructor has set. Empty if it was not requested, and after `begin`. */
+  /** The encoded state that the constructor has set. Stored states get their missing fields from it. */
   readonly initial: Uint8Array
   /**
    * Gives the object its first state. `isInitial`: the state from its constructor. Call it once, before any work.
@@ -93,8 +93,6 @@ export interface ExecutorInit {
   readonly context: Context
   /** Encoded arguments of the constructor; empty for none. */
   readonly init: Uint8Array
-  /** True for a new actor, whose state the constructor sets. */
-  readonly isFresh: boolean
   /** Aborted if the executor is no longer needed, whatever it is doing. */
   readonly signal: AbortSignal | undefined
   /** The executor was lost (I3), perhaps before it was opened. Never called after `end`. */

@@ -3,6 +3,7 @@
 
 import type { Patches } from 'mutative'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { kept } from '../../../checkpoint/records/encode-with.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { AnyActor } from '../../api/actor.ts'
 import { StateError, UnknownMethodError } from '../../api/errors.ts'
@@ -48,7 +49,7 @@ export interface LocalExecutorInit extends Omit<ExecutorInit, keyof Faults | 'si
 type Methods = Readonly<Record<string, ((...args: unknown[]) => unknown) | undefined>>
 
 export class LocalExecutor implements Executor {
-  #initial: Uint8Array
+  readonly initial: Uint8Array
   readonly #info: TypeInfo
   readonly #context: Context
   /** Encoded arguments of the constructor; empty for none. */
@@ -75,17 +76,12 @@ export class LocalExecutor implements Executor {
     this.#guard = init.info.ownState ? undefined : new OpaqueGuard()
     const { actor, initial } = this.#make(this.#context)
     this.#instance = actor
-    this.#initial = init.isFresh ? initial() : NOTHING
-  }
-
-  get initial(): Uint8Array {
-    return this.#initial
+    this.initial = kept(initial())
   }
 
   async begin({ state }: Version, isInitial: boolean): Promise<void> {
     if (this.#info.ownState && !isInitial) this.#load(this.#instance, state)
     this.#guard?.reset(state)
-    this.#initial = NOTHING // the log has it by now
   }
 
   async renew({ state }: Version): Promise<void> {

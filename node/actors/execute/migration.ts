@@ -1,11 +1,13 @@
 // States of other versions of their class. A stored state can be older than the present class, because the app was
 // upgraded. Or it can be newer, because this peer was not upgraded yet; then the actor waits, and its state stays
-// untouched.
+// untouched. A class can also get new fields without a new version.
 
 import { types } from 'node:util'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { isPlain } from '../../../checkpoint/records/exact.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { StoredState } from '../../../checkpoint/records/replay.ts'
 import { textOf } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 
@@ -17,25 +19,31 @@ export class UnfitState extends Error {
   override name = 'UnfitState'
 }
 
+/** The top-level fields of a state. A list or a `Map` has none. */
+export const fieldsOf = (state: object): readonly string[] => (isPlain(state) ? Object.keys(state) : [])
+
 /**
- * Migrates the log's state to the version of its class, and begins to write the snapshot (activation H2). Throws
- * UnfitState. `announce` resolves when the registry knows the version. Otherwise the actor could get a home that cannot
- * read its newest record (apply A9).
+ * Gives the state the initial values of the fields that are new to it. Returns `stored` itself if there are none.
+ * A field that it once had stays as it is, even if a method has deleted it: a restart must not undo an answered call.
  */
-export async function migrateState(
-  info: TypeInfo,
-  log: ActorLog,
-  makeRef: MakeRef,
-  announce: (version: number) => Promise<void>,
-): Promise<void> {
-  if (log.version > info.version) await announce(log.version) // a copy of another actor, or as old as registries without versions
-  const state = log.version === info.version ? undefined : migrated(info, log.state, log.version, makeRef)
-  await announce(info.version)
-  if (state !== undefined) log.migrate(state, info.version)
+export function withNewFields(stored: StoredState, initial: object): StoredState {
+  const { state, version, fields } = stored
+  const known = new Set(fields)
+  const added = fieldsOf(initial).filter((field) => !known.has(field))
+  if (added.length === 0 || !isPlain(state)) return stored
+  const missing = Object.entries(initial).filter(
+    ([field]) => !known.has(field) && !Object.hasOwn(state, field),
+  )
+  return { state: { ...state, ...Object.fromEntries(missing) }, version, fields: [...fields, ...added] }
 }
 
-/** Converts a state of another version for the present class. Throws UnfitState. */
-export function migrated(
+/** Converts a state for the present class. Returns `stored` itself if it has that version. Throws UnfitState. */
+export const inPresentVersion = (info: TypeInfo, stored: StoredState, makeRef: MakeRef): StoredState =>
+  stored.version === info.version
+    ? stored
+    : { state: migrated(info, stored.state, stored.version, makeRef), version: info.version, fields: [] }
+
+function migrated(
   { name, version, type }: TypeInfo,
   earlier: object,
   from: number,
@@ -58,10 +66,8 @@ export function migrated(
 
 /** Converts the log's state into an older version, for a home that cannot read the present one. */
 export function downgradeState({ type }: TypeInfo, log: ActorLog, to: number, makeRef: MakeRef): void {
-  log.migrate(
-    converted(log.state, makeRef, (state) => type.downgrade!(state, to)),
-    to,
-  )
+  const state = converted(log.state, makeRef, (newer) => type.downgrade!(newer, to))
+  log.migrate({ state, version: to, fields: [] })
 }
 
 /** Works on a copy, so a conversion that throws half-way has changed nothing. */

@@ -14,7 +14,7 @@ import { type HistoryLine, historyOf } from '../../../checkpoint/records/history
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { carriedIn } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import { replay } from '../../../checkpoint/records/replay.ts'
+import { replay, type StoredState } from '../../../checkpoint/records/replay.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import {
   type ActorKey,
@@ -53,13 +53,7 @@ export interface HistoryReaderInit {
   readonly wall: () => number
 }
 
-/** A state, and the version of its class. */
-export interface EarlierState {
-  readonly state: object
-  readonly version: number
-}
-
-export interface RecordedState extends EarlierState {
+export interface RecordedState extends StoredState {
   readonly record: number
   /** Wall-clock milliseconds; 0: unknown. */
   readonly at: number
@@ -166,8 +160,8 @@ export class HistoryReader {
     const carried = carriedIn(blocks, life)
     const restored = replay(life, [...carried, ...blocks], makeRef, this.#cipherOf(entry), record)
     if (restored?.sequence !== record) return undefined
-    const { state, version, agenda } = restored
-    return { state, version, agenda, record, at }
+    const { state, version, fields, agenda } = restored
+    return { state, version, fields, agenda, record, at }
   }
 
   /** This copy of the registry may lack a new journal. Resolves with the reason if the head cannot confirm that it is complete. */

@@ -31,10 +31,10 @@ export function refuseReserved(type: string): void {
 /** `[record]`, or `[state]` from a backup: gives the actor that state. Returns the number of the new record. */
 export const RESTORE = '#restore'
 
-/** `[]`: returns the encoded state and its version. */
+/** `[]`: returns the state, as the other two take it. */
 export const STATE = '#state'
 
-/** `[state, of, version]`: brings the first state of an actor that was created as a copy. `of`: the original. */
+/** `[state, of]`: brings the first state of an actor that was created as a copy. `of`: the original. */
 export const BECOME = '#become'
 
 export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, STATE, BECOME])

@@ -21,7 +21,6 @@ export interface WorkerStart {
   readonly context: ContextData
   /** Encoded arguments of the constructor. */
   readonly init: Uint8Array
-  readonly isFresh: boolean
   readonly maxBytes: number
   /** The generator methods of each type, which references must call differently. */
   readonly generators: ReadonlyMap<string, ReadonlySet<string>>

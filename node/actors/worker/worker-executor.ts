@@ -93,7 +93,6 @@ class WorkerExecutor implements Executor {
         type: info.name,
         context: { meshId, key, peer, boot, restarts, restored, epoch },
         init: own(init.init),
-        isFresh: init.isFresh,
         maxBytes,
         generators,
       },

@@ -48,8 +48,8 @@ export class WorkerSide {
     this.#peer = new PeerProxy({ generators: start.generators, types, info, post, ask, clock })
     const { actor, kv, makeRef } = this.#peer
     const context = new Context(start.context, { actor: actor as ActorContext['actor'], kv })
-    const { maxBytes, init, isFresh } = start
-    this.#executor = new LocalExecutor({ info, context, init, isFresh, limits: { maxBytes, makeRef } })
+    const { maxBytes, init } = start
+    this.#executor = new LocalExecutor({ info, context, init, limits: { maxBytes, makeRef } })
   }
 
   get initial(): Uint8Array {

@@ -1,0 +1,110 @@
+// A release adds a field to the state of a class. Each way from a stored state to a method has to bring its initial value.
+
+import { expect, test } from 'vitest'
+import { Actor, type ActorClass } from '../node/api/actor.ts'
+import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import { meshOf } from './actor-stage.ts'
+import { SyncedLedger } from './ledger.ts'
+
+const KEPT: ActorOptionsInput = { history: { records: 20 }, readOnly: ['all'] }
+
+class Post extends Actor<Record<string, unknown>> {
+  static readonly actorName = 'Ledger'
+  static readonly options: ActorOptionsInput = KEPT
+  override state: Record<string, unknown> = { title: '' }
+  set(field: string, value: unknown): void {
+    this.state[field] = value
+  }
+  unset(field: string): void {
+    delete this.state[field]
+  }
+  all(): object {
+    return this.state
+  }
+}
+
+class LikedPost extends Post {
+  override state: Record<string, unknown> = { title: '', likes: 0 }
+}
+class LocalPost extends LikedPost {
+  static override readonly options: ActorOptionsInput = { ...KEPT, reads: 'local' }
+}
+class IsolatedPost extends LikedPost {
+  static override readonly options: ActorOptionsInput = { ...KEPT, isolation: { worker: import.meta.url } }
+}
+class MigratedPost extends LikedPost {
+  static readonly version = 1
+  static migrate({ title }: { title: string }): object {
+    return { title }
+  }
+}
+class OwnPost extends Actor {
+  static readonly actorName = 'Ledger'
+  static readonly options: ActorOptionsInput = KEPT
+  #fields = { title: '', likes: 0 }
+  all(): object {
+    return this.#fields
+  }
+  getState(): object {
+    return this.#fields
+  }
+  loadState(fields: { title: string; likes: number }): void {
+    this.#fields = fields
+  }
+}
+
+/** Record 2 of post `a` is from before the release. */
+async function released(type: ActorClass) {
+  const types: ActorClass[] = [Post, SyncedLedger]
+  const at = await meshOf(3, { types: () => types })
+  const from = at.ids[0]!
+  await at.call(from, 'a', 'set', 'title', 'old')
+  types[0] = type
+  for (const id of at.ids) at.mesh.kill(id)
+  await at.mesh.await(Promise.all(at.ids.map((id) => at.mesh.start(id))))
+  return { at, from, runtime: at.runtimes.get(from)! }
+}
+
+test.each(
+  [LikedPost, LocalPost, IsolatedPost, MigratedPost, OwnPost].map((type) => [type.name, type] as const),
+)('a new field has its initial value after a start, a restore and a fork: %s', async (_name, type) => {
+  const { at, from, runtime } = await released(type)
+  const whole = { title: 'old', likes: 0 }
+  expect(await at.call(from, 'a', 'all')).toEqual(whole)
+  const ref = runtime.ref('Ledger', 'a')
+  await at.mesh.await(ref.restore({ record: 2 }))
+  expect(await at.call(from, 'a', 'all')).toEqual(whole)
+  await at.mesh.await(ref.fork('b', { record: 2 }))
+  expect(await at.call(from, 'b', 'all')).toEqual(whole)
+})
+
+test('a field that a method has deleted or emptied stays so after a start, a restore and a fork', async () => {
+  const { at, from, runtime } = await released(LikedPost)
+  await at.call(from, 'a', 'set', 'title', undefined)
+  await at.call(from, 'a', 'unset', 'likes')
+  const ref = runtime.ref('Ledger', 'a')
+  const { record } = (await at.mesh.await(ref.history())).records[0]!
+  await at.mesh.await(runtime.kill('Ledger', 'a', true))
+  expect(await at.call(from, 'a', 'all')).toStrictEqual({ title: undefined })
+  await at.mesh.await(ref.restore({ record }))
+  await at.mesh.await(ref.fork('b'))
+  expect(await at.call(from, 'b', 'all')).toStrictEqual({ title: undefined })
+})
+
+test.each([
+  { what: 'a new field', type: LikedPost, read: { title: 'old', likes: 0 } },
+  { what: 'a new version, which leaves the read to the host', type: MigratedPost, read: { title: 'old' } },
+])('a read of a copy, on a peer whose class has $what', async ({ type, read }) => {
+  const types: ActorClass[] = [Post, SyncedLedger]
+  const at = await meshOf(3, { types: () => types })
+  await at.call(at.ids[0]!, 'a', 'set', 'title', 'old')
+  const reader = at.others(at.home('a'))[0]!
+  types[0] = type
+  at.mesh.kill(reader)
+  await at.mesh.start(reader)
+  await at.mesh.until('it knows the post', () => at.mesh.peers.get(reader)!.driver.admitted)
+  const reads = { maxLagMs: 1000 }
+  expect(await at.mesh.await(at.runtimes.get(reader)!.call('Ledger', 'a', 'all', [], { reads }))).toEqual(
+    read,
+  )
+})

@@ -1,0 +1,214 @@
+// Restores and forks of actors whose code cannot start on their present state.
+
+import { beforeEach, expect, test } from 'vitest'
+import type { PeerId } from '../mesh/ids.ts'
+import { Actor, type ActorClass } from '../node/api/actor.ts'
+import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import type { ActorMesh } from './actor-mesh.ts'
+import { code, meshOf } from './actor-stage.ts'
+import { SyncedLedger } from './ledger.ts'
+
+const IDLE_MS = 2000
+/** Starts that have met the bad state. */
+let badStarts = 0
+/** Lets the starts that hang go on. */
+let hanging: PromiseWithResolvers<void>
+beforeEach(() => {
+  badStarts = 0
+  hanging = Promise.withResolvers()
+})
+
+/** Its start fails after the token `throw`, and hangs after `hang`. */
+class Touchy extends Actor<{ tokens: string[] }> {
+  static readonly actorName = 'Ledger'
+  static readonly options: ActorOptionsInput = {}
+  override state = { tokens: [] as string[] }
+  protected override async onActivate(): Promise<void> {
+    if (await meet(this.state.tokens)) this.state.tokens = ['stale']
+  }
+  add(token: string): void {
+    this.state.tokens.push(token)
+  }
+  all(): object {
+    return this.state
+  }
+}
+
+/** Resolves with true if it has hung. */
+async function meet(tokens: readonly string[]): Promise<boolean> {
+  if (!tokens.includes('throw') && !tokens.includes('hang')) return false
+  badStarts++
+  if (tokens.includes('throw')) throw new RangeError('a bad state')
+  await hanging.promise
+  return true
+}
+
+/** Record 2 of ledger `a` is sound, and record 3 has the token. */
+async function spoiled(token: string, type: ActorClass = Touchy, idleMs = 0) {
+  const types = [type, SyncedLedger]
+  const at = await meshOf(5, { types: () => types, idleMs })
+  await at.call(at.ids[0]!, 'a', 'add', 'good')
+  await at.call(at.ids[0]!, 'a', 'add', token)
+  const [from] = at.others(at.home('a')) as [PeerId]
+  const runtime = at.runtimes.get(from)!
+  const ref = runtime.ref('Ledger', 'a').with({ timeoutMs: 4000 })
+  return { at, types, from, runtime, ref, kill: () => at.mesh.await(runtime.kill('Ledger', 'a', true)) }
+}
+
+const asleep = (at: ActorMesh): Promise<unknown> =>
+  at.mesh.until('it is passive', () => at.runtimes.get(at.home('a'))!.passive === 1)
+
+test('an actor whose start throws can be looked at, forked and restored, and then answers the calls that wait', async () => {
+  const { at, from, runtime, ref, kill } = await spoiled('throw')
+  await kill()
+  const waiting = at.send(from, 'a', 'all')
+  await at.mesh.clock.run(20_000) // its pauses are long by now
+  expect((await at.mesh.await(ref.history())).records.map(({ record }) => record)).toContain(2)
+  const seen = await at.mesh.await(runtime.inspection.state(at.key('a'), undefined))
+  expect(seen.state).toEqual({ tokens: ['good', 'throw'] })
+  await at.mesh.await(ref.fork('evidence'))
+  const copy = await at.mesh.await(runtime.inspection.state(at.key('evidence'), undefined))
+  expect(copy.state).toEqual(seen.state)
+  await at.mesh.await(ref.restore({ record: 2 }))
+  expect(await at.mesh.await(waiting, 500)).toEqual({ tokens: ['good'] })
+  await at.mesh.await(runtime.delete('Ledger', 'evidence'))
+})
+
+test('no code of a sleeping actor sees the state that a fork copies or a restore replaces', async () => {
+  const { at, from, ref } = await spoiled('throw', Touchy, IDLE_MS)
+  await asleep(at)
+  await at.mesh.await(ref.fork('earlier', { record: 2 }))
+  expect(await code(at.mesh.await(ref.restore({ record: 99 })))).toBe('BAD_INPUT')
+  await at.mesh.await(ref.restore({ record: 2 }))
+  expect(await at.tokens(from, 'a')).toEqual(['good'])
+  expect(badStarts).toBe(0)
+})
+
+test.each([
+  { where: 'in the peer’s thread', options: {} },
+  { where: 'in a thread of its own', options: { isolation: { worker: import.meta.url } } },
+])('repairs F2: a start that hangs is interrupted by a restore, $where', async ({ options }) => {
+  class Hanging extends Touchy {
+    static override readonly options: ActorOptionsInput = options
+  }
+  const { at, from, runtime, ref, kill } = await spoiled('hang', Hanging)
+  await at.mesh.await(ref.fork('twin'))
+  await kill()
+  const waiting = at.send(from, 'a', 'all')
+  await at.mesh.until('it hangs', () => badStarts === 2)
+  await at.mesh.await(ref.restore({ record: 2 }))
+  hanging.resolve()
+  expect(await at.mesh.await(waiting, 500)).toEqual({ tokens: ['good'] })
+  await kill()
+  expect(await at.tokens(from, 'a')).toEqual(['good'])
+  await at.mesh.await(runtime.delete('Ledger', 'twin'))
+})
+
+test('a restore restarts an actor that has used up its restarts', async () => {
+  class Limited extends Touchy {
+    static override readonly options: ActorOptionsInput = { maxRestarts: 1 }
+  }
+  const { at, from, ref, kill } = await spoiled('throw', Limited)
+  await kill()
+  expect(await code(at.mesh.await(at.send(from, 'a', 'all', [], 3000)))).toBe('ACTOR_UNAVAILABLE')
+  await at.mesh.await(ref.restore({ record: 2 }))
+  expect(await at.tokens(from, 'a')).toEqual(['good'])
+})
+
+test('a restore migrates the earlier state if the present one cannot be migrated', async () => {
+  class Newer extends Touchy {
+    static readonly version = 1
+    static migrate({ tokens }: { tokens: string[] }): object {
+      if (tokens.includes('odd')) throw new RangeError('a bad state')
+      return { tokens: [...tokens, 'migrated'] }
+    }
+  }
+  class Keeping extends Touchy {
+    static override readonly options: ActorOptionsInput = { history: { records: 10 } }
+  }
+  Object.assign(Newer, { options: Keeping.options })
+  const { at, types, from } = await spoiled('odd', Keeping)
+  types[0] = Newer
+  for (const id of at.ids) at.mesh.kill(id)
+  await at.mesh.await(Promise.all(at.ids.map((id) => at.mesh.start(id))))
+  expect(await code(at.mesh.await(at.send(from, 'a', 'all', [], 15_000)))).toBe('ACTOR_UNAVAILABLE')
+  const runtime = at.runtimes.get(from)!
+  const record = await at.mesh.await(runtime.ref('Ledger', 'a').restore({ record: 2 }))
+  const { state } = await at.mesh.await(runtime.inspection.state(at.key('a'), record))
+  expect(state).toEqual({ tokens: ['good', 'migrated'] })
+  await at.mesh.await(runtime.kill('Ledger', 'a', true))
+  expect(await at.tokens(from, 'a')).toEqual(['good', 'migrated'])
+})
+
+test('a restore works while the constructor throws', async () => {
+  let isBroken = false
+  class Unmade extends Touchy {
+    constructor() {
+      super()
+      if (isBroken) throw new RangeError('no object')
+    }
+  }
+  const { at, from, ref, kill } = await spoiled('odd', Unmade)
+  isBroken = true
+  await kill()
+  await at.mesh.await(ref.restore({ record: 2 }))
+  isBroken = false
+  expect(await at.tokens(from, 'a')).toEqual(['good'])
+})
+
+test.each(['throw', 'hang'])(
+  'a restore works if the replacement of a spoiled object meets “%s”',
+  async (token) => {
+    class Own extends Actor {
+      static readonly actorName = 'Ledger'
+      #tokens: string[] = []
+      protected override async onActivate(): Promise<void> {
+        await meet(this.#tokens)
+      }
+      add(added: string): void {
+        if (added === '') throw new RangeError('no token')
+        this.#tokens.push(added)
+      }
+      all(): object {
+        return this.getState()
+      }
+      getState(): { tokens: string[] } {
+        return { tokens: this.#tokens }
+      }
+      loadState({ tokens }: { tokens: string[] }): void {
+        this.#tokens = tokens
+      }
+    }
+    const { at, from, ref } = await spoiled(token, Own)
+    await code(at.call(from, 'a', 'add', ''))
+    await at.mesh.await(ref.restore({ record: 2 }))
+    expect(await at.tokens(from, 'a')).toEqual(['good'])
+  },
+)
+
+test('repairs F1: a restore takes effect once, although its answer is lost and the actor still cannot start', async () => {
+  const { at, runtime, kill } = await spoiled('throw')
+  await kill()
+  const ref = runtime.ref('Ledger', 'a')
+  at.onFrame = ({ frame }) => !(frame.t === 'answer' && frame.answer.kind === 'result')
+  const restoring = ref.restore({ record: 3 })
+  await at.mesh.clock.run(4000)
+  at.onFrame = () => true
+  await at.mesh.await(restoring)
+  const { records } = await at.mesh.await(ref.history())
+  expect(records.filter(({ kind }) => kind === 'restore')).toHaveLength(1)
+})
+
+test('repairs F3: calls and a restore keep their order while a sleeping actor starts', async () => {
+  let pause = async (): Promise<void> => {}
+  class Drowsy extends Touchy {
+    protected override onActivate(): Promise<void> {
+      return pause()
+    }
+  }
+  const { at, from, ref } = await spoiled('odd', Drowsy, IDLE_MS)
+  pause = () => new Promise((resolve) => void at.mesh.clock.set(300, resolve))
+  await asleep(at)
+  await at.mesh.await(Promise.all([ref.add!('before'), ref.restore({ record: 2 }), ref.add!('after')]))
+  expect(await at.tokens(from, 'a')).toEqual(['good', 'after'])
+})
