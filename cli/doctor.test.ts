@@ -4,6 +4,21 @@ import { expect, test } from 'vitest'
 import { checkNode } from './doctor.ts'
 import { cli, fakeNode, tempDir } from './test-support/run-cli.ts'
 
+test('it names damaged files: a warning if the next start repairs them, else a problem', async () => {
+  const dir = tempDir()
+  const doctor = () => cli(['doctor', '--data-dir', dir])
+  writeFileSync(join(dir, 'listen.json'), '{"127.0')
+  expect(await doctor()).toMatchObject({
+    code: 0,
+    out: expect.stringMatching(/warning +files: .+listen.json is damaged/),
+  })
+  writeFileSync(join(dir, 'identity.key'), 'garbage')
+  expect(await doctor()).toMatchObject({
+    code: 1,
+    out: expect.stringMatching(/PROBLEM +files: .+identity.key is damaged/),
+  })
+})
+
 test('on this machine, every check runs and prints its result', async () => {
   const dir = tempDir()
   const { code, out } = await cli(['doctor', '--json', '--data-dir', join(dir, 'not', 'there', 'yet')])

@@ -22,6 +22,7 @@ export class Attacker {
   readonly #net: Testnet
   readonly #started: (peer: number) => void
   readonly #active = new Set<Active>()
+  #harmed: number | undefined
 
   /** `started` is called when a peer runs again. */
   constructor(net: Testnet, started: (peer: number) => void) {
@@ -43,7 +44,7 @@ export class Attacker {
     const net = this.#net
     const views = await net.views()
     const isReplacing = this.#attacks.some((each) => each.isReplacing)
-    const target = { net, views, away: this.#away, isReplacing }
+    const target = { net, views, away: this.#away, isReplacing, harmed: this.#harmed }
     const attack = chooseFor(target, planned.draws)
     const { kind } = planned
     const unable = typeof attack === 'string' ? attack : this.#unable([...this.#attacks, attack])
@@ -52,6 +53,7 @@ export class Attacker {
       return
     }
     const { peers, links = [] } = attack
+    if (attack.disk) this.#harmed = attack.disk === 'harmed' ? peers[0] : undefined
     const actors = hostedBy(target, peers)
     const record: FaultRecord = { kind, began: machineNow(), peers, actors, links }
     this.records.push(record)

@@ -6,6 +6,7 @@
 //  A3 If the peers had to wait for a processor, the figures say nothing about the mesh. The report says so, and the run
 //     does not fail.
 
+import { defaultMeshSettings } from '../../mesh/settings.ts'
 import { ANSWERED_MS, SERVED_AGAIN_MS, UNTOUCHED_MS } from '../bounds.ts'
 import type { FaultRecord } from './faults.ts'
 import type { Loss } from './measure.ts'
@@ -69,6 +70,7 @@ const boundsOf = ({ kind, peers, links }: FaultRecord): Partial<Availability> =>
   falseLosses: 0,
   ...(peers.length === 0 && { othersMs: ANSWERED_MS }),
   ...(peers.length === 1 && { othersMs: UNTOUCHED_MS, hitMs: ANSWERED_MS }), // A2
+  ...(kind === 'hung-disk' && { hitMs: defaultMeshSettings.diskTimeoutMs + 2 * ANSWERED_MS }),
   ...((links.length > 0 || kind === 'isolate-host') && { servedAgainMs: SERVED_AGAIN_MS }),
 })
 

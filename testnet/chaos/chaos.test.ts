@@ -116,8 +116,8 @@ test('the same seed gives the same plan, and another seed another one', () => {
   expect([...kinds].sort()).toEqual([...FAULT_KINDS].sort())
 })
 
-test('the plan of a seed never changes', () => {
-  const plan = planOf({ seed: 5, lastsMs: 20_000, kinds: FAULT_KINDS, gapMs: 4000 })
+test('the plan of a seed never changes, with the same kinds of faults', () => {
+  const plan = planOf({ seed: 5, lastsMs: 20_000, kinds: FAULT_KINDS.slice(0, 16), gapMs: 4000 })
   expect(plan.map(({ kind, at, lastsMs }) => [kind, at, lastsMs])).toEqual([
     ['partition', 3966, 5309],
     ['freeze', 8229, 4315],

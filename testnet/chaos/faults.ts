@@ -3,13 +3,18 @@
 //  X1 Every fault that began also ends, even if the run is cut short: `healAll` leaves nothing frozen, cut or stopped.
 //  X2 At most a minority of the peers is away at a time, except for `kill-all` and partitions. With more of them away,
 //     no actor could answer, and a run would show nothing else.
-//  X3 A disk is lost only while every actor has all its copies, because promises hold only while majorities keep their
-//     disks.
+//  X3 A disk is harmed or lost only while every actor has all its copies, because promises hold only while majorities
+//     keep their disks.
+//  X4 Damage may lie unnoticed. Until its peer has had the time to find it, no other disk is harmed or lost.
 
+import { appendFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { MAX_TIMEOUT_MS } from '../../node/timing.ts'
+import { DAMAGES, damageStore } from '../disk/damage.ts'
 import { canFillDisk } from '../disk/full.ts'
 import type { LinkChange } from '../links/links.ts'
 import type { Testnet } from '../testnet.ts'
-import { answering, isWhole } from '../view.ts'
+import { answering, isWhole, isWholeNow } from '../view.ts'
 import { LINK_FAULTS } from './link-faults.ts'
 import type { FaultKind } from './plan.ts'
 import { type Attack, at, type Choose, headOf, hostsOf, one, others, running, spare } from './target.ts'
@@ -45,21 +50,44 @@ async function startAll(net: Testnet, peers: readonly number[]): Promise<void> {
   )
 }
 
-/** A peer goes for good, and a new one takes its place (X3). */
-const replaced =
-  (remove: (net: Testnet, peer: number) => Promise<void>): Choose =>
+/** A peer has read all its copies of a small store after running this long (X4). */
+const SCRUBBED_MS = 45_000
+
+/** Chooses the peer whose disk may be harmed or lost (X3, X4). */
+const oneDisk =
+  (attack: (peer: number, draws: readonly number[]) => Omit<Attack, 'peers'>): Choose =>
   (target, draws) => {
-    if (target.away.size > 0) return 'another fault is under way'
-    if (!answering(target.views).every(({ seen }) => isWhole(seen))) return 'copies are being restored'
-    const peer = at(running(target), draws[0]!)
-    if (peer === undefined) return 'no peer is running'
-    return {
-      peers: [peer],
-      isReplacing: true,
-      begin: (net) => remove(net, peer),
-      end: async (net) => void (await net.restart(peer, { wipe: true })),
-    }
+    const { net, views, away, harmed } = target
+    if (away.size > 0) return 'another fault is under way'
+    const seen = answering(views)
+    const isMending = seen.some((view) => view.seen.status.warnings.some((text) => text.includes('damaged')))
+    if (seen.length < net.peers.length || isMending || !isWholeNow(views)) return 'copies are being restored'
+    const suspect = seen.find((view) => view.index === harmed && view.seen.status.uptimeMs < SCRUBBED_MS)
+    const peer = suspect?.index ?? at(seen, draws[0]!)!.index
+    return { ...attack(peer, draws), peers: [peer] }
   }
+
+/** A peer goes for good, and a new one takes its place. */
+const replaced = (remove: (net: Testnet, peer: number) => Promise<void>): Choose =>
+  oneDisk((peer) => ({
+    disk: 'new',
+    isReplacing: true,
+    begin: (net) => remove(net, peer),
+    end: async (net) => void (await net.restart(peer, { wipe: true })),
+  }))
+
+/** `before` ends the peer, or lets it run. */
+const damaged = (before: (net: Testnet, peer: number) => Promise<void> | void): Choose =>
+  oneDisk((peer, draws) => ({
+    disk: 'harmed',
+    begin: async (net) => {
+      await before(net, peer)
+      const { dir, logFile } = net.peer(peer)
+      const what = damageStore(dir, at(DAMAGES, draws[1]!)!, draws[2]!, draws[3]!)
+      appendFileSync(logFile, `${JSON.stringify({ time: Date.now(), msg: `chaos: ${what}` })}\n`)
+    },
+    end: async (net) => void (await net.restart(peer)),
+  }))
 
 /** Asks one peer after the other, because later faults may hit each of them. */
 async function expelled(net: Testnet, peer: number): Promise<void> {
@@ -133,6 +161,20 @@ const CHOOSE: Readonly<Record<FaultKind, Choose>> = {
     end: async (net) => {
       if (net.peer(peer).state.kind === 'running') await net.slowDisk(peer, 0)
     },
+  })),
+  'hung-disk': one((peer) => ({
+    begin: (net) => net.slowDisk(peer, MAX_TIMEOUT_MS),
+    end: async (net) => void (await net.restart(peer)),
+  })),
+  damage: damaged((net, peer) => net.kill(peer)),
+  rot: damaged(() => {}),
+  'lose-store': oneDisk((peer) => ({
+    disk: 'new',
+    begin: async (net) => {
+      await net.kill(peer)
+      rmSync(join(net.peer(peer).dir, 'store'), { recursive: true })
+    },
+    end: (net) => startAll(net, [peer]),
   })),
 }
 

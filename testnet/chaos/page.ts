@@ -187,7 +187,8 @@ function logY(ms: number): number {
 }
 
 function familyOf(kind: string): string {
-  if (kind === 'wipe' || kind === 'disk-full' || kind === 'slow-disk') return 'disk'
+  if (['wipe', 'disk-full', 'slow-disk', 'hung-disk', 'damage', 'rot', 'lose-store'].includes(kind))
+    return 'disk'
   if (kind === 'partition' || kind === 'one-way' || kind === 'isolate-host') return 'link'
   if (kind === 'delay' || kind === 'throttle' || kind === 'reset' || kind === 'packet-loss') return 'slow'
   return 'process'

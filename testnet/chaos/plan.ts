@@ -21,6 +21,10 @@ export const FAULT_KINDS = [
   'delay',
   'throttle',
   'reset',
+  'hung-disk',
+  'damage',
+  'rot',
+  'lose-store',
 ] as const
 /** The same, with those that need a network namespace. */
 export const NETNS_FAULT_KINDS = [...FAULT_KINDS, 'packet-loss', 'bridge', 'ring', 'grey', 'flap'] as const
@@ -41,6 +45,11 @@ const SHAPES: Readonly<Record<FaultKind, { weight: number; shortest: number; lon
   wipe: { weight: 0.7, shortest: 500, longest: 4000 },
   'disk-full': { weight: 1, shortest: 500, longest: 6000 },
   'slow-disk': { weight: 1, shortest: 1000, longest: 10_000 },
+  // Shorter and longer than a peer waits for its disk.
+  'hung-disk': { weight: 0.5, shortest: 8000, longest: 30_000 },
+  damage: { weight: 1.5, shortest: 200, longest: 4000 },
+  rot: { weight: 1, shortest: 1000, longest: 10_000 },
+  'lose-store': { weight: 0.7, shortest: 200, longest: 4000 },
   partition: { weight: 2, shortest: 500, longest: 12_000 },
   'one-way': { weight: 1.5, shortest: 500, longest: 12_000 },
   'isolate-host': { weight: 1, shortest: 500, longest: 12_000 },

@@ -13,6 +13,8 @@ export interface Target {
   readonly away: ReadonlySet<number>
   /** Another fault ends with a new peer. */
   readonly isReplacing: boolean
+  /** The peer whose disk was harmed last, unless it has got a new one. */
+  readonly harmed?: number | undefined
 }
 
 /** A fault that has chosen its peers and is ready to begin. */
@@ -22,6 +24,8 @@ export interface Attack {
   readonly links?: readonly LinkChange[]
   /** It ends with a new peer, which joins with the secret. */
   readonly isReplacing?: true
+  /** What the disk of its peer is afterwards. */
+  readonly disk?: 'harmed' | 'new'
   begin?(net: Testnet, linksChanged: () => void): Promise<void> | void
   /** Runs during the fault, or longer. The record says how long. */
   during?(net: Testnet): Promise<unknown>

@@ -1,6 +1,17 @@
 // What a bad disk, or a careless person, does to a file.
 
-import { closeSync, openSync, readSync, rmSync, statSync, truncateSync, writeSync } from 'node:fs'
+import {
+  closeSync,
+  openSync,
+  readdirSync,
+  readSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeSync,
+} from 'node:fs'
+import { join } from 'node:path'
+import { codeOf } from '../../checkpoint/store/errors.ts'
 
 export const DAMAGES = ['flip', 'cut', 'zero', 'delete'] as const
 export type Damage = (typeof DAMAGES)[number]
@@ -23,5 +34,24 @@ export function damageFile(path: string, damage: Damage, where = 0.5): void {
     writeSync(fd, bytes, 0, bytes.length, at)
   } finally {
     closeSync(fd)
+  }
+}
+
+/** Damages one file in the store of a data directory, which `which` chooses, from 0 to 1. Returns what it did, in words. */
+export function damageStore(dataDir: string, damage: Damage, which: number, where: number): string {
+  const store = join(dataDir, 'store')
+  try {
+    const files = readdirSync(store, { recursive: true, withFileTypes: true })
+      .filter((entry) => entry.isFile())
+      .map(({ parentPath, name }) => join(parentPath, name))
+      .filter((path) => statSync(path).size > 0)
+      .sort()
+    const path = files[Math.floor(which * files.length)]!
+    const { size } = statSync(path)
+    damageFile(path, damage, where)
+    return `${damage} ${path} at byte ${Math.floor(size * where)} of ${size}`
+  } catch (error) {
+    if (codeOf(error) !== 'ENOENT') throw error
+    return 'nothing, because the running peer has just removed a file'
   }
 }

@@ -1,7 +1,7 @@
 // Real processes with full or slow disks: acknowledged changes survive, and other peers continue.
 
 import { execFileSync } from 'node:child_process'
-import { mkdtempSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs'
 import { open } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -70,6 +70,25 @@ test("a keeper's disk is slow: calls continue at the speed of the others", async
   await net.settled()
   await allAgree(net)
   for (const peer of [keeper, host]) await net.slowDisk(peer, 0)
+})
+
+test("the host's disk hangs: it names the disk and ends, and its actors go on", async () => {
+  const net = await createTestnet(3, {
+    teardown: onTestFinished,
+    peer: () => ({ settings: { diskTimeoutMs: 4000 } }),
+  })
+  const [host, caller] = await hostAndCaller(net)
+  await addAll(net, caller, () => net.slowDisk(host, 1e9))
+  // Something has to wait for a sync.
+  const creating = net.createActor(caller, 'Ledger', 'b')
+  await net.waitUntil('its process has ended', () => net.peer(host).state.kind === 'stopped')
+  expect(readFileSync(net.peer(host).logFile, 'utf8')).toContain(
+    `The disk of ${net.peer(host).dir}/store hangs`,
+  )
+  await creating
+  await net.start(host)
+  await net.settled()
+  await allAgree(net)
 })
 
 test('a slow disk has the requested delay, and its usual speed afterwards', async () => {
