@@ -35,9 +35,6 @@ const CODES: Partial<Record<StoreErrorCode, DataDirectoryCode>> = {
   STORE_COPIED: 'DATA_DIR_COPIED',
 }
 
-/** The process lacks something. That says nothing about the store, and may hit all peers at once. */
-const SHORTAGE = /too many open files|file table overflow|cannot allocate|not enough memory/i
-
 /** Throws {@link DataDirectoryError}. */
 export async function openOwnStore(
   dataDir: string,
@@ -47,10 +44,7 @@ export async function openOwnStore(
   const open = () => openHypercoreStore({ directory, random: realRandom.id, moved })
   try {
     return await open().catch(async (error: unknown) => {
-      if (!(error instanceof StoreDamagedError)) throw error
-      if (SHORTAGE.test(error.message))
-        throw unreadable(`${error.what}. Raise that limit, then start again`, error)
-      if (!hasOthers) throw error // O3
+      if (!(error instanceof StoreDamagedError) || !hasOthers) throw error // O3
       const aside = await setAside(directory, error)
       warn(`${error.what}. It is kept in ${aside}: delete that once "mesh status" has no warning`)
       return open()
