@@ -13,9 +13,11 @@ import type { Input } from './input.ts'
 import { Journals } from './journals.ts'
 import { Leadership } from './leadership.ts'
 import { Leaving } from './leaving.ts'
-import type { Pointer, StoreFacts } from './log-types.ts'
+import type { DamagedCopy, Pointer, StoreFacts } from './log-types.ts'
+import { Damage } from './logs/damage.ts'
 import { LogKeeper } from './logs/keeper.ts'
 import { KeptLogs } from './logs/kept-logs.ts'
+import { Repairs } from './logs/repairs.ts'
 import { initialFact } from './membership/facts.ts'
 import { Membership } from './membership/membership.ts'
 import type { Member, MembershipInput, PeerDescription } from './membership/types.ts'
@@ -57,6 +59,7 @@ export class MeshCore {
   readonly #parts: Parts
   readonly #found: boolean
   readonly #keeper: LogKeeper
+  readonly #damage: Damage
   readonly #leadership: Leadership
   readonly #journals: Journals
   readonly #leaving: Leaving
@@ -85,7 +88,12 @@ export class MeshCore {
     const parts = { env, membership, follower, pointers, logs, issuer, plan }
     this.#env = env
     this.#parts = parts
-    this.#keeper = new LogKeeper(env, pointers, logs, {
+    const repairs = new Repairs(env, logs)
+    this.#damage = new Damage(parts, repairs, {
+      replace: (log) => (log === follower.log ? this.#leadership.renew() : this.#journals.roll(log)),
+      changed: () => this.#describe(membership.self.description),
+    })
+    this.#keeper = new LogKeeper(env, pointers, logs, repairs, {
       promised: (log, ballot) => {
         if (follower.state?.journals.has(log)) env.emit({ type: 'sealed', journal: log })
         this.#leadership.rivalled(log, ballot)
@@ -157,6 +165,13 @@ export class MeshCore {
   journalHolders(journal: LogKey, index: number): readonly PeerId[] | undefined {
     return this.#journals.holders(journal, index)
   }
+  /** The logs in this store. */
+  get heldLogs(): readonly LogKey[] {
+    return this.#parts.logs.held().map(({ facts }) => facts.key)
+  }
+  get damagedCopies(): readonly DamagedCopy[] {
+    return this.#damage.copies
+  }
   /** Why actors of lost boots are not back yet. Only the head knows. */
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
     return this.#leadership.recoveries()
@@ -214,6 +229,8 @@ export class MeshCore {
         return env.completed(input.op, input.result)
       case 'storeVoid':
         return env.voided(input.op)
+      case 'damaged':
+        return this.#damage.found(input.log, input.index)
       case 'command':
         return this.#parts.issuer.request(input.token, input.command)
       case 'forget':
@@ -358,8 +375,10 @@ export class MeshCore {
     }
   }
 
-  #describe(description: PeerDescription): void {
-    this.#member({ type: 'describe', description: { ...description, store: this.#env.store } })
+  #describe({ damaged: _, ...given }: PeerDescription): void {
+    const damaged = this.#damage.copies.length > 0
+    const description = { ...given, store: this.#env.store, ...(damaged && { damaged }) }
+    this.#member({ type: 'describe', description })
   }
 
   #registryMoved(): void {
@@ -412,6 +431,7 @@ export class MeshCore {
     this.#parts.follower.tick()
     this.#parts.issuer.tick()
     this.#journals.tick()
+    this.#damage.tick()
     this.#leadership.tick(stalled)
     // A peer that is leaving and was recovered meanwhile has to be admitted again before it can say that it leaves (leaving L1).
     const hasToSaySo = !this.#leaving.isGone && this.#parts.follower.state?.peers.has(env.self)

@@ -32,18 +32,28 @@ export type StoreEffect =
       readonly from: number
       readonly to: number
     }
+  | {
+      readonly type: 'verify'
+      readonly op: number
+      readonly log: LogKey
+      readonly proofs: readonly Uint8Array[]
+    }
   | { readonly type: 'hash'; readonly op: number; readonly log: LogKey; readonly length: number }
   | { readonly type: 'sync'; readonly op: number }
   | { readonly type: 'persist'; readonly op: number; readonly patch: FactsPatch }
   | { readonly type: 'drop'; readonly op: number; readonly log: LogKey }
 
-/** The results of store operations, by type of effect. An ingest whose proofs are wrong results in null. */
+/**
+ * The results of store operations, by type of effect. Wrong proofs result in null. If a block is damaged, `prove` and
+ * `read` result in an empty list.
+ */
 export interface StoreResults {
   createLog: LogKey
   append: { readonly length: number; readonly proof: Uint8Array }
   ingest: number | null
   prove: readonly Uint8Array[]
   read: readonly Uint8Array[]
+  verify: readonly { readonly index: number; readonly block: Uint8Array }[] | null
   hash: string
   sync: undefined
   persist: undefined

@@ -118,6 +118,9 @@ export class Env {
   read(log: LogKey, from: number, to: number, then: (blocks: readonly Uint8Array[]) => void): void {
     this.#operation<'read'>((op) => ({ type: 'read', op, log, from, to }), then)
   }
+  verify(log: LogKey, proofs: readonly Uint8Array[], then: (blocks: StoreResults['verify']) => void): void {
+    this.#operation<'verify'>((op) => ({ type: 'verify', op, log, proofs }), then)
+  }
   hash(log: LogKey, length: number, then: (hash: string) => void): void {
     this.#operation<'hash'>((op) => ({ type: 'hash', op, log, length }), then)
   }

@@ -23,6 +23,8 @@ export type Input =
   | { readonly type: 'stored'; readonly op: number; readonly result: StoreResults[keyof StoreResults] }
   /** The operation was about a log, or blocks of it, that this store does not have (any more). */
   | { readonly type: 'storeVoid'; readonly op: number }
+  /** The store cannot read that block, whoever asked for it. */
+  | { readonly type: 'damaged'; readonly log: LogKey; readonly index: number }
   | { readonly type: 'command'; readonly token: number; readonly command: Command }
   | { readonly type: 'forget'; readonly token: number }
   | { readonly type: 'openJournal'; readonly token: number; readonly class: JournalClass }

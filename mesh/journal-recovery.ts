@@ -7,12 +7,14 @@
 //    answered, and is reported as possible loss.
 // V4 V1 is given up only if somebody accepted the loss, and only after the present keepers had time to answer. The
 //    committed end says so. If a keeper brings more before the commit, that still counts.
+// V5 (guarantees R7) a damaged copy is no witness that the blocks which it owes were never acknowledged. The recovery
+//    waits until another keeper has them, or enough sound keepers lack them.
 
 import type { Env } from './env.ts'
 import type { LogKey, PeerId, StoreId } from './ids.ts'
 import type { Keeper } from './log-types.ts'
 import type { Force, LogMessage, SealedMessage } from './messages.ts'
-import { majority } from './quorum.ts'
+import { coversAcknowledged, majority, owing } from './quorum.ts'
 import type { JournalEnd, JournalEntry } from './registry/types.ts'
 
 interface Goal extends JournalEnd {
@@ -38,6 +40,8 @@ export class JournalRecovery {
   #goal: Goal | undefined
   /** Counts requests, so that each asks another holder: the last one may be dead, or out of reach of the receiver. */
   #asked = 0
+  /** When the keepers that have answered were last asked. */
+  #sealedAt: number
 
   /** When this peer began to wait for its keepers, perhaps as the head of an earlier term. */
   readonly #waitingSince: number
@@ -56,6 +60,7 @@ export class JournalRecovery {
     this.#known = status.kind === 'open' ? undefined : status.length
     this.#lossAccepted = lossAccepted
     this.#began = env.now
+    this.#sealedAt = env.now
   }
 
   /** The end of the journal, once it can be committed. */
@@ -76,6 +81,9 @@ export class JournalRecovery {
   get waitingFor(): string {
     const need = majority(this.#keepers.length)
     const silent = this.#keepers.filter(({ store }) => !this.#answers.has(store)).map(({ peer }) => peer)
+    const damaged = owing([...this.#answers.values()]).map(({ store }) => this.#peerOf(store))
+    if (!this.#goal && damaged.length > 0)
+      return `its journal is damaged at ${damaged.join(', ')}, and no keeper that has answered has the lost records${silent.length > 0 ? `; missing: ${silent.join(', ')}` : ''}`
     if (!this.#goal)
       return `${need} of ${this.#keepers.length} keepers of its journal must answer; missing: ${silent.join(', ')}`
     if (this.#isRepaired(this.#goal)) return ''
@@ -97,8 +105,10 @@ export class JournalRecovery {
     this.#asked++
     this.#forgetLostTail()
     const source = this.#source()
+    const asksAll = this.#mayHaveChanged()
+    if (asksAll) this.#sealedAt = this.#env.now
     for (const { peer, store } of this.#keepers) {
-      if (!this.#answers.has(store))
+      if (asksAll || !this.#answers.has(store))
         this.#env.send(peer, {
           kind: 'seal',
           log: this.key,
@@ -120,6 +130,12 @@ export class JournalRecovery {
     }
   }
 
+  /** A damaged copy may be mended by now. And a repair that takes long may have found its source damaged. */
+  #mayHaveChanged(): boolean {
+    if (this.#env.now - this.#sealedAt < this.#env.settings.stepTimeoutMs) return false
+    return this.#goal !== undefined || owing([...this.#answers.values()]).length > 0
+  }
+
   /** Returns whether the answer was one that counts (V2). */
   sealed(from: PeerId, message: SealedMessage): boolean {
     if (!this.#isKeeper(from, message.store)) return false
@@ -128,6 +144,8 @@ export class JournalRecovery {
     this.#answers.set(message.store, answer)
     this.#heardAt.set(message.store, this.#env.now)
     if (this.#goal?.loss && answer.length > this.#goal.length) this.#forgetGoal() // V4
+    if (this.#goal && answer.length < this.#goal.length && this.#holders.has(message.store))
+      this.#forgetGoal()
     this.#setGoal()
     if (this.#goal && answer.length >= this.#goal.length) this.#holders.add(message.store)
     return this.#goal !== undefined
@@ -152,18 +170,22 @@ export class JournalRecovery {
     )
     const goal = this.#known === undefined ? this.#endOfOpen(answers, best) : this.#endOfKnown(best)
     if (!goal) return
-    const source = this.#keepers.find(({ store }) => store === best?.store)?.peer
-    this.#goal = { ...goal, source, since: this.#env.now }
+    this.#goal = { ...goal, source: best && this.#peerOf(best.store), since: this.#env.now }
     for (const answer of answers) if (answer.length >= goal.length) this.#holders.add(answer.store)
   }
 
-  /** V1, V3. */
+  /** V1, V3, V5. */
   #endOfOpen(
     answers: readonly SealedMessage[],
     best: SealedMessage | undefined,
   ): (JournalEnd & { tainted: boolean }) | undefined {
-    const sound = answers.filter(({ tainted }) => !tainted).length >= majority(this.#keepers.length)
-    if (best && (sound || answers.length === this.#keepers.length))
+    const size = this.#keepers.length
+    const untainted = answers.filter(({ tainted }) => !tainted)
+    // A tainted keeper is as unsure as a silent one, but its blocks count.
+    const doubtful = answers.filter((answer) => answer.tainted || owing(answers).includes(answer))
+    const sound =
+      untainted.length >= majority(size) && size - answers.length + doubtful.length < majority(size)
+    if (best && (sound || (answers.length === size && coversAcknowledged(answers, size))))
       return { length: best.length, hash: best.hash, tainted: !sound }
     return this.#endWithLoss(best)
   }
@@ -217,6 +239,10 @@ export class JournalRecovery {
     const { now, settings } = this.#env
     const heardAt = this.#heardAt.get(store) ?? Number.NEGATIVE_INFINITY
     return this.#env.reaches(peer) || now - heardAt < settings.stepTimeoutMs
+  }
+
+  #peerOf(store: StoreId): PeerId | undefined {
+    return this.#keepers.find((keeper) => keeper.store === store)?.peer
   }
 
   #isKeeper(peer: PeerId, store: StoreId): boolean {

@@ -103,6 +103,10 @@ export class Leadership {
     const { env, logs } = this.#parts
     foundMesh(env, logs, (log, length) => this.#chosen(log, length))
   }
+  /** This head's own copy of its log is damaged, so it begins a new term. */
+  renew(): void {
+    this.#candidate.campaign('consent')
+  }
   rescue(order: Parameters<Rescue['begin']>[0]): void {
     this.#rescue.begin(order)
   }

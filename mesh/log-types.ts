@@ -61,6 +61,19 @@ export interface LogFacts {
   readonly dropped?: boolean
 }
 
+/** A copy that lacks blocks which the mesh needs. */
+export interface DamagedCopy {
+  readonly log: LogKey
+  readonly class: LogClass
+  /** The boot that writes the log, or wrote it. */
+  readonly writer: BootId
+  /** Readable blocks from the beginning, and the number that there should be. */
+  readonly sound: number
+  readonly needed: number
+  /** The other peers that may have them. */
+  readonly holders: readonly PeerId[]
+}
+
 /** Everything small that a store keeps. Changed atomically and always synced. */
 export interface StoreFacts {
   readonly storeId: StoreId

@@ -59,6 +59,8 @@ export type LogMessage =
       readonly length: number
       readonly hash: string
       readonly tainted: boolean
+      /** The copy is damaged. It has `length` blocks, and may have acknowledged this many (promises K13). */
+      readonly owed?: number
       /** For a journal: the length that a repair has reached since, if that is on the disk (promises K4). */
       readonly filled?: { readonly length: number; readonly hash: string }
       readonly accepted?: { readonly ballot: Ballot; readonly successor: Successor }
@@ -169,6 +171,8 @@ export type RegistryMessage =
       readonly hearsHead: boolean
       /** The sender is carrying out a rescue itself. */
       readonly rescuing: boolean
+      /** Its copy of the pointer's log lacks blocks that it had. */
+      readonly damaged: boolean
       /** Registry copies on its disk. */
       readonly copies: readonly RegistryCopy[]
     }

@@ -10,6 +10,25 @@ export function decides(answers: readonly { readonly copied?: true }[], size: nu
   return answers.length === size || answers.filter(({ copied }) => !copied).length >= majority(size)
 }
 
+/** The answers that owe blocks which none of them has (promises K13). */
+export function owing<Answer extends Held>(answers: readonly Answer[]): readonly Answer[] {
+  const longest = Math.max(0, ...answers.map(({ length }) => length))
+  return answers.filter(({ owed = 0 }) => owed > longest)
+}
+
+/**
+ * Whether the longest of these sealed copies, out of `size`, has all that a majority acknowledged. A later block can have
+ * been acknowledged only by keepers that are silent or owe it, so these must be too few.
+ */
+export function coversAcknowledged(answers: readonly Held[], size: number): boolean {
+  return size - answers.length + owing(answers).length < majority(size)
+}
+
+interface Held {
+  readonly length: number
+  readonly owed?: number
+}
+
 /** The largest length that a majority of the keepers has, by the length that each of them acknowledged. */
 export function majorityLength(lengths: readonly number[]): number {
   if (lengths.length === 0) return 0

@@ -90,6 +90,8 @@ export class Bench {
     this.blocks.set(effect.log, blocks)
     if (effect.type === 'append') return { length: blocks.push(effect.block), proof: effect.block }
     if (effect.type === 'ingest') return blocks.push(...effect.proofs)
+    if (effect.type === 'verify')
+      return effect.proofs.map((block, n) => ({ index: blocks.length + n, block }))
     if (effect.type === 'drop') return void this.blocks.delete(effect.log)
     return blocks.slice(effect.from, effect.to)
   }

@@ -122,10 +122,14 @@ export class Invariants {
     } else if (message.kind === 'held') {
       if (held < message.length) fail(`protocol I7 ${message.length} claimed, ${held} on disk`)
     } else if (message.kind === 'sealed') {
-      if (facts?.seal?.length !== message.length) fail('protocol I6 the seal is not on disk')
+      if (facts?.seal?.length !== (message.owed ?? message.length))
+        fail('protocol I6 the seal is not on disk')
       if (!atLeast(facts?.promised, message.ballot)) fail('protocol I6 the promise is not on disk')
       if (message.accepted && !atLeast(facts?.accepted?.ballot, message.accepted.ballot))
         fail('protocol I6 the acceptance it tells of is not on disk')
+      const acknowledged = this.#acknowledged.get(message.store)?.get(message.log) ?? 0
+      if (facts?.owed !== undefined && !message.tainted && (message.owed ?? message.length) < acknowledged)
+        fail(`promises K13 its damaged copy had ${acknowledged} acknowledged`)
       if (written < message.length) fail(`protocol I7 sealed at ${message.length}, ${written} on disk`)
       const filled = message.filled?.length ?? 0
       if (disk.durableLength(message.log) < filled)
@@ -212,7 +216,7 @@ export class Invariants {
     const facts = disk?.durableLog(log)
     const gone = facts ? facts.retired : order < (disk?.durableJournalFloor ?? 0)
     const retired = gone && this.#acknowledged.get(keeper.store)?.get(log)
-    return Math.max(held ?? 0, lost ?? 0, retired || 0) >= length
+    return Math.max(held ?? 0, lost ?? 0, facts?.owed ?? 0, retired || 0) >= length
   }
 
   #knows(keeper: Keeper, pointer: Pointer): boolean {

@@ -2,6 +2,7 @@
 
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander'
 import { SeedPool } from './swarm/pool.ts'
+import { withDamage } from './swarm/profile.ts'
 import { Report } from './swarm/report.ts'
 import { runSeed } from './swarm/run-seed.ts'
 
@@ -15,6 +16,7 @@ interface Options {
   readonly first: number
   readonly seed?: number
   readonly trace?: true
+  readonly damage?: true
   readonly workers: number
   readonly json?: true
 }
@@ -38,6 +40,7 @@ function parse(argv: readonly string[]): Options {
       new Option('--seed <seed>', 'run this one alone').argParser(integer(0)).conflicts(['seeds', 'first']),
     )
     .addOption(new Option('--trace', 'with --seed: tell everything that happens, with its virtual time'))
+    .addOption(new Option('--damage', 'damage disks in every seed, not only in some'))
     .addOption(new Option('--workers <n>', 'processes to run in').argParser(integer(1)).default(2))
     .addOption(new Option('--json', 'one JSON object at the end, instead of text'))
     .exitOverride()
@@ -53,7 +56,7 @@ async function main(): Promise<number> {
   const { seed, json } = options
   const first = seed ?? options.first
   const last = seed ?? options.first + options.seeds - 1
-  const report = new Report()
+  const report = new Report(options.damage ? ['--damage'] : [])
   const print = (text: string): void => void process.stdout.write(`${text}\n`)
   const say = (text: string): void => {
     if (!json && text !== '') print(text)
@@ -64,12 +67,12 @@ async function main(): Promise<number> {
     const pool = new SeedPool(Math.min(options.workers, last - first + 1))
     const progress = setInterval(() => console.error(report.progress(last - first + 1)), PROGRESS_EVERY_MS)
     process.once('SIGINT', () => pool.stop())
-    await pool.run(first, last, (result) => say(report.add(result)))
+    await pool.run(first, last, (result) => say(report.add(result)), options.damage)
     clearInterval(progress)
     isWhole = !pool.isStopped
   } else {
     const trace = options.trace ? { trace: say } : {}
-    say(report.add(await runSeed(seed, trace)))
+    say(report.add(await runSeed(seed, { ...trace, ...(options.damage && { bias: withDamage(seed) }) })))
   }
   print(json ? JSON.stringify(report.toJson(first, last)) : report.summary())
   return isWhole || report.outcome !== 'ok' ? EXIT[report.outcome] : EXIT.interrupted

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { FIXTURES } from './fixtures/seeds.ts'
-import type { Profile } from './swarm/profile.ts'
+import { type Profile, withDamage } from './swarm/profile.ts'
 import { Report } from './swarm/report.ts'
 import { runSeed } from './swarm/run-seed.ts'
 
@@ -9,10 +9,13 @@ import { runSeed } from './swarm/run-seed.ts'
 const FIRST = 1
 const SEEDS = 100
 
-async function run(seeds: readonly number[], bias: Partial<Profile> = {}): Promise<Report> {
+async function run(
+  seeds: readonly number[],
+  bias: (seed: number) => Partial<Profile> = () => ({}),
+): Promise<Report> {
   const report = new Report()
   const failed: string[] = []
-  for (const seed of seeds) failed.push(report.add(await runSeed(seed, { bias })))
+  for (const seed of seeds) failed.push(report.add(await runSeed(seed, { bias: bias(seed) })))
   const told = failed.filter((text) => text !== '')
   if (told.length > 0) throw new Error(told.join('\n'))
   return report
@@ -26,12 +29,19 @@ test(`${SEEDS} seeds of random faults: nothing acknowledged is lost or applied t
   expect(report.acknowledged).toBeGreaterThan(SEEDS * 30)
 })
 
+test('20 seeds in which a minority of the disks is damaged at any moment', { timeout: 600_000 }, async () => {
+  await run(
+    Array.from({ length: 20 }, (_, index) => FIRST + index),
+    withDamage,
+  )
+})
+
 test.each(FIXTURES)(
   'seed $seed, which found that $why',
   { timeout: 60_000 },
   async ({ seed, agenda = false, asDrawn = false }) => {
     const without = { kv: false, daemons: false, encrypted: false, looksBack: false, renews: false }
-    await run([seed], asDrawn ? {} : { agenda, ...without })
+    await run([seed], () => (asDrawn ? {} : { agenda, ...without }))
   },
 )
 

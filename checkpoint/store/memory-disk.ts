@@ -50,7 +50,8 @@ export class MemoryDisk {
   #unsynced: MemoryWrite[] = []
   #facts: FactsTable | undefined
   #boots = 1
-  readonly #damaged = new Set<LogKey>()
+  /** Blocks whose bits have flipped. */
+  readonly #rotten = new Set<MemoryBlock>()
   /** The store that has the disk open. */
   #owner: Owner | undefined
   #fault: 'none' | 'sync' | 'write' = 'none'
@@ -82,7 +83,7 @@ export class MemoryDisk {
     this.#durable = new Map()
     this.#unsynced = []
     this.#facts = undefined
-    this.#damaged.clear()
+    this.#rotten.clear()
   }
 
   /** The present content of the disk, as a backup would have it. */
@@ -107,18 +108,37 @@ export class MemoryDisk {
     this.#facts = image.facts && new FactsTable(image.facts)
   }
 
-  /** Flips bits of a block. From now on, every read of that log finds the damage. */
-  damage(log: LogKey): void {
-    this.#damaged.add(log)
+  /** Flips bits of a block. Nobody notices that before the block is read. */
+  rot(log: LogKey, index: number): void {
+    const block = this.#written.get(log)?.[index]
+    if (block) this.#rotten.add(block)
   }
 
-  get isDamaged(): boolean {
-    return this.#damaged.size > 0
+  /**
+   * Loses the blocks of a log from `length` on, synced or not. The next opening notices that, as the real store does.
+   * Call it only after the process has ended.
+   */
+  shorten(log: LogKey, length: number): void {
+    const [facts, had] = [this.#facts?.log(log), this.#written.get(log)?.length ?? 0]
+    if (!facts || had <= length) return
+    // The opening syncs what it finds.
+    this.sync(this.unsynced())
+    for (const logs of [this.#written, this.#durable]) logs.get(log)?.splice(length)
+    this.#facts?.apply({ logs: { [log]: { ...facts, owed: Math.max(had, facts.owed ?? 0) } } })
   }
 
-  /** Throws for a damaged log, as the checksums of a real disk would. So no store ever returns a damaged block. */
-  assertSound(log: LogKey): void {
-    if (this.#damaged.has(log)) throw new Error(`a block of log ${log} is damaged`)
+  /** The first block from `from` up to `to` that cannot be read, if there is one. */
+  firstRotten(log: LogKey, from = 0, to = Number.POSITIVE_INFINITY): number | undefined {
+    if (this.#rotten.size === 0) return undefined
+    const blocks = this.#written.get(log)?.slice(from, to) ?? []
+    const index = blocks.findIndex((block) => this.#rotten.has(block))
+    return index === -1 ? undefined : from + index
+  }
+
+  /** Whether the copy has less than it had, within its first `length` blocks. For checkers. */
+  isDamaged(log: LogKey, length = Number.POSITIVE_INFINITY): boolean {
+    const owed = Math.min(length, this.#facts?.log(log)?.owed ?? 0)
+    return (this.#written.get(log)?.length ?? 0) < owed || this.firstRotten(log, 0, length) !== undefined
   }
 
   /** Makes every write, or every sync, fail until the next call. */

@@ -145,12 +145,10 @@ class MemoryStore implements LogStore {
     to: number,
     maxBytes = Number.POSITIVE_INFINITY,
   ): Promise<readonly Uint8Array[]> {
-    return this.#reading(log, () =>
-      within(
-        maxBytes,
-        range(this.#held(log), from, to).map(({ block }) => new Uint8Array(block)),
-      ),
-    )
+    return this.#reading(log, () => {
+      const blocks = range(this.#held(log), from, to).map(({ block }) => new Uint8Array(block))
+      return this.#sound(log, from, within(maxBytes, blocks))
+    })
   }
 
   prove(
@@ -164,7 +162,7 @@ class MemoryStore implements LogStore {
       const proofs = range(held, from, to).map((each, i) =>
         encodeMemoryProof(log, from + i, held[from + i - 1]?.hash ?? '', each),
       )
-      return within(maxBytes, proofs)
+      return this.#sound(log, from, within(maxBytes, proofs))
     })
   }
 
@@ -256,12 +254,14 @@ class MemoryStore implements LogStore {
   }
 
   #reading<Result>(log: LogKey, result: () => Result): Promise<Result> {
-    return this.#inTurn(log, () =>
-      this.#step('read', () => {
-        this.#disk.assertSound(log)
-        return result()
-      }),
-    )
+    return this.#inTurn(log, () => this.#step('read', result))
+  }
+
+  /** Throws for a rotten block, as the checksums of a real disk would. So no store ever returns one. */
+  #sound(log: LogKey, from: number, read: readonly Uint8Array[]): readonly Uint8Array[] {
+    const rotten = this.#disk.firstRotten(log, from, from + read.length)
+    if (rotten !== undefined) throw new DamagedCopyError(log, rotten)
+    return read
   }
 
   #inTurn<Result>(log: LogKey, work: () => Promise<Result>): Promise<Result> {

@@ -27,9 +27,9 @@ import type { PeerId } from '../ids.ts'
 import { areLarge } from '../large-messages.ts'
 import type { LogMessage } from '../messages.ts'
 import type { PointerStore } from '../pointer.ts'
-import { drain, type KeptLog, type KeptLogs } from './kept-logs.ts'
+import { drain, formerLength, type KeptLog, type KeptLogs, soundLength } from './kept-logs.ts'
 import { Promises, type PromisesOwner } from './promises.ts'
-import { Repairs } from './repairs.ts'
+import type { Repairs } from './repairs.ts'
 
 /**
  * Messages that are kept until this process is admitted, without their blocks: some hundred KB. Senders repeat the
@@ -46,12 +46,12 @@ export class LogKeeper {
   /** Messages that arrived before this process was admitted (K8). */
   #early: (() => void)[] | undefined = []
 
-  constructor(env: Env, pointers: PointerStore, logs: KeptLogs, owner: PromisesOwner) {
+  constructor(env: Env, pointers: PointerStore, logs: KeptLogs, repairs: Repairs, owner: PromisesOwner) {
     this.#env = env
     this.#pointers = pointers
     this.#logs = logs
     this.#promises = new Promises(env, pointers, logs, owner)
-    this.#repairs = new Repairs(env, logs)
+    this.#repairs = repairs
   }
 
   /** The registry has admitted this process, and so this disk. */
@@ -123,7 +123,7 @@ export class LogKeeper {
         log.length = Math.max(log.length, message.length)
         return this.#written(from, log, sync)
       }
-      if (message.proofs.length === 0) return this.#written(from, log, sync)
+      if (message.proofs.length === 0 || log.unreadable !== undefined) return this.#written(from, log, sync)
       log.writesInFlight++
       env.ingest(message.log, message.proofs, (length) => {
         log.writesInFlight--
@@ -162,7 +162,9 @@ export class LogKeeper {
     })
   }
 
-  #acknowledge(to: PeerId, log: KeptLog, length: number): void {
+  /** Only as far as the copy can be read: a block is worth little without those before it. */
+  #acknowledge(to: PeerId, log: KeptLog, written: number): void {
+    const length = Math.min(written, soundLength(log))
     const synced = Math.min(log.synced, length)
     const { store, hearsay } = this.#env
     this.#env.send(to, { kind: 'ack', log: log.facts.key, store, length, synced, ...hearsay })
@@ -186,9 +188,10 @@ export class LogKeeper {
     env.send(from, { kind: 'confirmed', log: message.log, store, round: message.round, ...env.hearsay })
   }
 
+  /** An answer without proofs says that the copy is damaged. */
   #fetch(from: PeerId, message: LogMessage & { kind: 'fetch' }): void {
     const log = this.#logs.get(message.log)
-    if (!log || log.facts.retired === true || log.length <= message.from) return
+    if (!log || log.facts.retired === true || formerLength(log) <= message.from) return
     const name = `${message.log} ${message.from} ${message.id}`
     if (this.#env.large.isUnderWay(from, name)) return
     this.#env.prove(message.log, message.from, Math.min(message.upTo, log.length), (proofs) => {

@@ -18,6 +18,8 @@ export interface KeptLog {
   storing: (() => void)[]
   /** Contiguous blocks written here. */
   length: number
+  /** The first of them that the store could not read. Forgotten at a start, and found again by the next read. */
+  unreadable: number | undefined
   /** Contiguous blocks known to be synced. */
   synced: number
   /** The seal flag in memory. It is set before the seal is on disk, and never cleared. */
@@ -196,6 +198,13 @@ export class KeptLogs {
   }
 }
 
+/** The blocks from the beginning that the copy has, and that can be read as far as anybody knows. */
+export const soundLength = ({ length, unreadable }: KeptLog): number => Math.min(length, unreadable ?? length)
+
+/** The most blocks that the copy ever had. If that is more than its sound length, it is damaged. */
+export const formerLength = ({ length, facts }: KeptLog): number =>
+  Math.max(length, facts.owed ?? 0, facts.seal?.length ?? 0)
+
 /** Runs `then` once no write to the log is running. */
 export function whenDrained(log: KeptLog, then: () => void): void {
   if (log.writesInFlight === 0) then()
@@ -216,6 +225,7 @@ function fresh(facts: LogFacts): KeptLog {
     stored: false,
     storing: [],
     length: 0,
+    unreadable: undefined,
     synced: 0,
     sealing: false,
     promising: undefined,

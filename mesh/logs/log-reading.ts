@@ -1,4 +1,5 @@
-// Reads a registry log up to a length. Blocks that this store lacks come from another holder, with proofs.
+// Reads a registry log up to a length: first what this peer has in memory, then what its store has, and the rest from
+// another holder, with proofs. It stores nothing, so it works even if this peer's own copy is damaged.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId } from '../ids.ts'
@@ -7,27 +8,30 @@ import type { LogMessage } from '../messages.ts'
 export interface ReadingInit {
   readonly log: LogKey
   readonly length: number
+  /** Its first blocks, if this peer has applied them. */
+  readonly known: readonly Uint8Array[]
   readonly holder: PeerId
   /** Distinguishes the answers to this reading from others. Never 0, which stands for a repair. */
   readonly id: number
-  /** Stores on disk that this store has the log, then calls `then`. Blocks are fetched only after that. */
-  readonly hold: (then: () => void) => void
   /** Called when blocks have arrived. */
   readonly progressed: () => void
   /** Called with all blocks, in order. */
   readonly done: (blocks: readonly Uint8Array[]) => void
+  /** The holder's copy has turned out to be damaged. */
+  readonly failed: () => void
 }
 
 export class LogReading {
   readonly #env: Env
   readonly #init: ReadingInit
-  #length = 0
+  #blocks: readonly Uint8Array[]
   #state: 'looking' | 'fetching' | 'stopped' = 'looking'
 
   constructor(env: Env, init: ReadingInit) {
     this.#env = env
     this.#init = init
-    init.hold(() => env.ingest(init.log, [], (held) => this.#reached(held ?? 0)))
+    this.#blocks = init.known.slice(0, init.length)
+    env.read(init.log, this.#blocks.length, init.length, (blocks) => this.#add(blocks))
   }
 
   stop(): void {
@@ -38,31 +42,33 @@ export class LogReading {
   ask(): void {
     if (this.#state !== 'fetching') return
     const { log, length: upTo, holder, id } = this.#init
-    this.#env.send(holder, { kind: 'fetch', log, from: this.#length, upTo, id })
+    this.#env.send(holder, { kind: 'fetch', log, from: this.#blocks.length, upTo, id })
   }
 
   handle(from: PeerId, message: LogMessage & { kind: 'fetched' }): void {
-    const { log, holder, id, progressed } = this.#init
-    if (this.#state !== 'fetching' || from !== holder || message.id !== id || message.log !== log) return
-    this.#env.ingest(log, message.proofs, (held) => {
-      if (this.#state !== 'fetching' || held === null || held <= this.#length) return
+    const { log, holder, id, progressed, failed } = this.#init
+    const isNext = (): boolean => this.#state === 'fetching' && message.from === this.#blocks.length
+    if (!isNext() || from !== holder || message.id !== id || message.log !== log) return
+    if (message.proofs.length === 0) {
+      this.stop()
+      return failed()
+    }
+    this.#env.verify(log, message.proofs, (verified) => {
+      if (!isNext() || !verified?.every(({ index }, n) => index === message.from + n)) return
       progressed()
-      this.#reached(held)
+      this.#add(verified.map(({ block }) => block))
     })
   }
 
-  #reached(held: number): void {
+  #add(blocks: readonly Uint8Array[]): void {
     if (this.#state === 'stopped') return
-    const { log, length, done } = this.#init
-    this.#length = Math.min(held, length)
-    if (this.#length < length) {
+    const { length, done } = this.#init
+    this.#blocks = this.#blocks.concat(blocks).slice(0, length)
+    if (this.#blocks.length < length) {
       this.#state = 'fetching'
       return this.ask()
     }
-    this.#env.read(log, 0, length, (blocks) => {
-      if (this.#state === 'stopped') return
-      this.#state = 'stopped'
-      done(blocks)
-    })
+    this.stop()
+    done(this.#blocks)
   }
 }

@@ -6,6 +6,7 @@ import { PointerStore } from '../pointer.ts'
 import { Bench, boot, peer, pointerOf, store } from '../role.testing.ts'
 import { LogKeeper } from './keeper.ts'
 import { KeptLogs } from './kept-logs.ts'
+import { Repairs } from './repairs.ts'
 
 const KEEPERS = ['a', 'b', 'c']
 const pointer = pointerOf('a', KEEPERS)
@@ -25,10 +26,16 @@ class Process {
     const facts: Record<LogKey, LogFacts> = { [log]: held, ...Object.fromEntries(before?.bench.facts ?? []) }
     const stored = { storeId: env.store, boots: [], logs: facts, peers: {} }
     const logs = new KeptLogs(env, stored, 'system', new Map())
-    this.#keeper = new LogKeeper(env, new PointerStore(env, pointer, () => {}), logs, {
-      promised: () => {},
-      reachesWriter: () => this.reachesWriter,
-    })
+    this.#keeper = new LogKeeper(
+      env,
+      new PointerStore(env, pointer, () => {}),
+      logs,
+      new Repairs(this.bench.env, logs),
+      {
+        promised: () => {},
+        reachesWriter: () => this.reachesWriter,
+      },
+    )
   }
 
   seal(ballot: Ballot, of = store('c'), force: Force = 'consent') {

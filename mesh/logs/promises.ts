@@ -8,6 +8,8 @@
 //     It is not enough that they hear the writer, because a peer that hears nobody can still send.
 // K12 a seal does not name a journal's class. So the keeper records an unknown journal only if it seals it at once, and
 //     never acknowledges blocks under a class that it has guessed.
+// K13 (guarantees R7) a seal counts every block that the copy ever had. If the copy is damaged, the answer says how many
+//     it has and how many it owes, so that nobody takes the missing ones for unacknowledged (quorum.ts).
 // K9 (guarantees R3, R7) a keeper does not vote on a log that it may have forgotten, together with an acceptance. It
 //    has facts about a registry log before the log's term is chosen (candidate C3), so it never votes on an unknown
 //    one.
@@ -15,10 +17,10 @@
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId } from '../ids.ts'
 import type { Ballot, LogFacts, Successor } from '../log-types.ts'
-import type { LogMessage } from '../messages.ts'
+import type { LogMessage, SealedMessage } from '../messages.ts'
 import type { PointerStore } from '../pointer.ts'
 import { compareBallots } from './ballot.ts'
-import { type KeptLog, type KeptLogs, whenDrained } from './kept-logs.ts'
+import { formerLength, type KeptLog, type KeptLogs, soundLength, whenDrained } from './kept-logs.ts'
 
 export interface PromisesOwner {
   /** This store has given its promise to a ballot. */
@@ -29,6 +31,8 @@ export interface PromisesOwner {
    */
   reachesWriter(log: LogKey): boolean
 }
+
+type Held = Partial<Pick<SealedMessage, 'length' | 'hash' | 'owed' | 'filled'>>
 
 export class Promises {
   readonly #env: Env
@@ -73,29 +77,41 @@ export class Promises {
       return this.#nack(from, message, promised)
     this.#promise(log, message.ballot, undefined, ({ seal, accepted }) => {
       if (!seal) return
-      const answer = (filled?: { length: number; hash: string }) =>
+      const answer = (held: Held) =>
         env.send(from, {
           kind: 'sealed',
           log: message.log,
           store: env.store,
           ballot: message.ballot,
           ...seal,
-          ...(filled ? { filled } : {}),
+          ...held,
           ...(accepted ? { accepted } : {}),
           ...env.hearsay,
         })
-      if (message.registry || log.length <= seal.length) answer()
-      else this.#withFilled(log, answer)
+      this.#withHeld(log, seal.length, answer)
     })
   }
 
-  /** The length that a repair has reached by now, once it is on disk (K4). */
-  #withFilled(log: KeptLog, then: (filled: { length: number; hash: string }) => void): void {
-    const { length, facts } = log
+  /** How the copy differs from its seal: a repair has added blocks (K4), or some are lost (K13). */
+  #withHeld(log: KeptLog, sealed: number, then: (held: Held) => void): void {
+    const { key, class: logClass, owed } = log.facts
+    const before = this.#heldLength(log)
+    const isFilled = logClass !== 'registry' && before > sealed
+    if (before >= sealed && !isFilled && owed === undefined) return then({})
+    // Blocks that came after the seal count only once they are on disk.
     this.#env.sync(() => {
       if (log.facts.retired === true) return
-      this.#env.hash(facts.key, length, (hash) => then({ length, hash }))
+      const length = Math.min(before, this.#heldLength(log))
+      if (length < sealed) return then({ length, hash: '', owed: sealed })
+      if (!isFilled || length === sealed || log.unreadable !== undefined) return then({})
+      this.#env.hash(key, length, (hash) => then({ filled: { length, hash } }))
     })
+  }
+
+  /** The only keeper of the registry has the blocks in memory, too. A new term is the one way to write them again. */
+  #heldLength(log: KeptLog): number {
+    const pointer = this.#pointers.current
+    return pointer?.key === log.facts.key && pointer.keepers.length === 1 ? log.length : soundLength(log)
   }
 
   accept(from: PeerId, message: LogMessage & { kind: 'accept' }): void {
@@ -175,9 +191,9 @@ export class Promises {
 
   #withSealLength(log: KeptLog, then: (seal: NonNullable<LogFacts['seal']>) => void): void {
     if (log.facts.seal) return then(log.facts.seal)
-    const length = log.length
+    const length = formerLength(log) // K13
     const tainted = this.#logs.isTainted(log)
-    if (length === 0) return then({ length, hash: '', tainted })
+    if (length === 0 || soundLength(log) < length) return then({ length, hash: '', tainted })
     this.#env.hash(log.facts.key, length, (hash) => then(log.facts.seal ?? { length, hash, tainted }))
   }
 

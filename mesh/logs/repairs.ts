@@ -1,15 +1,19 @@
-// Repair: a keeper of a sealed log gets its missing blocks from another keeper, and reports to the head that asked for it.
+// Repair: a keeper gets missing blocks from another holder. The head asks for that in a recovery, and hears when it is
+// done. A keeper with a damaged copy asks for it by itself (damage.ts).
 //
 // K5 a repair may still add blocks below the seal; nothing else is written to a sealed log.
+// K14 a copy with an unreadable block is dropped only after another holder has shown the last block that is wanted. Until
+//     then it may be the only one. What it owes is on disk before it is dropped.
 
 import type { Env } from '../env.ts'
-import type { PeerId } from '../ids.ts'
+import type { LogKey, PeerId } from '../ids.ts'
 import type { LogMessage } from '../messages.ts'
-import type { KeptLog, KeptLogs } from './kept-logs.ts'
+import { formerLength, type KeptLog, type KeptLogs, soundLength, whenDrained } from './kept-logs.ts'
 
 export class Repairs {
   readonly #env: Env
   readonly #logs: KeptLogs
+  readonly #dropping = new Set<KeptLog>()
 
   constructor(env: Env, logs: KeptLogs) {
     this.#env = env
@@ -22,50 +26,85 @@ export class Repairs {
     if (message.store !== env.store || log?.facts.retired === true)
       return env.send(from, { kind: 'unknown', log: message.log, store: message.store })
     if (!log) return
-    if (log.length >= message.upTo) {
-      const length = log.length
-      // Always synced: the class of a log is unknown if its seal was the first message about it.
-      return env.sync(() => env.send(from, { kind: 'held', log: message.log, store: env.store, length }))
-    }
-    const repair = log.repair ?? {
-      upTo: 0,
-      source: message.source,
-      asked: Number.NEGATIVE_INFINITY,
-      waiting: new Set(),
-    }
-    log.repair = repair
-    repair.upTo = Math.max(repair.upTo, message.upTo)
-    repair.source = message.source
+    if (soundLength(log) >= message.upTo) return this.#report(log, from)
+    const repair = this.#aim(log, message.upTo, message.source)
     repair.waiting.add(from)
-    if (env.now - repair.asked >= env.settings.resendMs) this.#askForRepair(log)
+    if (env.now - repair.asked >= env.settings.resendMs) this.#ask(log)
   }
 
-  #askForRepair(log: KeptLog): void {
-    const repair = log.repair
-    if (!repair) return
-    repair.asked = this.#env.now
-    this.#env.send(repair.source, {
-      kind: 'fetch',
-      log: log.facts.key,
-      from: log.length,
-      upTo: repair.upTo,
-      id: 0,
-    })
+  /** Fetches a damaged copy again. A head that asks for a repair comes first: it knows better where the log ends. */
+  mend(key: LogKey, upTo: number, holders: readonly PeerId[]): void {
+    const { now, settings } = this.#env
+    const log = this.#logs.get(key)
+    if (!log || (log.repair && now - log.repair.asked < 2 * settings.resendMs)) return
+    // The last source may be dead, behind, or damaged too.
+    const last = log.repair ? holders.indexOf(log.repair.source) : -1
+    const source = holders[(last + 1) % holders.length]
+    if (source === undefined) return
+    this.#aim(log, upTo, source)
+    this.#ask(log)
   }
 
-  /** Takes the blocks of any holder: the head names another source with each repeat, which may come before a slow answer. */
+  /** Takes the blocks of any holder: each repeat names another source, and may come before a slow answer. */
   fetched(message: LogMessage & { kind: 'fetched' }): void {
-    const env = this.#env
     const log = this.#logs.get(message.log)
     const repair = log?.repair
     if (!log || !repair || message.id !== 0 || message.proofs.length === 0) return
-    env.ingest(message.log, message.proofs, (length) => {
+    if (log.unreadable !== undefined) {
+      if (message.from + message.proofs.length >= repair.upTo) this.#drop(log) // K14
+      return
+    }
+    this.#env.ingest(message.log, message.proofs, (length) => {
       if (length !== null) log.length = Math.max(log.length, length)
       if (log.repair !== repair || length === null) return
-      if (log.length < repair.upTo) return this.#askForRepair(log)
+      if (soundLength(log) < repair.upTo) return this.#ask(log)
       log.repair = undefined
-      for (const to of repair.waiting)
-        env.sync(() => env.send(to, { kind: 'held', log: message.log, store: env.store, length: log.length }))
+      for (const to of repair.waiting) this.#report(log, to)
+    })
+  }
+
+  #aim(log: KeptLog, upTo: number, source: PeerId): NonNullable<KeptLog['repair']> {
+    log.repair ??= { upTo, source, asked: Number.NEGATIVE_INFINITY, waiting: new Set() }
+    return Object.assign(log.repair, { upTo, source })
+  }
+
+  #ask(log: KeptLog): void {
+    const { repair } = log
+    if (!repair) return
+    const { source, upTo } = repair
+    const from = log.unreadable === undefined ? log.length : upTo - 1 // K14
+    repair.asked = this.#env.now
+    this.#env.send(source, { kind: 'fetch', log: log.facts.key, from, upTo, id: 0 })
+  }
+
+  /** Always after a sync: the class of a log is unknown if its seal was the first message about it. */
+  #report(log: KeptLog, to: PeerId): void {
+    const env = this.#env
+    const synced = soundLength(log)
+    env.sync(() => {
+      const length = Math.min(synced, soundLength(log))
+      env.send(to, { kind: 'held', log: log.facts.key, store: env.store, length })
+    })
+  }
+
+  /** K14. The copy takes no blocks while it has an unreadable one, so its writes come to an end. */
+  #drop(log: KeptLog): void {
+    if (this.#dropping.has(log)) return
+    this.#dropping.add(log)
+    const env = this.#env
+    const { key } = log.facts
+    whenDrained(log, () => {
+      if (log.facts.retired === true) return void this.#dropping.delete(log)
+      log.facts = { ...log.facts, owed: formerLength(log) }
+      env.persist({ logs: { [key]: log.facts } }, () =>
+        env.drop(key, () => {
+          this.#dropping.delete(log)
+          log.length = 0
+          log.synced = 0
+          log.unreadable = undefined
+          this.#ask(log)
+        }),
+      )
     })
   }
 }

@@ -80,6 +80,7 @@ const canonical = (d: PeerDescription): string =>
     d.types,
     d.canHost,
     d.canKeep,
+    d.damaged === true,
     d.keyId ?? '',
     d.previousKeyIds ?? [],
     Object.entries(d.resources ?? {}).sort(([x], [y]) => compareIds(x, y)),

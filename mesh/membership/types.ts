@@ -22,6 +22,8 @@ export interface PeerDescription {
   readonly previousKeyIds?: readonly string[]
   readonly canHost: boolean
   readonly canKeep: boolean
+  /** Its store has a damaged copy that the mesh needs; left out if it has none. */
+  readonly damaged?: boolean
 }
 
 export type Liveness = 'alive' | 'suspect' | 'dead' | 'left'

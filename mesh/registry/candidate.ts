@@ -23,6 +23,8 @@
 // C10 a head that has failed to make a boot a keeper begins no other term for that boot's sake for a while.
 // C11 once it has sealed a majority, the head can commit nothing more. It then counts the head as gone, even if the head
 //    answers pings or an old confirmation arrives late. So an attempt that fails after its seals is soon followed by another.
+// C12 (guarantees R7) it continues the longest copy only if no longer one can have been committed. A damaged copy is no
+//    witness for that, so the candidate then waits for more answers, or for the repair of that copy.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'
@@ -31,7 +33,7 @@ import { compareBallots } from '../logs/ballot.ts'
 import { LogReading } from '../logs/log-reading.ts'
 import type { Force, LogMessage, SealedMessage } from '../messages.ts'
 import type { PointerStore } from '../pointer.ts'
-import { decides, majority } from '../quorum.ts'
+import { coversAcknowledged, decides, majority } from '../quorum.ts'
 import { SLOWEST_STEP } from '../settings.ts'
 import type { Follower } from './follower.ts'
 import { NextLog } from './next-log.ts'
@@ -287,7 +289,8 @@ export class Candidate {
   #askToSeal({ peer, store }: Keeper, { answers, ballot, force }: Sealing, pointer: Pointer): void {
     const { key: log, term: order } = pointer
     const isDeciding = decides([...answers.values(), {}], pointer.keepers.length)
-    if (answers.has(store) || (peer === this.#env.self && !isDeciding)) return // C5
+    const isFinal = answers.has(store) && answers.get(store)?.owed === undefined // C12
+    if (isFinal || (peer === this.#env.self && !isDeciding)) return // C5
     this.#env.send(peer, { kind: 'seal', log, store, order, ballot, registry: true, force })
   }
 
@@ -300,26 +303,28 @@ export class Candidate {
     state.answers.set(message.store, message)
     const answers = [...state.answers.values()]
     const own = pointer.keepers.find(({ peer }) => peer === this.#env.self)
-    if (own) this.#askToSeal(own, state, pointer)
+    if (own && !state.answers.has(own.store)) this.#askToSeal(own, state, pointer)
     if (!decides(answers, pointer.keepers.length)) return
     this.#hasStoppedHead = true
     const accepted = answers
       .flatMap((answer) => (answer.accepted ? [answer.accepted] : []))
       .sort((a, b) => compareBallots(b.ballot, a.ballot))[0]
     if (accepted) return this.#propose(state.ballot, accepted.successor)
+    if (!coversAcknowledged(answers, pointer.keepers.length)) return // C12
     const best = answers.reduce((longest, answer) => (answer.length > longest.length ? answer : longest))
     const holder = pointer.keepers.find((keeper) => keeper.store === best.store)?.peer ?? from
     const { ballot } = state
     const reading = new LogReading(this.#env, {
-      hold: (then) => this.#owner.holds(pointer.key, pointer.term, then),
       log: pointer.key,
       length: best.length,
+      known: this.#follower.blocks,
       holder,
       id: ballot.n,
       progressed: () => {
         this.#startedAt = this.#env.now
       },
       done: (blocks) => this.#write(ballot, best, pointer, this.#follower.replay(pointer.key, blocks)),
+      failed: () => this.#backOff(),
     })
     this.#become({ kind: 'reading', ballot, reading, holder })
   }

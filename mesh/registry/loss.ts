@@ -47,5 +47,6 @@ export function lossRefusal(state: RegistryState, boot: BootId, parts: LossParts
 }
 
 function isHere({ peer, store }: Keeper, { env, membership }: LossParts): boolean {
-  return env.reaches(peer) && membership.get(peer)?.description.store === store
+  const description = membership.get(peer)?.description
+  return env.reaches(peer) && description?.store === store && description.damaged !== true
 }

@@ -53,6 +53,7 @@ class Attempt {
       term: pointer.term,
       hearsHead: false,
       rescuing: false,
+      damaged: false,
       copies,
     })
     env.now += env.settings.stepTimeoutMs

@@ -18,7 +18,7 @@ import type { Env } from '../env.ts'
 import { firstOf } from '../generation.ts'
 import { compareIds, type LogKey, type PeerId, type StoreId } from '../ids.ts'
 import type { ChosenLog, Keeper, Pointer, Successor } from '../log-types.ts'
-import type { KeptLogs } from '../logs/kept-logs.ts'
+import { formerLength, type KeptLogs, soundLength } from '../logs/kept-logs.ts'
 import { LogReading } from '../logs/log-reading.ts'
 import type { LogMessage, RegistryCopy, RegistryMessage } from '../messages.ts'
 import type { PointerStore } from '../pointer.ts'
@@ -145,6 +145,7 @@ export class Rescue {
       term: pointer?.term ?? -1,
       hearsHead: this.#owner.hearsHead(),
       rescuing: this.#state.kind !== 'idle' && this.#state.order.acceptLoss,
+      damaged: this.#isDamaged(),
       copies: this.#stored(),
     })
   }
@@ -265,9 +266,17 @@ export class Rescue {
     return other && { why: 'busy', detail: `${other} is already carrying out a rescue. One is enough` }
   }
 
+  /** The keepers that can take part in a new term. A damaged copy would be mended by now if another one had its blocks. */
   #present(answers: ReadonlyMap<PeerId, Survey>, pointer: Pointer): ReadonlySet<StoreId> {
-    const here = new Set([this.#env.store, ...[...answers.values()].map(({ store }) => store)])
+    const all = [{ store: this.#env.store, damaged: this.#isDamaged() }, ...answers.values()]
+    const here = new Set(all.flatMap(({ store, damaged }) => (damaged ? [] : store)))
     return new Set(pointer.keepers.flatMap(({ store }) => (here.has(store) ? store : [])))
+  }
+
+  #isDamaged(): boolean {
+    const key = this.#pointers.current?.key
+    const log = key && this.#logs.get(key)
+    return log !== undefined && soundLength(log) < formerLength(log)
   }
 
   /** The longest copy of the newest term. A log that only a candidate wrote also has everything that was committed before it. */
@@ -293,8 +302,8 @@ export class Rescue {
   #stored(): readonly RegistryCopy[] {
     return this.#logs
       .held()
-      .filter(({ facts, length }) => facts.class === 'registry' && facts.order >= 0 && length > 0)
-      .map(({ facts, length }) => ({ log: facts.key, term: facts.order, length }))
+      .filter((log) => log.facts.class === 'registry' && log.facts.order >= 0 && soundLength(log) > 0)
+      .map((log) => ({ log: log.facts.key, term: log.facts.order, length: soundLength(log) }))
   }
 
   #read(
@@ -303,24 +312,27 @@ export class Rescue {
     account: RescueAccount,
     { log, length, holder, follower }: Found,
   ): void {
-    const done = (blocks: readonly Uint8Array[]) => {
-      const table = this.#follower.replay(log, blocks)
-      if (table) return this.#rescue(order, account, table)
+    const failed = () => {
       this.#parts.add(`${holder} ${log}`) // X5
       const state = this.#state
       if (state.kind === 'reading') this.#choose(state)
     }
+    const done = (blocks: readonly Uint8Array[]) => {
+      const table = this.#follower.replay(log, blocks)
+      return table ? this.#rescue(order, account, table) : failed()
+    }
     if (follower) return done(this.#follower.blocks)
     const reading = new LogReading(this.#env, {
-      hold: (then) => this.#owner.holds(log, account.term, then),
       log,
       length,
+      known: [],
       holder,
       id: this.#id,
       progressed: () => {
         this.#since = this.#env.now
       },
       done,
+      failed,
     })
     this.#become({ kind: 'reading', order, answers, account, reading })
   }

@@ -10,7 +10,7 @@ import type { Effect, MeshEvent } from '../../mesh/effect.ts'
 import { whyTooOld } from '../../mesh/features.ts'
 import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Input } from '../../mesh/input.ts'
-import type { JournalClass, Pointer } from '../../mesh/log-types.ts'
+import type { DamagedCopy, JournalClass, Pointer } from '../../mesh/log-types.ts'
 import type { Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { WaitingRecovery } from '../../mesh/recovery.ts'
@@ -31,6 +31,7 @@ import {
   type Way,
 } from './mesh-handle.ts'
 import { PendingAnswers } from './pending-answers.ts'
+import { Scrubber } from './scrubber.ts'
 import { runInStore } from './store-effects.ts'
 
 export interface DriverOptions extends Pick<CoreInit, 'self' | 'random' | 'settings' | 'found' | 'moved'> {
@@ -78,6 +79,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   #stopped = false
   #boot: BootId
   #timer: { cancel(): void } | undefined
+  #scrubber: Scrubber | undefined
   readonly #pending = new PendingAnswers()
   /** Separate from the others, because a rescue fences this boot and continues. */
   readonly #rescues = new PendingAnswers()
@@ -130,6 +132,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       codec: { encode, decode },
       random,
     })
+    store.onDamage((log, index) => this.#input({ type: 'damaged', log, index }))
+    this.#scrubber = new Scrubber(store, clock, () => this.#core?.heldLogs ?? [])
     this.#input({ type: 'start' })
     for (const input of this.#early.splice(0)) this.#input(input)
     this.#tick()
@@ -141,6 +145,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#timer?.cancel()
     this.#left?.(false)
     this.#stopAnnounced.resolve()
+    this.#scrubber?.stop()
     this.#failAll(new MeshUnavailableError('this node was closed'))
   }
 
@@ -221,6 +226,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   olderHome(actor: ActorKey): number | undefined {
     return this.#core?.homes.olderHome(actor)
+  }
+  /** Copies in this store that lack blocks which the mesh needs. */
+  damagedCopies(): readonly DamagedCopy[] {
+    return this.#core?.damagedCopies ?? []
   }
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
     return this.#core?.recoveries() ?? new Map()

@@ -1,6 +1,6 @@
 // Carries out the core's effects on the store. Each result is an input for the core.
 
-import { InvalidProofError, NotHeldError } from '../../checkpoint/store/errors.ts'
+import { DamagedCopyError, InvalidProofError, NotHeldError } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { StoreEffect, StoreResults } from '../../mesh/effect.ts'
 import type { Input } from '../../mesh/input.ts'
@@ -15,10 +15,14 @@ export function runInStore(
   run(store, effect).then(
     (result) => done({ type: 'stored', op: effect.op, result }),
     (error: unknown) => {
-      if (effect.type === 'ingest' && error instanceof InvalidProofError)
-        return done({ type: 'stored', op: effect.op, result: null })
-      // The log was retired while the operation waited for its turn, so nobody needs the result any more.
-      if (error instanceof NotHeldError) return done({ type: 'storeVoid', op: effect.op })
+      const { type, op } = effect
+      if (error instanceof InvalidProofError && (type === 'ingest' || type === 'verify'))
+        return done({ type: 'stored', op, result: null })
+      if (error instanceof DamagedCopyError && (type === 'prove' || type === 'read'))
+        return done({ type: 'stored', op, result: [] })
+      // The log was retired or found damaged while the operation waited for its turn. Whoever still needs an answer asks again.
+      if (error instanceof NotHeldError || (error instanceof DamagedCopyError && type === 'hash'))
+        return done({ type: 'storeVoid', op })
       return failed(error)
     },
   )
@@ -36,6 +40,8 @@ async function run(store: LogStore, effect: StoreEffect): Promise<StoreResults[k
       return store.prove(effect.log, effect.from, effect.to, effect.maxBytes)
     case 'read':
       return store.read(effect.log, effect.from, effect.to)
+    case 'verify':
+      return store.verify(effect.log, effect.proofs)
     case 'hash':
       return store.hash(effect.log, effect.length)
     case 'sync':

@@ -2,6 +2,7 @@
 
 import { whoLacks } from '../../mesh/features.ts'
 import { peerOfBoot } from '../../mesh/ids.ts'
+import { describeDamage } from '../../mesh/logs/damage.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { isHalted, whyHalted } from '../../mesh/registry/endings.ts'
 import { isSetAside } from '../../mesh/registry/trials.ts'
@@ -86,11 +87,28 @@ export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Tro
       text: letters,
       over: 'there are no dead letters any more',
     })
-  return [...troubles, ...waitingActors(driver), ...unintendedRisks(driver)].map((trouble) => ({
-    ...trouble,
-    text: withNames(trouble.text, nameOf),
-  }))
+  return [...troubles, ...damagedCopies(driver), ...waitingActors(driver), ...unintendedRisks(driver)].map(
+    (trouble) => ({
+      ...trouble,
+      text: withNames(trouble.text, nameOf),
+    }),
+  )
 }
+
+const damagedCopies = (driver: MeshDriver): readonly Trouble[] =>
+  driver.damagedCopies().map((copy) => {
+    const command = copy.class === 'registry' ? 'mesh rescue' : `mesh recover ${copy.writer}`
+    const when =
+      copy.holders.length > 0 ? 'If their disks are gone for good' : 'If actors wait because of that'
+    // Nobody can give up the journal of a boot that is still running.
+    const restart = copy.writer === driver.boot ? 'restart this peer. Then ' : ''
+    return {
+      key: 'damaged copies',
+      code: 'COPY_DAMAGED',
+      text: `${describeDamage(copy)}. ${when}, ${restart}"${command}" says what can be saved, and "mesh restore" goes back to a backup`,
+      over: 'all copies on this disk are sound again. If it damages more of them, replace it',
+    }
+  })
 
 const unintendedRisks = (driver: MeshDriver): readonly Trouble[] =>
   risksOf(driver)

@@ -135,7 +135,7 @@ function ofLog(log: Log, seen: Seen): readonly Finding[] {
   return [{ peers: needed, mayLoseData, what: log.what, ...whyTooFew(log, sound, seen) }]
 }
 
-type Flaw = 'lost' | 'left' | 'new disk' | 'behind'
+type Flaw = 'lost' | 'left' | 'new disk' | 'damaged' | 'behind'
 
 /** Why a keeper's copy does not count. */
 function flawOf({ peer, store }: Keeper, { key, writer }: Log, { registry, here }: Seen): Flaw | undefined {
@@ -143,6 +143,7 @@ function flawOf({ peer, store }: Keeper, { key, writer }: Log, { registry, here 
   if (member === undefined) return 'lost'
   if (registry.peers.get(peer)?.leaving) return 'left'
   if (member.description.store !== store) return 'new disk'
+  if (member.description.damaged) return 'damaged'
   return here.get(writer)?.behind?.some((copy) => copy.log === key && copy.peer === peer)
     ? 'behind'
     : undefined
@@ -153,6 +154,7 @@ const FLAWS: Readonly<Record<Flaw, readonly [string, string]>> = {
   lost: ['is lost', 'are lost'],
   left: ['has left', 'have left'],
   'new disk': ['has lost its disk', 'have lost their disks'],
+  damaged: ['has damaged copies', 'have damaged copies'],
   behind: ['is behind with its copies', 'are behind with their copies'],
 }
 
@@ -193,6 +195,7 @@ function whyTooFew(log: Log, sound: readonly PeerId[], seen: Seen): Pick<Finding
   }
   if (isShort) return said(`Add ${another}`, 'fewer than three peers can keep copies')
   if (apart.length > 0) return said('"mesh doctor" says why')
+  if (having('damaged').length > 0) return said('"mesh status" there says more')
   if (having('behind').length > 0) return said('If that lasts, run "mesh doctor" there')
   return said('The mesh is making new copies', 'there are too few copies')
 }

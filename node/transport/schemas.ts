@@ -98,6 +98,7 @@ const description = object<PeerDescription>({
   previousKeyIds,
   canHost: flag,
   canKeep: flag,
+  damaged: optional(flag),
 })
 const anyFact = object<Fact>({
   peer,
@@ -292,6 +293,7 @@ const relayed: Variants<RelayedMessage, 'kind'> = {
     length: count,
     hash,
     tainted: flag,
+    owed: optional(count),
     filled: optional(object<{ readonly length: number; readonly hash: string }>({ length: count, hash })),
     accepted: optional(
       object<{ readonly ballot: Ballot; readonly successor: Successor }>({ ballot, successor }),
@@ -344,6 +346,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
     term: integer(-1),
     hearsHead: flag,
     rescuing: flag,
+    damaged: flag,
     copies: list(object<RegistryCopy>({ log, term: count, length: count }), 1_000),
   },
   relay: { to: peer, message },

@@ -53,9 +53,11 @@ export function outlivesLossOf(id: PeerId, head: SimPeer, leaving: ReadonlySet<P
 /** Whether a peer still believes in a lost disk, and could choose it as a keeper. */
 export function believesInLostDisk({ peers, disks }: SimMesh): boolean {
   return [...peers.values()].some(({ id: self, driver }) =>
-    driver.members().some(({ peer, connected, description: { store } }) => {
-      const disk = disks.get(peer)
-      return peer !== self && connected && (disk?.storeId !== store || disk.isDamaged)
-    }),
+    driver
+      .members()
+      .some(
+        ({ peer, connected, description: { store } }) =>
+          peer !== self && connected && disks.get(peer)?.storeId !== store,
+      ),
   )
 }

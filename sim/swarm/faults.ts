@@ -68,6 +68,10 @@ const powerTears = (world: World) => {
 /** All writes survive, but nobody can be sure of that. */
 const systemRestarts = () => ({ loseUnsynced: true, keepUnsynced: Number.POSITIVE_INFINITY })
 
+/** Often one of the last, which few others have yet. */
+const someBlock = (world: World, length: number): number =>
+  length - 1 - Math.floor(world.random() ** 3 * length)
+
 const FAULTS: Readonly<Record<FaultKind, Inject>> = {
   loss: onShare('lost', 0.3),
   duplicate: onShare('again', 0.4),
@@ -165,17 +169,33 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
   'join-lower': (world) => joinAs(world, 'lowest'),
   leave: onOne(leave),
   wipe: onExpendable((world, id) => world.replace(id)),
-  'bit-flip': onExpendable((world, id) => {
-    const { disk } = world.mesh.peers.get(id)!
-    const log = world.pick([...disk.writtenLogs.keys()])
-    if (!log) return false
-    // The damage is found at the next start, which follows at once. Until then, the copy counts as complete, and others
-    // may rely on this disk.
-    disk.damage(log)
-    world.mesh.kill(id)
-    world.boot(id)
+  'bit-flip': (world) => {
+    const id = world.pick(world.ids)!
+    const disk = world.mesh.disks.get(id)
+    const log = world.pick(world.damageable(id))
+    if (!disk || !log) return false
+    const index = someBlock(world, disk.writtenLogs.get(log)!.length)
+    disk.rot(log, index)
+    world.say(`${id} has a rotten block ${index} in ${log.slice(0, 6)}`)
+    // The loss of a writer makes the others read what they only kept.
+    if (world.random() < 0.5) FAULTS.kill(world)
     return true
-  }),
+  },
+  'short-file': (world) => {
+    const id = world.pick(world.ids)!
+    const disk = world.mesh.disks.get(id)
+    if (!disk || world.mesh.isStarting(id) || world.damageable(id).length === 0) return false
+    world.crash(id, processEnds(world))
+    // The blocks that this disk loses are then often on one other disk only, and that one is away.
+    for (const { id: other } of world.live) if (world.random() < 0.5) world.crash(other, processEnds(world))
+    world.invariants.remember(disk)
+    for (const log of world.damageable(id)) {
+      const length = someBlock(world, disk.writtenLogs.get(log)!.length)
+      disk.shorten(log, length)
+      world.say(`${id} has only ${length} blocks left of ${log.slice(0, 6)}`)
+    }
+    return true
+  },
   'old-disk': onExpendable((world, id) => {
     const old = world.images.get(id)
     const { boot, pointer } = world.mesh.peers.get(id)!.driver

@@ -40,19 +40,28 @@ export class SeedPool {
     return this.#isStopped
   }
 
-  /** Runs every seed from `first` to `last`. The results come in the order in which they are ready. */
-  async run(first: number, last: number, onResult: (result: SeedResult) => void): Promise<void> {
+  /** Runs every seed from `first` to `last`. The results come in the order in which they are ready. `damage`: of disks, in every seed. */
+  async run(
+    first: number,
+    last: number,
+    onResult: (result: SeedResult) => void,
+    damage = false,
+  ): Promise<void> {
     let next = first
     const take = (): number | undefined => (next <= last && !this.#isStopped ? next++ : undefined)
-    await Promise.all(Array.from({ length: this.#workers }, () => this.#serve(take, onResult)))
+    await Promise.all(Array.from({ length: this.#workers }, () => this.#serve(take, onResult, damage)))
   }
 
-  async #serve(take: () => number | undefined, onResult: (result: SeedResult) => void): Promise<void> {
+  async #serve(
+    take: () => number | undefined,
+    onResult: (result: SeedResult) => void,
+    damage: boolean,
+  ): Promise<void> {
     let worker: ChildProcess | undefined
     let left = 0
     for (let seed = take(); seed !== undefined; seed = take()) {
       if (worker === undefined) {
-        worker = fork(WORKER, { execArgv: EXEC_ARGV, env: ENV })
+        worker = fork(WORKER, damage ? ['--damage'] : [], { execArgv: EXEC_ARGV, env: ENV })
         left = this.#seedsOfAProcess
       }
       const result = await runIn(worker, seed)

@@ -47,17 +47,22 @@ const NETWORK_FAULT_KINDS = ['cut', 'isolate', 'bridge', 'ring', 'grey', 'flap']
 const BESIDE_KINDS = ['reset', 'kill', 'pause', 'slow-loop', 'join', 'join-lower', 'leave'] as const
 /** For seeds in which actors run in their own threads. */
 const THREAD_FAULT = 'lose-thread'
+/** For seeds with flipped bits. */
+const SHORT_FILE = 'short-file'
 export type FaultKind =
   | (typeof FAULT_KINDS)[number]
   | (typeof LATER_FAULT_KINDS)[number]
   | (typeof NETWORK_FAULT_KINDS)[number]
   | typeof THREAD_FAULT
+  | typeof SHORT_FILE
 
 /**
  * Faults that lose a disk, or its unsynced writes, for good. They happen only while every log keeps a majority of
  * complete copies (guarantees G1).
  */
-export const DESTRUCTIVE: ReadonlySet<FaultKind> = new Set(['wipe', 'bit-flip', 'old-disk'])
+export const DESTRUCTIVE: ReadonlySet<FaultKind> = new Set(['wipe', 'old-disk'])
+/** Faults that damage some copies on a disk. They happen at any moment, to a minority of each log's keepers. */
+const DAMAGE: readonly FaultKind[] = ['bit-flip', SHORT_FILE]
 /** Faults that lose unsynced writes. */
 export const POWER: ReadonlySet<FaultKind> = new Set(['power', 'power-all', 'torn'])
 const TAINT: ReadonlySet<FaultKind> = new Set(['os-restart', 'os-restart-all'])
@@ -185,6 +190,14 @@ export function profileOf(seed: number): Profile {
   return drawLater(seed, 0x4a2f, 0.08) ? halfBroken(seed, whole) : whole
 }
 
+/** The faults of that seed, and damaged disks as a third of all. Such a mesh promises no recovery within fixed times. */
+export function withDamage(seed: number): Pick<Profile, 'faults' | 'halfBroken'> {
+  const faults = new Map(profileOf(seed).faults)
+  const others = [...faults.values()].reduce((sum, weight) => sum + weight, 0)
+  for (const kind of DAMAGE) faults.set(kind, others / 4)
+  return { faults, halfBroken: false }
+}
+
 function halfBroken(seed: number, profile: Profile): Profile {
   const random = seededRandom(seed ^ 0xb10c)
   const faults = new Map<FaultKind, number>()
@@ -230,11 +243,13 @@ function drawFaults(random: () => number, durability: Durability): ReadonlyMap<F
     const draw = random()
     const weight = 0.2 + random()
     if (draw >= share) continue
+    const losesData = DESTRUCTIVE.has(kind) || DAMAGE.includes(kind)
     if (durability !== 'synced') {
       if (kind === 'power-all') continue
-      if (mayLoseDisks ? POWER.has(kind) || TAINT.has(kind) : DESTRUCTIVE.has(kind)) continue
+      if (mayLoseDisks ? POWER.has(kind) || TAINT.has(kind) : losesData) continue
     }
-    faults.set(kind, DESTRUCTIVE.has(kind) ? weight / 2 : weight)
+    faults.set(kind, losesData ? weight / 2 : weight)
+    if (kind === 'bit-flip') faults.set(SHORT_FILE, weight / 2)
   }
   if (faults.size === 0) faults.set('kill', 1)
   return faults

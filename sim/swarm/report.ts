@@ -11,11 +11,17 @@ export class Report {
   readonly #startedAt = performance.now()
   readonly #faults = new Map<string, number>()
   readonly #failed: SeedResult[] = []
+  readonly #options: readonly string[]
   #seeds = 0
   #steps = 0
   #virtualMs = 0
   #acknowledged = 0
   #outcome: Outcome = 'ok'
+
+  /** `options`: what a seed needs on the command line to run in the same way again. */
+  constructor(options: readonly string[] = []) {
+    this.#options = options
+  }
 
   /** Returns the text to print for this seed, which is empty if it succeeded. */
   add(result: SeedResult): string {
@@ -34,7 +40,7 @@ export class Report {
     return [
       `FAILED seed ${seed}: ${outcome}, at ${(virtualMs / 1000).toFixed(1)} s of virtual time`,
       ...[...told, ...more].map((problem) => problem.replaceAll(/^/gm, '    ')),
-      `    again: npm run sim -- --seed ${seed} --trace`,
+      [`    again: npm run sim -- --seed ${seed} --trace`, ...this.#options].join(' '),
     ].join('\n')
   }
 

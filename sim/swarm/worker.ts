@@ -1,9 +1,10 @@
 // A process of the pool. It runs the seeds that it gets, one at a time.
 
+import { withDamage } from './profile.ts'
 import { runSeed } from './run-seed.ts'
 
 process.on('message', async (seed: number) => {
-  process.send?.(await runSeed(seed))
+  process.send?.(await runSeed(seed, process.argv.includes('--damage') ? { bias: withDamage(seed) } : {}))
 })
 
 // Ctrl-C in a terminal interrupts all processes of the run, but the present seed should still be reported.

@@ -70,6 +70,8 @@ export class World {
   readonly #trace: (line: string) => void
   readonly #cipher: Cipher | undefined
   readonly #lasting = new Set<() => void>()
+  /** Of every journal that any registry has had. */
+  readonly #keepers = new Map<LogKey, readonly Keeper[]>()
   readonly #traps = new Set<Trap>()
 
   constructor(seed: number, profile: Profile, trace: (line: string) => void, { isServed = true } = {}) {
@@ -249,9 +251,7 @@ export class World {
       return false
     const head = this.live.find(({ driver }) => driver.isHead)
     if (!head) return false
-    const keeps = (log: LogKey, keepers: readonly Keeper[]): boolean =>
-      keepers.filter((keeper) => keeper.peer !== id && this.#isWhole(log, keeper)).length >=
-      majority(keepers.length)
+    const keeps = (log: LogKey, keepers: readonly Keeper[]): boolean => this.#outlives(log, keepers, id)
     return (
       keeps(pointer.key, pointer.keepers) &&
       this.live.every(({ driver }) =>
@@ -262,6 +262,18 @@ export class World {
       ) &&
       outlivesLossOf(id, head, this.leaving)
     )
+  }
+
+  /** The logs on this disk that have a majority of sound copies without it, whether their peers run or not. */
+  damageable(id: PeerId): readonly LogKey[] {
+    const chosen = [...this.mesh.disks.values()].flatMap((disk) => {
+      const pointer = disk.durablePointer
+      return pointer ? [pointer, disk.durableLog(pointer.key)?.accepted?.successor ?? pointer] : []
+    })
+    return [...(this.mesh.disks.get(id)?.writtenLogs ?? [])].flatMap(([log, blocks]) => {
+      const keepers = this.#keepers.get(log) ?? chosen.find(({ key }) => key === log)?.keepers
+      return blocks.length > 0 && keepers && this.#outlives(log, keepers, id) ? [log] : []
+    })
   }
 
   /** All violations so far. */
@@ -287,6 +299,7 @@ export class World {
     )
     return [
       ...this.invariants.leaks(),
+      ...this.#damaged(),
       ...ended.map(({ key, boot }) => `journal ${key} of ${boot}, which is over`),
       ...unsettled.map(({ key, status }) => `${key} is ${status.kind}`),
       ...this.#misplaced().map(({ key, home }) => `${key} is pinned to the head and on ${home}`),
@@ -314,9 +327,26 @@ export class World {
     )
   }
 
+  #outlives(log: LogKey, keepers: readonly Keeper[], lost: PeerId): boolean {
+    const whole = keepers.filter((keeper) => keeper.peer !== lost && this.#isWhole(log, keeper))
+    return whole.length >= majority(keepers.length)
+  }
+
+  /** Copies that are needed and not mended, whether their peers have noticed that or not. */
+  #damaged(): readonly string[] {
+    return this.live.flatMap(({ id, disk, driver: { pointer, registry } }) =>
+      [...disk.writtenLogs.keys()].flatMap((log) => {
+        const status = log === pointer?.key ? { kind: 'open' as const } : registry?.journals.get(log)?.status
+        const isDamaged = status && disk.isDamaged(log, status.kind === 'open' ? undefined : status.length)
+        return isDamaged ? [`${id} has a damaged copy of ${log.slice(0, 6)}`] : []
+      }),
+    )
+  }
+
   #isWhole(log: LogKey, { peer, store }: Keeper): boolean {
     const disk = this.mesh.disks.get(peer)
-    if (!disk || disk.storeId !== store || disk.isDamaged || this.departed.has(peer)) return false
+    if (!disk || disk.storeId !== store || disk.isDamaged(log)) return false
+    if (this.departed.has(peer) || this.outdated.has(peer)) return false
     const facts = disk.durableLog(log)
     return facts === undefined || facts.class !== 'replicated' || facts.systemBoot === disk.systemBoot
   }
@@ -348,6 +378,9 @@ export class World {
       for (const id of this.outdated) if (peer.driver.isHead && !peers.has(id)) this.outdated.delete(id)
     })
     peer.driver.onRegistry((state) => this.work.history.lives.watch(state))
+    peer.driver.onRegistry(({ journals }) => {
+      for (const { key, keepers } of journals.values()) this.#keepers.set(key, keepers)
+    })
     this.onStarted(peer)
     this.oracle.watch(peer)
     const runtime = this.work.start(this.mesh, peer, this.#cipherOf(peer.id))
@@ -357,9 +390,7 @@ export class World {
   }
 
   #fatal(id: PeerId, error: Error): void {
-    const disk = this.mesh.disks.get(id)
-    const isExpected = disk?.isDamaged === true || this.outdated.has(id)
-    if (!isExpected) this.mesh.failures.push(`${id} failed: ${error.message}`)
+    if (!this.outdated.has(id)) this.mesh.failures.push(`${id} failed: ${error.message}`)
     this.say(`${id} stops itself: ${error.message}`)
     this.mesh.clock.set(0, () => this.replace(id))
   }

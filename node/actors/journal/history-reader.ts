@@ -242,9 +242,8 @@ export class HistoryReader {
     if (length === 0) return []
     const { store, reader } = this.#init
     const question = { actor, incarnation, length, before, limit }
-    const own = await historyOf(store, journal, question)
-    if (own !== undefined) return own
-    return reader.fromHolder(journal, async (peer: PeerId) => {
+    const own = () => historyOf(store, journal, question)
+    return reader.fromCopy(journal, own, async (peer: PeerId) => {
       const answer = await reader.ask(peer, { q: 'history', journal, ...question })
       if (answer.a === 'history') return answer.lines
       throw new Error('sent an unexpected answer')

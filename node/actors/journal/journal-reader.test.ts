@@ -75,7 +75,7 @@ test('keepers without a working link are asked last, because a question to them 
     asked.push(peer)
     throw new Error('no')
   }
-  await expect(reader.fromHolder(journal, refuse)).rejects.toThrow('no')
+  await expect(reader.fromCopy(journal, async () => undefined, refuse)).rejects.toThrow('no')
   expect(asked).toEqual(['b', 'writer', 'cut-off', 'frozen', 'gone'])
 })
 
@@ -158,10 +158,14 @@ test('a keeper is silent: the next one is asked before its time is over, and the
     clock,
   )
   const asked: string[] = []
-  const answer = reader.fromHolder(journal, (peer) => {
-    asked.push(peer)
-    return peer === 'silent' ? new Promise(() => {}) : Promise.resolve(peer)
-  })
+  const answer = reader.fromCopy(
+    journal,
+    async () => undefined,
+    (peer) => {
+      asked.push(peer)
+      return peer === 'silent' ? new Promise(() => {}) : Promise.resolve(peer)
+    },
+  )
   await clock.run(900)
   expect(asked).toEqual(['silent'])
   await clock.run(200)

@@ -8,6 +8,7 @@ import { isError } from '../../../checkpoint/realms.ts'
 import { blocksUpTo } from '../../../checkpoint/records/history.ts'
 import type { ActorLife, JournalIndexes } from '../../../checkpoint/records/journal-index.ts'
 import { type ActorIdentity, type BlockEntry, readHeader } from '../../../checkpoint/records/records.ts'
+import { DamagedCopyError } from '../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { type LogKey, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { Reach } from '../../../mesh/membership/reach.ts'
@@ -98,10 +99,12 @@ export class JournalReader {
 
   /** Resolves with the blocks that the actor's state needs, in order; none if the source has no record of it. */
   async read(source: Source, life: ActorLife): Promise<readonly Uint8Array[]> {
-    const own = await this.#indexes.of(source.journal).find(life, source.length)
-    const blocks = await (own === undefined
-      ? this.fromHolder(source.journal, (peer) => this.#readFrom(peer, source, life))
-      : this.#fetch(this.#mesh.self, source.journal, own))
+    const { journal, length } = source
+    const blocks = await this.fromCopy(
+      journal,
+      async () => this.#ownBlocks(journal, await this.#indexes.of(journal).find(life, length)),
+      (peer) => this.#readFrom(peer, source, life),
+    )
     await this.#pace.wait()
     return blocks
   }
@@ -111,9 +114,12 @@ export class JournalReader {
    * into one answer.
    */
   async proofs(journal: LogKey, from: number, to: number): Promise<readonly Uint8Array[]> {
-    if ((await this.#store.length(journal)) >= to) return this.#store.prove(journal, from, to, COPY_BYTES)
+    const own = async (): Promise<readonly Uint8Array[] | undefined> => {
+      const proofs = await this.#store.prove(journal, from, to, COPY_BYTES)
+      return proofs.length > 0 ? proofs : undefined
+    }
     const indexes = Array.from({ length: Math.min(to - from, MOST_SCATTERED) }, (_, n) => from + n)
-    return this.fromHolder(journal, async (peer) => {
+    return this.fromCopy(journal, own, async (peer) => {
       const answer = await this.ask(peer, { q: 'blocks', journal, indexes })
       if (answer.a === 'blocks') return answer.proofs
       throw new Error('sent an unexpected answer')
@@ -121,13 +127,29 @@ export class JournalReader {
   }
 
   /**
+   * Reads from this peer's own copy. If that lacks something (undefined) or is damaged, asks the keepers. Throws
+   * SourceUnreachable.
+   */
+  async fromCopy<T>(
+    journal: LogKey,
+    own: () => Promise<T | undefined>,
+    ask: (peer: PeerId) => Promise<T>,
+  ): Promise<T> {
+    const refusals: string[] = []
+    const found = await own().catch((error: unknown) => {
+      if (!(error instanceof DamagedCopyError || error instanceof SourceUnreachable)) throw error
+      refusals.push(`this peer: ${error.message}`)
+    })
+    return found ?? this.#fromHolder(journal, ask, refusals)
+  }
+
+  /**
    * Asks the keepers of a journal one after the other, and resolves with the first answer. If one is silent for long, the
    * next one is asked as well. Throws SourceUnreachable.
    */
-  fromHolder<T>(journal: LogKey, ask: (peer: PeerId) => Promise<T>): Promise<T> {
+  #fromHolder<T>(journal: LogKey, ask: (peer: PeerId) => Promise<T>, refusals: string[]): Promise<T> {
     const holders = this.#holders(journal).values()
-    const refusals: string[] = []
-    let asked = 0
+    let asked = refusals.length
     let timer = { cancel: () => {} }
     return new Promise<T>((resolve, reject) => {
       const askNext = (): void => {
@@ -159,33 +181,41 @@ export class JournalReader {
   /** Resolves with the blocks for the state as of one record, in order; none if the source does not have all of them. */
   async readUpTo(source: Source, life: ActorLife, sequence: number): Promise<readonly Uint8Array[]> {
     const { journal, length } = source
-    const own = await blocksUpTo(this.#store, journal, life, { length, sequence })
-    if (own !== undefined) return this.#fetch(this.#mesh.self, journal, own)
-    return this.fromHolder(journal, (peer) => this.#readFrom(peer, source, life, sequence))
+    return this.fromCopy(
+      journal,
+      async () =>
+        this.#ownBlocks(journal, await blocksUpTo(this.#store, journal, life, { length, sequence })),
+      (peer) => this.#readFrom(peer, source, life, sequence),
+    )
   }
 
   /** Resolves with the indexes of the blocks that have records of an actor, its own or carried, ascending. */
   async placesOf(source: Source, name: ActorIdentity): Promise<readonly number[]> {
     const { journal, length } = source
-    const own = await this.#indexes.ofEverything(journal).findAll(name, length)
-    if (own !== undefined) return own
     const { actor, incarnation } = name
-    const life = { actor, incarnation, epoch: 0 }
-    return this.fromHolder(journal, (peer) => this.#find(peer, source, { ...life, all: true }))
+    return this.fromCopy(
+      journal,
+      () => this.#indexes.ofEverything(journal).findAll(name, length),
+      (peer) => this.#find(peer, source, { actor, incarnation, epoch: 0, all: true }),
+    )
   }
 
   /** Some blocks of a journal, in the order asked. */
   async blocksAt(journal: LogKey, indexes: readonly number[]): Promise<readonly Uint8Array[]> {
     const length = Math.max(...indexes) + 1
-    if ((await this.#store.length(journal)) >= length) return this.#fetch(this.#mesh.self, journal, indexes)
-    return this.fromHolder(journal, (peer) => this.#fetch(peer, journal, indexes))
+    return this.fromCopy(
+      journal,
+      async () =>
+        this.#ownBlocks(journal, (await this.#store.length(journal)) >= length ? indexes : undefined),
+      (peer) => this.#fetch(peer, journal, indexes),
+    )
   }
 
-  /** Reads a snapshot from a journal in this peer's own store. Its last part is in block `index`. */
+  /** Reads a snapshot from a journal that this boot has written. Its last part is in block `index`. */
   async readSnapshot(journal: LogKey, index: number, life: ActorLife): Promise<readonly Uint8Array[]> {
     const blocks: Uint8Array[] = []
     for (let at = index; at >= 0; at--) {
-      const [block] = await this.#fetch(this.#mesh.self, journal, [at])
+      const [block] = await this.blocksAt(journal, [at])
       blocks.unshift(block!)
       if (readHeader(block!).some((entry) => isBeginning(entry, life))) break
     }
@@ -210,6 +240,13 @@ export class JournalReader {
       return live.some((member) => member.peer === peer) ? 2 : 3
     }
     return peers.sort((a, b) => distance(a) - distance(b))
+  }
+
+  #ownBlocks(
+    journal: LogKey,
+    indexes: readonly number[] | undefined,
+  ): Promise<readonly Uint8Array[]> | undefined {
+    return indexes && this.#fetch(this.#mesh.self, journal, indexes)
   }
 
   async #readFrom(
