@@ -71,7 +71,7 @@ async function append(store: LogStore, proofs: Proofs, log: LogKey, ...sizes: nu
 async function busyStore() {
   const directory = await temporaryDirectory()
   const proofs: Proofs = new Map()
-  for (const isLast of [false, true]) {
+  for (const isLast of [false, false, true]) {
     const store = await open(directory) // Each opening makes a table of the WAL.
     const [one, other] = [await newLog(store, proofs), await newLog(store, proofs)]
     await append(store, proofs, one, ...Array(40).fill(900), 20_000, 20_000, 900)
@@ -252,7 +252,7 @@ describe('what a store owes', () => {
     const { killed, log } = await flippedWal()
     const stop = () => Promise.reject(new Error('interrupted'))
     for (const interrupt of [
-      () => vi.spyOn(HypercoreLogs.prototype, 'adopt').mockImplementationOnce(stop),
+      () => vi.spyOn(HypercoreLogs.prototype, 'copyFrom').mockImplementationOnce(stop),
       () => vi.spyOn(FactsJournal.prototype, 'append').mockImplementationOnce(stop),
       () => vi.spyOn(LengthsFile, 'create').mockImplementationOnce(stop),
     ]) {
@@ -299,6 +299,20 @@ describe('a damaged corestore', () => {
     await store.close()
     await writeFile(join(directory, 'logs', 'db', 'RECOVERING'), '')
     expect(await stateOf(directory, log)).toEqual([2, undefined])
+  })
+
+  it.each([
+    ['While open a file for random read: 1.sst: Too many open files', 'Raise that limit'],
+    ['While appending to file: 1.log: No space left on device', 'Free disk space'],
+    ['While fsync: 1.sst: Input/output error', 'repair the disk'],
+  ])('is not assumed if rocksdb says: %s', async (message, remedy) => {
+    const { directory, store } = await oneLog([100])
+    await store.close()
+    vi.spyOn(HypercoreLogs, 'open').mockRejectedValueOnce(Object.assign(new Error(message), { code: 'EIO' }))
+    await expect(open(directory)).rejects.toMatchObject({
+      code: 'STORE_FAILED',
+      message: expect.stringContaining(remedy),
+    })
   })
 
   it('is not touched while another process has the store open', async () => {
@@ -351,14 +365,59 @@ describe('damage while the store is open', () => {
     await store.close()
   })
 
-  it.each(['sst', 'blob'])('in a %s that stops a compaction is mended by the next opening', async (kind) => {
-    const { directory, store, proofs, log } = await rotten(kind)
-    await expect(churn(store)).rejects.toThrow('Start the peer again')
+  it.each(['sst', 'blob'])(
+    'hypercore-logs H5: in a %s that stops a compaction costs no more than that',
+    async (kind) => {
+      const { directory, store, proofs, log } = await rotten(kind)
+      const heard = vi.fn()
+      store.onDamage(heard)
+      const own = await newLog(store, proofs)
+      let isChurning = true
+      const beside = async () => {
+        while (isChurning) {
+          await append(store, proofs, own, 100)
+          await Promise.all([store.sync(), store.size(own), store.drop(await store.createLog())])
+          expect(await store.read(log, 25, 40)).toHaveLength(15)
+        }
+      }
+      await Promise.all([beside(), churn(store).finally(() => (isChurning = false))])
+      expect(heard.mock.calls).toEqual([[log, expect.toSatisfy((at: number) => at > 16 && at <= 20)]])
+      expect((await readdir(directory)).filter((file) => file.startsWith('logs.'))).toEqual([])
+      const killed = await open(await afterKill(directory))
+      for (const each of [store, killed]) {
+        expect(each.mended).toEqual([])
+        expect(await each.read(log, 25, 40)).toHaveLength(15)
+        expect(await repair(each, proofs)).toEqual([log])
+        await each.close()
+      }
+    },
+  )
+
+  it('in a table that is lost as a whole lets the log be dropped and fetched again', async () => {
+    const { directory, store, proofs, log } = await rotten('sst')
+    await DAMAGES.zeroed(await fileOf(directory, 'sst'))
+    expect(await repair(store, proofs)).toEqual([log])
+    await churn(store)
+    expect(await repair(store, proofs)).toEqual([])
     await store.close()
-    const again = await open(directory, { writeBufferBytes: 256 * 1024 })
-    expect(await again.length(log)).toBeGreaterThan(15)
+  })
+
+  it('stops the store if its corestore cannot be replaced, and loses nothing more', async () => {
+    const { directory, store, proofs, log } = await rotten('blob')
+    const { moveAll } = HypercoreLogs.prototype
+    vi.spyOn(HypercoreLogs.prototype, 'moveAll').mockImplementation(function (
+      this: HypercoreLogs,
+      logs,
+      to,
+      swap,
+    ) {
+      return moveAll.call(this, logs, to, () => swap().then(() => Promise.reject(new Error('interrupted'))))
+    })
+    await expect(churn(store)).rejects.toMatchObject({ code: 'STORE_FAILED' })
+    await store.close()
+    const again = await open(directory)
+    expect(await again.read(log, 25, 40)).toHaveLength(15)
     expect(await repair(again, proofs)).toEqual([log])
-    await churn(again)
     await again.close()
   })
 })

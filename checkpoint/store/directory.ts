@@ -6,7 +6,7 @@
 //     lengths             how many blocks each log must have (lengths-file.ts)
 //     place.json          the store's place, by which a copy is recognised (place.ts)
 //     lock                keeps a second process out
-//     logs.*              a damaged corestore, or the note that `logs/` is one (salvage.ts)
+//     logs.*              a damaged corestore, or its unfinished copy (salvage.ts)
 
 import { open } from 'node:fs'
 import { chmod, mkdir, rm, stat } from 'node:fs/promises'
@@ -20,6 +20,8 @@ import {
   DirectoryUnreadableError,
   NotAStoreError,
   reasonOf,
+  SHORTAGE,
+  StoreDamagedError,
   StoreError,
   StoreFailedError,
 } from './errors.ts'
@@ -31,7 +33,7 @@ export interface StoreDirectory {
   readonly logs: string
   readonly ahead: string
   readonly lengths: string
-  readonly condemned: string
+  readonly scratch: string
   readonly salvage: string
 }
 
@@ -43,7 +45,7 @@ export async function prepareDirectory(path: string): Promise<StoreDirectory> {
     logs: join(path, 'logs'),
     ahead: join(path, 'write-ahead'),
     lengths: join(path, 'lengths'),
-    condemned: join(path, 'logs.condemned'),
+    scratch: join(path, 'logs.next'),
     salvage: join(path, 'logs.salvage'),
   }
   await mkdir(directory.logs, { recursive: true, mode: 0o700 })
@@ -67,14 +69,14 @@ export async function forgetPlace({ logs }: StoreDirectory): Promise<void> {
  * Makes a newly opened corestore survive a power failure. Corestore itself syncs neither the file that tells a store
  * from its copy, nor the names of directories.
  */
-export async function syncNewDirectory({ path, logs }: StoreDirectory): Promise<void> {
+export async function syncCorestore({ path, logs }: StoreDirectory): Promise<void> {
   await syncFile(join(logs, 'CORESTORE'))
   for (const directory of [join(logs, 'db'), logs, path, dirname(path)]) await syncDirectory(directory)
 }
 
 const LOCKED = /could not be locked|lock hold by current process|Resource temporarily unavailable/i
 const FORBIDDEN = /permission denied|operation not permitted|read-only file system/i
-const EXHAUSTED = /no space left|quota exceeded|file too large|too many open files|cannot allocate/i
+const FULL = /no space left|quota exceeded|file too large/i
 /** How rocksdb begins the message about a system call that was to change something. */
 const WRITING =
   /While (append|pwrite|f(data)?sync|sync|fallocate|ftruncate|renam|mkdir|clos|open a file for app)/i
@@ -87,6 +89,7 @@ export function meaningOf(error: unknown, path: string): StoreError {
     return new NotAStoreError(path, 'it is not a directory', error)
   if (LOCKED.test(reason)) return new DirectoryInUseError(path, error)
   if (FORBIDDEN.test(reason)) return new DirectoryUnreadableError(path, error)
+  if (isDamage(error)) return new StoreDamagedError(`Could not open the store in ${path} (${reason})`, error)
   return new StoreFailedError(`Could not open the store in ${path}`, error)
 }
 
@@ -98,7 +101,8 @@ export function isDamage(error: unknown): boolean {
   if (!isError(error) || error instanceof StoreError || 'syscall' in error) return false
   if (error.cause !== undefined) return isDamage(error.cause)
   return (
-    codeOf(error) !== '' && ![LOCKED, FORBIDDEN, EXHAUSTED, WRITING].some((text) => text.test(error.message))
+    codeOf(error) !== '' &&
+    ![LOCKED, FORBIDDEN, FULL, SHORTAGE, WRITING].some((text) => text.test(error.message))
   )
 }
 

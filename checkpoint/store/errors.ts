@@ -33,14 +33,15 @@ export class StoreClosedError extends StoreError {
   }
 }
 
+/** The process lacks something. That says nothing about the disk, and may hit all peers at once. */
+export const SHORTAGE = /too many open files|file table overflow|cannot allocate|not enough memory/i
+
 /** A write or a sync failed. The content of the disk is now uncertain, so the store refuses all further operations. */
 export class StoreFailedError extends StoreError {
   constructor(what: string, cause: unknown) {
-    super(
-      'STORE_FAILED',
-      `${what}: ${reasonOf(cause)}. Free disk space or repair the disk, then start again.`,
-      cause,
-    )
+    const reason = reasonOf(cause)
+    const remedy = SHORTAGE.test(reason) ? 'Raise that limit' : 'Free disk space or repair the disk'
+    super('STORE_FAILED', `${what}: ${reason}. ${remedy}, then start again.`, cause)
   }
 }
 
@@ -50,17 +51,6 @@ export class StoreHungError extends StoreError {
     super(
       'STORE_FAILED',
       `The disk of ${directory} hangs: ${what} has not ended in ${ms / 1000} s. Repair or replace the disk, then start again.`,
-    )
-  }
-}
-
-/** rocksdb has met a damaged file where it cannot go on, such as in a compaction. The next opening mends that. */
-export class LogsCondemnedError extends StoreError {
-  constructor(directory: string, cause: unknown) {
-    super(
-      'STORE_FAILED',
-      `A file in ${directory} is damaged: ${reasonOf(cause)}. Start the peer again: it then copies what is sound, and fetches the rest from other peers.`,
-      cause,
     )
   }
 }

@@ -7,7 +7,9 @@
 //    tree is never longer than the blocks, which hypercore's applyProof would allow.
 // H3 no core here replicates: it downloads and uploads nothing, and never runs the code that prints conflicts.
 // H4 a log has every block below its length. So an append need not read from the disk which blocks there are, and
-//    writes each of its own notes once.
+//    writes each of its own notes once. A block that damage has taken still counts: only its readers notice.
+// H5 a log keeps its length when it is copied from a damaged corestore. Unreadable blocks are left out, because the
+//    others may be the only copy.
 
 import { generateKeyPairSync } from 'node:crypto'
 import { readdir, rm } from 'node:fs/promises'
@@ -31,6 +33,7 @@ import {
   treeOf,
   verifyProofs,
 } from './hypercore-proof.ts'
+import { RepairGate } from './repair-gate.ts'
 import { SharedRun } from './shared-run.ts'
 
 /** Blocks read at a time: enough to hide the waits for rocksdb's threads. */
@@ -42,26 +45,34 @@ const READ_WINDOW_BYTES = 4 * 1024 * 1024
 /** Bytes given to hypercore at a time. It hashes them in one go, which blocks the event loop. */
 const SETTLED_BYTES = 1024 * 1024
 
-export class HypercoreLogs {
-  readonly #store: Corestore
+type Options = Readonly<Record<string, unknown>>
 
-  private constructor(store: Corestore) {
+/** Logs with blocks that could not be read, each with the first of them; 0 if it was a part of the tree. */
+export type Unreadable = ReadonlyMap<LogKey, number>
+
+/** What an open log needs of its corestore. */
+interface Home {
+  readonly gate: RepairGate
+  readonly opened: Set<OpenLog>
+}
+
+export class HypercoreLogs {
+  /** All that touches the corestore passes it. */
+  readonly gate = new RepairGate()
+  readonly #home: Home = { gate: this.gate, opened: new Set() }
+  readonly #directory: string
+  readonly #options: Options
+  #store: Corestore
+
+  private constructor(store: Corestore, directory: string, options: Options) {
     this.#store = store
+    this.#directory = directory
+    this.#options = options
   }
 
   /** Throws corestore's own errors, which the caller translates. */
-  static async open(directory: string, options: Readonly<Record<string, unknown>>): Promise<HypercoreLogs> {
-    const storage = Hypercore.defaultStorage(directory, options)
-    const store = new Corestore(storage, { suspend: false })
-    try {
-      await store.ready()
-      await removeOldReports(storage.rocks.path)
-    } catch (error) {
-      await storage.close().catch(() => {})
-      await storage.deviceFile?.close().catch(() => {})
-      throw error
-    }
-    return new HypercoreLogs(store)
+  static async open(directory: string, options: Options): Promise<HypercoreLogs> {
+    return new HypercoreLogs(await openCorestore(directory, options), directory, options)
   }
 
   /** False if the directory is a copy, according to corestore's own record of its place. Opens no database. */
@@ -101,26 +112,83 @@ export class HypercoreLogs {
   }
 
   /** Makes the log, to which this object can append from now on. */
-  async create({ key, keyPair }: NewLog): Promise<OpenLog> {
-    return this.#open(key, keyPair.publicKey, keyPair)
+  create({ key, keyPair }: NewLog): Promise<OpenLog> {
+    return this.gate.pass(
+      async () => new OpenLog(await this.#core(key, keyPair.publicKey), this.#home, keyPair),
+    )
   }
 
   /** Undefined if the log does not exist. */
-  async find(key: Buffer): Promise<OpenLog | undefined> {
-    // hasCore comes first, because corestore would keep a failed open in its cache for seconds.
-    if (!(await this.#store.storage.hasCore(Hypercore.discoveryKey(key)))) return undefined
-    return this.#open(key)
+  find(key: Buffer): Promise<OpenLog | undefined> {
+    return this.gate.pass(async () => {
+      const core = await this.#coreIfThere(key)
+      return core && new OpenLog(core, this.#home)
+    })
   }
 
   /** Makes the log that this proof belongs to. Throws {@link InvalidProofError}. */
   async adopt(key: Buffer, proof: Proof): Promise<OpenLog> {
     // This check comes first, or a peer could fill the disk with logs that do not exist.
     verifyProofs(key, [proof])
-    return this.#open(key, Buffer.from(proof.publicKey))
+    return this.gate.pass(
+      async () => new OpenLog(await this.#core(key, Buffer.from(proof.publicKey)), this.#home),
+    )
   }
 
   /** Removes the log with all its data. */
-  async remove(log: OpenLog): Promise<void> {
+  remove(log: OpenLog): Promise<void> {
+    return this.gate.pass(() => this.#remove(log))
+  }
+
+  /** Returns the space of removed logs to the file system. */
+  compact(): Promise<void> {
+    return this.gate.pass(async () => {
+      await this.#store.storage.db.flush()
+      await this.#store.storage.compact()
+    })
+  }
+
+  /** Copies those of the logs that the damaged corestore can open (H5). */
+  async copyFrom(damaged: HypercoreLogs, logs: Iterable<LogKey>): Promise<Unreadable> {
+    const cores = []
+    for (const log of logs)
+      cores.push(await damaged.#coreIfThere(Buffer.from(log, 'hex')).catch(unlessDamage))
+    return this.#copy(cores.filter((core) => core !== undefined))
+  }
+
+  /**
+   * Copies the open logs and the named ones into a new corestore in `scratch`, and continues with that one when `swap`
+   * has put it in the place of this one. Only for the repair of {@link gate}. Throws if a log cannot be opened.
+   */
+  async moveAll(logs: Iterable<LogKey>, scratch: string, swap: () => Promise<void>): Promise<Unreadable> {
+    const cores = new Map(Array.from(this.#home.opened, ({ core }) => [nameOf(core), core]))
+    for (const log of logs) if (!cores.has(log)) cores.set(log, await this.#core(Buffer.from(log, 'hex')))
+    const next = await HypercoreLogs.open(scratch, { ...this.#options, createIfMissing: true })
+    const unreadable = await next.#copy(cores.values()).finally(() => next.close())
+    await closeCorestore(this.#store)
+    await swap()
+    this.#store = await openCorestore(this.#directory, this.#options)
+    for (const log of this.#home.opened) log.core = await this.#core(log.core.key)
+    return unreadable
+  }
+
+  async close(): Promise<void> {
+    await this.gate.close()
+    await closeCorestore(this.#store)
+  }
+
+  async #copy(sources: Iterable<Hypercore>): Promise<Unreadable> {
+    const unreadable = new Map<LogKey, number>()
+    for (const source of sources) {
+      const target = await this.#core(source.key, writerOf(source))
+      const index = await copyCore(source, target)
+      if (index !== undefined) unreadable.set(nameOf(source), index)
+      await forget(target)
+    }
+    return unreadable
+  }
+
+  async #remove(log: OpenLog): Promise<void> {
     const { storage } = log.core.core.state
     // deleteCore reads these two, and if both are damaged, it leaves a rejection unhandled, which ends the process.
     const reader = storage.read()
@@ -135,24 +203,17 @@ export class HypercoreLogs {
     // The name goes first. A crash in between then leaves bytes without a name, never a log without its blocks.
     await this.#store.storage.deleteCore(storage.core)
     await writer.flush()
-    await log.close()
-    // Otherwise corestore would return the old core, with its length, when the log is opened again.
-    await log.core.core.close()
+    this.#home.opened.delete(log)
+    await forget(log.core)
   }
 
-  /** Returns the space of removed logs to the file system. */
-  async compact(): Promise<void> {
-    await this.#store.storage.db.flush()
-    await this.#store.storage.compact()
+  async #coreIfThere(key: Buffer): Promise<Hypercore | undefined> {
+    // hasCore comes first, because corestore would keep a failed open in its cache for seconds.
+    return (await this.#store.storage.hasCore(Hypercore.discoveryKey(key))) ? this.#core(key) : undefined
   }
 
-  async close(): Promise<void> {
-    // corestore gives up closing at a core that could not be opened.
-    await this.#store.close().catch(unlessDamage)
-    await this.#store.storage.close()
-  }
-
-  async #open(key: Buffer, publicKey?: Buffer, keyPair?: KeyPair): Promise<OpenLog> {
+  /** With the key of its writer, the core is made if necessary. */
+  async #core(key: Buffer, publicKey?: Buffer): Promise<Hypercore> {
     const manifest = publicKey && manifestOf(publicKey)
     const core = this.#store.get({
       key,
@@ -161,15 +222,81 @@ export class HypercoreLogs {
     }) // H1, H3
     await core.ready()
     spareTrips(core.core) // H4
-    const writer = core.manifest?.signers[0]?.publicKey
     const hasRoots = core.length === 0 || core.core.state.roots.length > 0
-    if (writer === undefined || !hasRoots || core.recovering !== 0 || core.contiguousLength !== core.length) {
+    if (core.manifest === null || !hasRoots || core.contiguousLength !== core.length) {
       await core.close()
       const error = new Error(`log ${key.toString('hex')} lost blocks that it had`)
       throw Object.assign(error, { code: 'EIO' }) // as rocksdb reports damage
     }
-    return new OpenLog(core, writer, keyPair)
+    return core
   }
+}
+
+async function openCorestore(directory: string, options: Options): Promise<Corestore> {
+  const storage = Hypercore.defaultStorage(directory, options)
+  const store = new Corestore(storage, { suspend: false })
+  try {
+    await store.ready()
+    await removeOldReports(storage.rocks.path)
+  } catch (error) {
+    await storage.close().catch(() => {})
+    await storage.deviceFile?.close().catch(() => {})
+    throw error
+  }
+  return store
+}
+
+async function closeCorestore(store: Corestore): Promise<void> {
+  await store.close().catch(unlessDamage) // It gives up at a core that could not be opened.
+  await store.storage.close()
+}
+
+/** Otherwise corestore would return the old core, with its length, when the log is opened again. */
+async function forget(core: Hypercore): Promise<void> {
+  await core.close()
+  await core.core.close()
+}
+
+const nameOf = (core: Hypercore): LogKey => core.key.toString('hex') as LogKey
+const writerOf = (core: Hypercore): Buffer => core.manifest!.signers[0]!.publicKey
+
+/** Writes what the appends have written, as far as it can be read (H5). Returns the first index that could not. */
+async function copyCore(source: Hypercore, target: Hypercore): Promise<number | undefined> {
+  const { length, byteLength, roots, signature, storage } = source.core.state
+  const tree = treeOf(roots, length)
+  // A corestore that has lost older data can give a new log the key range, and so the end, of another one.
+  if (signature === null || !Verifier.fromManifest(manifestOf(writerOf(source))).verify(tree, signature))
+    return
+  let unreadable: number | undefined
+  const window = windowFor(byteLength / length, READ_WINDOW)
+  for (let start = 0; start < length; start += window) {
+    const count = Math.min(window, length - start)
+    const reader = storage.read()
+    const blocks = Promise.allSettled(Array.from({ length: count }, (_, i) => reader.getBlock(start + i)))
+    const nodes = Promise.allSettled(
+      Array.from({ length: 2 * count }, (_, i) => reader.getTreeNode(2 * start + i)),
+    )
+    reader.tryFlush()
+    const writer = target.core.state.storage.write()
+    for (const [i, read] of (await blocks).entries()) {
+      const block = read.status === 'fulfilled' ? read.value : unlessDamage(read.reason)
+      if (block) writer.putBlock(start + i, block)
+      else unreadable ??= start + i
+    }
+    for (const read of await nodes) {
+      if (read.status === 'rejected') unreadable = unlessDamage(read.reason) ?? 0
+      else if (read.value !== null) writer.putTreeNode(read.value)
+    }
+    await writer.flush()
+  }
+  const writer = target.core.state.storage.write()
+  for (const root of roots) writer.putTreeNode(root)
+  for (let page = 0; page * Bitfield.BITS_PER_PAGE < length; page++)
+    writer.putBitfieldPage(page, storedPage(page, length))
+  writer.setHints({ contiguousLength: length })
+  writer.setHead({ fork: 0, length, rootHash: tree.hash(), signature })
+  await writer.flush()
+  return unreadable
 }
 
 export const isLogKey = (log: unknown): log is LogKey => typeof log === 'string' && /^[0-9a-f]{64}$/.test(log)
@@ -192,7 +319,9 @@ interface Head {
  * in hypercore after {@link settle}, for which every operation waits that reads them.
  */
 export class OpenLog {
-  readonly core: Hypercore
+  /** Changes when the corestore is replaced. */
+  core: Hypercore
+  readonly #home: Home
   readonly #keyPair: KeyPair | undefined
   readonly #publicKey: Buffer
   readonly #verifier: Verifier
@@ -201,11 +330,13 @@ export class OpenLog {
   /** Blocks that hypercore does not have yet, in its format. */
   readonly #waiting: Buffer[] = []
 
-  constructor(core: Hypercore, publicKey: Buffer, keyPair: KeyPair | undefined) {
+  constructor(core: Hypercore, home: Home, keyPair?: KeyPair) {
     this.core = core
-    this.#publicKey = publicKey
+    this.#home = home
+    home.opened.add(this)
+    this.#publicKey = writerOf(core)
     this.#keyPair = keyPair
-    this.#verifier = Verifier.fromManifest(manifestOf(publicKey))
+    this.#verifier = Verifier.fromManifest(manifestOf(this.#publicKey))
     const { length, roots, signature } = core.core.state
     this.#head = { length, roots, signature }
   }
@@ -284,7 +415,7 @@ export class OpenLog {
       const next = this.#waiting[count]
       const signature = next === undefined ? this.#head.signature : seamOf(this.length, next)
       if (signature === null) throw new Error('a log with blocks has no signature')
-      await this.core.append(run, { signature: Buffer.from(signature) })
+      await this.#home.gate.pass(() => this.core.append(run, { signature: Buffer.from(signature) }))
       this.#waiting.splice(0, count)
       left -= count
     }
@@ -338,31 +469,39 @@ export class OpenLog {
   }
 
   async close(): Promise<void> {
-    await this.core.close()
+    await this.#home.gate.pass(() => {
+      this.#home.opened.delete(this)
+      return this.core.close()
+    })
   }
 
   /** The roots of the tree of that many blocks. */
   async #rootsAt(length: number): Promise<readonly TreeNode[]> {
     if (length === this.length) return this.#head.roots
-    return MerkleTree.getRoots(this.core.core.state, length).catch((error: unknown) => {
-      throw this.#unreadable(0, error)
-    })
+    return this.#home.gate.pass(() =>
+      MerkleTree.getRoots(this.core.core.state, length).catch((error: unknown) => {
+        throw this.#unreadable(0, error)
+      }),
+    )
   }
 
   #unreadable(index: number, cause?: unknown): unknown {
     if (cause !== undefined && !isDamage(cause)) return cause
-    return new DamagedCopyError(this.core.key.toString('hex') as LogKey, index, cause)
+    return new DamagedCopyError(nameOf(this.core), index, cause)
   }
 
   async *#stored(from: number, to: number): AsyncGenerator<[number, Buffer]> {
     let window = windowFor(this.byteLength / Math.max(1, this.length), FIRST_WINDOW)
     for (let start = from; start < to; ) {
       const end = Math.min(to, start + window)
-      const reader = this.core.core.state.storage.read()
-      const reads = Array.from({ length: end - start }, (_, i) => reader.getBlock(start + i))
-      reader.tryFlush()
+      const reads = await this.#home.gate.pass(() => {
+        const reader = this.core.core.state.storage.read()
+        const blocks = Array.from({ length: end - start }, (_, i) => reader.getBlock(start + i))
+        reader.tryFlush()
+        return Promise.allSettled(blocks)
+      })
       let bytes = 0
-      for (const [i, read] of (await Promise.allSettled(reads)).entries()) {
+      for (const [i, read] of reads.entries()) {
         if (read.status === 'rejected') throw this.#unreadable(start + i, read.reason)
         const stored = read.value
         if (stored === null) throw this.#unreadable(start + i)

@@ -10,15 +10,12 @@
 
 import { logKey } from '../../mesh/ids.ts'
 import type { FactsPatch, LogKey, StoreFacts } from '../mesh-types.ts'
-import { isDamage, unlessDamage } from './directory.ts'
 import {
   BlockTooLargeError,
   DamagedCopyError,
   InvalidProofError,
-  LogsCondemnedError,
   NotHeldError,
   NotWritableError,
-  reasonOf,
   StoreClosedError,
   StoreError,
   StoreFailedError,
@@ -30,7 +27,7 @@ import type { LengthsFile } from './lengths-file.ts'
 import { type OpenFiles, type OpeningOptions, openFiles } from './opening.ts'
 import { writePlace } from './place.ts'
 import { type LogStore, MAX_BLOCK_BYTES, type VerifiedBlock } from './port.ts'
-import { condemn } from './salvage.ts'
+import { replaceInUse } from './salvage.ts'
 import { SharedRun } from './shared-run.ts'
 import { Turns } from './turns.ts'
 import type { WriteAhead } from './write-ahead.ts'
@@ -58,12 +55,11 @@ class HypercoreStore implements LogStore {
   readonly facts: StoreFacts
   readonly systemBoot: string
   readonly mended: readonly string[]
+  readonly #files: OpenFiles
   readonly #logs: HypercoreLogs
   readonly #journal: FactsJournal
   readonly #ahead: WriteAhead
   readonly #lengths: LengthsFile
-  readonly #directory: OpenFiles['directory']
-  readonly #lock: OpenFiles['lock']
   readonly #maxOpenLogs: number
   readonly #compactAfterBytes: number
   readonly #turns = new Turns<LogKey>()
@@ -80,9 +76,8 @@ class HypercoreStore implements LogStore {
   #pending: FactsPatch[] = []
   #droppedBytes = 0
   #compacting: Promise<void> = Promise.resolve()
-  #condemning: Promise<void> | undefined
   #damaged: (log: LogKey, index: number) => void = () => {}
-  #failure: StoreError | undefined
+  #failure: StoreFailedError | undefined
   #closing: Promise<void> | undefined
 
   constructor(files: OpenFiles, options: HypercoreStoreOptions) {
@@ -92,11 +87,11 @@ class HypercoreStore implements LogStore {
     this.#journal = files.journal
     this.#ahead = files.ahead
     this.#lengths = files.lengths
-    this.#directory = files.directory
-    this.#lock = files.lock
+    this.#files = files
     this.#maxOpenLogs = options.maxOpenLogs ?? MAX_OPEN_LOGS
     this.#compactAfterBytes = options.compactAfterBytes ?? COMPACT_AFTER_BYTES
     this.facts = files.journal.table.snapshot()
+    this.#logs.gate.repair = () => this.#replaceCorestore()
   }
 
   async createLog(): Promise<LogKey> {
@@ -141,18 +136,11 @@ class HypercoreStore implements LogStore {
   }
 
   length(log: LogKey): Promise<number> {
-    return this.#inTurn(
-      log,
-      async () => (await this.#find(log).catch(unlessDamage))?.length ?? this.#lengths.lengthOf(log),
-    )
+    return this.#inTurn(log, async () => (await this.#find(log))?.length ?? 0)
   }
 
   size(log: LogKey): Promise<number> {
-    return this.#inTurn(log, async () => {
-      const open = await this.#find(log).catch(unlessDamage)
-      await open?.settle()
-      return open?.byteLength ?? 0
-    })
+    return this.#inTurn(log, async () => (await this.#settled(log))?.byteLength ?? 0)
   }
 
   hash(log: LogKey, length: number): Promise<string> {
@@ -209,9 +197,8 @@ class HypercoreStore implements LogStore {
     return this.#inTurn(log, async () => {
       this.#new.delete(log)
       await this.#lengths.remove(log)
-      const open = await this.#find(log)
+      const open = await this.#settled(log)
       if (open === undefined) return
-      await open.settle()
       while (this.#ahead.isFull) await this.#syncing.request()
       this.#ahead.drop(log, open)
       await this.#syncing.request() // write-ahead-file A4
@@ -238,15 +225,15 @@ class HypercoreStore implements LogStore {
     await this.#syncing.request().catch(() => {})
     await this.#guard('Closing failed', () => this.#ahead.finish()).catch(() => {})
     await this.#compacting
-    await this.#condemning
     try {
       await this.#ahead.close()
       await this.#lengths.close()
       await this.#journal.close()
       await this.#logs.close()
-      if (!this.#failure) await writePlace(this.#directory.path, this.#journal.table.storeId, true)
+      await this.#files.wal.close()
+      if (!this.#failure) await writePlace(this.#files.directory.path, this.#journal.table.storeId, true)
     } finally {
-      await this.#lock.close()
+      await this.#files.lock.close()
     }
   }
 
@@ -263,6 +250,12 @@ class HypercoreStore implements LogStore {
     await this.#syncing.request() // S2
     await this.#journal.append(patches)
     this.#lengths.factsSynced(this.#journal.version)
+  }
+
+  async #replaceCorestore(): Promise<void> {
+    const { directory, wal } = this.#files
+    const unreadable = await replaceInUse(directory, this.#logs, wal, this.#lengths.logs)
+    for (const [log, index] of unreadable) this.#damaged(log, index)
   }
 
   #compact(): void {
@@ -285,12 +278,7 @@ class HypercoreStore implements LogStore {
     } catch (error) {
       if (error instanceof DamagedCopyError) this.#damaged(error.log, error.index)
       if (error instanceof StoreError) throw error
-      if (this.#failure === undefined && isDamage(error)) {
-        this.#failure = new LogsCondemnedError(this.#directory.logs, error)
-        this.#condemning = condemn(this.#directory, reasonOf(error)).catch(() => {}) // It would be found again.
-      }
       this.#failure ??= new StoreFailedError(what, error)
-      await this.#condemning
       throw this.#failure
     }
   }
@@ -313,11 +301,9 @@ class HypercoreStore implements LogStore {
     return this.#remember(log, found)
   }
 
-  /** The log for a reader, once hypercore has all its blocks. */
+  /** The log, once hypercore has all its blocks. */
   async #settled(log: LogKey): Promise<OpenLog | undefined> {
-    const open = await this.#find(log).catch((error: unknown) => {
-      throw isDamage(error) ? new DamagedCopyError(log, 0, error) : error
-    })
+    const open = await this.#find(log)
     await open?.settle()
     return open
   }

@@ -6,6 +6,7 @@ declare module 'hypercore' {
 
   /** One read of rocksdb, which begins with `tryFlush`. */
   interface CoreReader {
+    getTreeNode(index: number): Promise<TreeNode | null>
     getAuth(): Promise<unknown>
     getSessions(): Promise<unknown>
     getBlock(index: number): Promise<Buffer | null>
@@ -16,6 +17,16 @@ declare module 'hypercore' {
     destroy(): void
   }
   interface CoreWriter {
+    putBlock(index: number, block: Buffer): void
+    putTreeNode(node: TreeNode): void
+    putBitfieldPage(index: number, page: Buffer): void
+    setHead(head: {
+      readonly fork: number
+      readonly length: number
+      readonly rootHash: Buffer
+      readonly signature: Buffer
+    }): void
+    setHints(hints: { readonly contiguousLength: number }): void
     deleteHead(): void
     deleteBlockRange(start: number, end: number): void
     deleteTreeNodeRange(start: number, end: number): void
@@ -91,8 +102,6 @@ declare module 'hypercore' {
     readonly manifest: Manifest | null
     readonly length: number
     readonly contiguousLength: number
-    /** Not 0 if the open has discarded rocksdb's logs, and blocks with them. */
-    readonly recovering: number
     ready(): Promise<void>
     /** `signature` is that of the tree after all these blocks. Throws INVALID_SIGNATURE and stores nothing if it is wrong. */
     append(

@@ -87,9 +87,9 @@ export class LengthsFile {
     return new LengthsFile(await replaceFile(path, Buffer.concat(records)), boot, slots, factsVersion)
   }
 
-  /** 0 for an unknown log. */
-  lengthOf(log: LogKey): number {
-    return this.#slots.get(log)?.written ?? 0
+  /** All logs that have blocks. */
+  get logs(): readonly LogKey[] {
+    return [...this.#slots].filter(([, { written }]) => written > 0).map(([log]) => log)
   }
 
   /** The operating system has that many blocks of the log (L1). */

@@ -17,12 +17,12 @@ import {
   meaningOf,
   prepareDirectory,
   type StoreDirectory,
-  syncNewDirectory,
+  syncCorestore,
 } from './directory.ts'
 import { reasonOf, StoreDamagedError } from './errors.ts'
 import { FactsJournal, type FoundFacts, readFacts } from './facts-journal.ts'
-import { readIfThere, replaceFile } from './files.ts'
-import { HypercoreLogs, isLogKey } from './hypercore-logs.ts'
+import { replaceFile } from './files.ts'
+import { HypercoreLogs, isLogKey, type Unreadable } from './hypercore-logs.ts'
 import { LengthsFile, type Promised, readPromised } from './lengths-file.ts'
 import { judgeCopy, writePlace } from './place.ts'
 import { replay } from './replay.ts'
@@ -51,6 +51,7 @@ export interface OpenFiles {
   readonly logs: HypercoreLogs
   readonly journal: FactsJournal
   readonly lengths: LengthsFile
+  readonly wal: WalSync
   readonly ahead: WriteAhead
   /** Close it last. */
   readonly lock: Closable
@@ -65,6 +66,7 @@ interface Closable {
 interface Loaded {
   readonly logs: HypercoreLogs
   readonly held: ReadonlyMap<LogKey, number>
+  readonly unreadable?: Unreadable
 }
 
 /** A quarter of rocksdb's default. Limits the memory of a small peer, and what an open after a crash reads again. */
@@ -98,6 +100,8 @@ class Opening {
     const lock = this.#keep(await lockDirectory(directory))
     if (!(await Promise.all(directory.facts.map(exists))).includes(true)) await this.#create(boot)
 
+    await rm(directory.scratch, { recursive: true, force: true })
+
     const promised = await readPromised(directory.lengths, boot)
     const found = await readFacts(directory.facts, promised.factsVersion)
     const { blocks, flaw } = await readAhead(directory.ahead)
@@ -114,7 +118,8 @@ class Opening {
     const needed = neededLogs(found.facts, promised)
     const usable = await this.#loadIfSound(needed, blocks)
     if (typeof usable === 'string') this.#assertKnown(promised, directory.logs)
-    const { logs, held } = typeof usable === 'string' ? await this.#rebuild(needed, blocks) : usable
+    const { logs, held, unreadable } =
+      typeof usable === 'string' ? await this.#rebuild(needed, blocks) : usable
 
     const wal = this.#keep(new WalSync(logs.walDirectory, () => logs.currentWal(), walDisk))
     await wal.sync() // write-ahead-file A2
@@ -124,19 +129,24 @@ class Opening {
       await journal.append([{ logs: Object.fromEntries(news.map((log) => [log.key, log])) }]) // O1
     const lengths = this.#keep(await LengthsFile.create(directory.lengths, boot, held, journal.version))
     if (typeof usable === 'string') {
-      await rm(directory.condemned, { force: true })
       const kept = await endSalvage(directory)
+      const lacking = new Set([...owing.map(({ key }) => key), ...(unreadable?.keys() ?? [])]).size
+      const where =
+        owing.length > 0 ? ` The damaged files are kept in ${kept} until a start finds no log short.` : ''
       const outcome =
-        owing.length === 0
+        lacking === 0
           ? 'Nothing is missing.'
-          : `Blocks of ${owing.length} of them are missing, and must come from other peers. ` +
-            `The damaged files are kept in ${kept} until a start finds nothing missing.`
+          : `Blocks of ${lacking} of them must come from other peers.${where}`
       mended.push(`The logs in ${directory.logs} were damaged (${usable}), and were copied anew. ${outcome}`)
     }
     if (owing.length === 0) await removeDamaged(directory) // salvage V1
     await writePlace(directory.path, found.facts.storeId, false)
-    const ahead = await WriteAhead.begin(directory.ahead, wal, this.#options)
-    return { directory, systemBoot: boot, logs, journal, lengths, ahead, lock, mended }
+    const ahead = await WriteAhead.begin(
+      directory.ahead,
+      () => logs.gate.pass(() => wal.sync()),
+      this.#options,
+    )
+    return { directory, systemBoot: boot, logs, journal, lengths, wal, ahead, lock, mended }
   }
 
   /** Makes the files of a new store, or finishes that. The facts come last: without them, nothing was ever promised. */
@@ -148,7 +158,7 @@ class Opening {
     await forgetPlace(directory)
     const logs = await this.#openLogs(true)
     if (!(await logs.isEmpty().finally(() => logs.close()))) throw gone
-    await syncNewDirectory(directory)
+    await syncCorestore(directory)
     await (await LengthsFile.create(directory.lengths, boot, lengths, 0)).close()
     await (await replaceFile(directory.ahead, Buffer.alloc(0))).close()
     const facts = { storeId: storeId(this.#options.random()), boots: [], logs: {}, peers: {} }
@@ -161,8 +171,6 @@ class Opening {
     blocks: readonly Ahead[],
   ): Promise<Loaded | string> {
     const directory = this.#directory
-    const condemned = await readIfThere(directory.condemned)
-    if (condemned !== undefined) return condemned.toString().trim()
     if (await exists(directory.salvage)) return 'an earlier start has found that' // salvage V2
     if (await exists(join(directory.logs, 'db', 'RECOVERING')))
       return 'hypercore has deleted their last writes'
@@ -183,9 +191,9 @@ class Opening {
   async #rebuild(needed: ReadonlyMap<LogKey, number>, blocks: readonly Ahead[]): Promise<Loaded> {
     await setAside(this.#directory)
     const logs = this.#keep(await this.#openLogs(true))
-    await syncNewDirectory(this.#directory)
-    await salvage(this.#directory, needed.keys(), logs)
-    return { logs, held: await load(logs, needed, blocks) }
+    await syncCorestore(this.#directory)
+    const unreadable = await salvage(this.#directory, needed.keys(), logs)
+    return { logs, unreadable, held: await load(logs, needed, blocks) }
   }
 
   /** Makes a copy the store of its new place, or throws {@link StoreCopiedError}. Its facts first record that it is a copy. */

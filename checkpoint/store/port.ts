@@ -57,7 +57,7 @@ export interface LogStore {
   persist(patch: FactsPatch): Promise<void>
   /** Deletes all blocks of a log here, for good. */
   drop(log: LogKey): Promise<void>
-  /** Sets the one listener that hears of every DamagedCopy error, whoever was reading. */
+  /** Sets the one listener that hears of every DamagedCopy error, and of damage that the store meets by itself. */
   onDamage(listener: (log: LogKey, index: number) => void): void
   close(): Promise<void>
 }

@@ -1,4 +1,4 @@
-// Replaces a corestore that has lost something. It is never used again, not even if it opens: rocksdb may have kept new
+// Replaces a corestore that has lost something, or that rocksdb can no longer write to. It is never used again, not even if it opens: rocksdb may have kept new
 // data and forgotten older data, such as which of its key ranges are taken.
 //
 // V1 the damaged corestore is only read, and it is kept as long as a log lacks blocks. It may have their only copy.
@@ -7,19 +7,29 @@
 import { readdir, rename, rm, writeFile } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import type { LogKey } from '../mesh-types.ts'
-import { exists, type StoreDirectory, unlessDamage } from './directory.ts'
-import { DamagedCopyError } from './errors.ts'
-import { replaceFile, syncDirectory } from './files.ts'
-import { HypercoreLogs, type OpenLog } from './hypercore-logs.ts'
-import { decodeProof } from './hypercore-proof.ts'
+import { exists, type StoreDirectory, syncCorestore, unlessDamage } from './directory.ts'
+import { syncDirectory } from './files.ts'
+import { HypercoreLogs, type Unreadable } from './hypercore-logs.ts'
+import type { WalSync } from './wal-sync.ts'
 
 const KEPT = 'logs.damaged-'
-/** Limits the memory of a copy. */
-const RUN_BYTES = 4 * 1024 * 1024
 
-/** Asks the next opening to replace the corestore. */
-export async function condemn(directory: StoreDirectory, reason: string): Promise<void> {
-  await (await replaceFile(directory.condemned, Buffer.from(`${reason}\n`))).close()
+/** For a store that is open. The damaged corestore is deleted, because the new one has all that could be read. */
+export async function replaceInUse(
+  directory: StoreDirectory,
+  logs: HypercoreLogs,
+  wal: WalSync,
+  wanted: Iterable<LogKey>,
+): Promise<Unreadable> {
+  const unreadable = await logs.moveAll(wanted, directory.scratch, async () => {
+    await wal.close()
+    await setAside(directory)
+    await rename(directory.scratch, directory.logs)
+  })
+  await wal.sync()
+  await syncCorestore(directory)
+  await rm(await endSalvage(directory), { recursive: true })
+  return unreadable
 }
 
 /** Makes room for a new corestore. */
@@ -30,23 +40,14 @@ export async function setAside(directory: StoreDirectory): Promise<void> {
   await syncDirectory(directory.path)
 }
 
-/** Copies each of these logs from the corestore that was set aside, up to its first unreadable block. */
+/** Copies what can be read of these logs from the corestore that was set aside. */
 export async function salvage(
   directory: StoreDirectory,
   wanted: Iterable<LogKey>,
   into: HypercoreLogs,
-): Promise<void> {
+): Promise<Unreadable> {
   const damaged = await openDamaged(directory.salvage)
-  if (damaged === undefined) return
-  try {
-    for (const log of wanted) {
-      const key = Buffer.from(log, 'hex')
-      const source = await damaged.find(key).catch(unlessDamage)
-      if (source !== undefined) await copy(key, source, into)
-    }
-  } finally {
-    await damaged.close()
-  }
+  return damaged === undefined ? new Map() : into.copyFrom(damaged, wanted).finally(() => damaged.close())
 }
 
 /** Call it when the new corestore is synced, and the facts say what it lacks (V2). */
@@ -84,22 +85,4 @@ async function openDamaged(path: string): Promise<HypercoreLogs | undefined> {
     }
   }
   return undefined
-}
-
-async function copy(key: Buffer, source: OpenLog, into: HypercoreLogs): Promise<void> {
-  let target: OpenLog | undefined
-  for (let end = source.length; (target?.length ?? 0) < end; ) {
-    const run = await source.prove(target?.length ?? 0, end, RUN_BYTES).catch((error: unknown) => {
-      if (!(error instanceof DamagedCopyError)) throw error
-      end = Math.min(end, error.index) - 1 // A block's signature is stored in the next one.
-      return []
-    })
-    const proofs = run.map(decodeProof)
-    const last = proofs.at(-1)
-    if (last === undefined) continue
-    target ??= await into.adopt(key, last)
-    target.ingest(proofs)
-    await target.settle()
-  }
-  await target?.close()
 }

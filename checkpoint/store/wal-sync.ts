@@ -59,8 +59,10 @@ export class WalSync {
     }
   }
 
+  /** A later sync begins anew, so the directory may have another database by then. */
   async close(): Promise<void> {
     if (this.#from >= 0) await this.#disk.release(this.#path(this.#from))
+    this.#from = -1
   }
 
   #path(number: number): string {

@@ -3,7 +3,7 @@
 
 import type { LogKey } from '../mesh-types.ts'
 import type { OpenLog } from './hypercore-logs.ts'
-import { RealWalDisk, type WalDisk, type WalSync } from './wal-sync.ts'
+import { RealWalDisk, type WalDisk } from './wal-sync.ts'
 import { WriteAheadFile } from './write-ahead-file.ts'
 
 export interface WriteAheadOptions {
@@ -26,7 +26,7 @@ const SETTLE_AFTER_MS = 100
 
 export class WriteAhead {
   readonly #file: WriteAheadFile
-  readonly #wal: WalSync
+  readonly #syncLogs: () => Promise<void>
   /** Logs with blocks that hypercore does not have yet. */
   readonly #unsettled = new Set<OpenLog>()
   /** Logs that are being removed from hypercore. */
@@ -44,19 +44,19 @@ export class WriteAhead {
   #unsyncedBytes = 0
   #lastWalSync: Promise<void> = Promise.resolve()
 
-  private constructor(file: WriteAheadFile, wal: WalSync, maxBytes: number) {
+  private constructor(file: WriteAheadFile, syncLogs: () => Promise<void>, maxBytes: number) {
     this.#file = file
-    this.#wal = wal
+    this.#syncLogs = syncLogs
     this.#maxBytes = maxBytes
   }
 
   /** Call it when hypercore has everything from the file (replay.ts), and has synced it. */
   static async begin(
     path: string,
-    wal: WalSync,
+    syncLogs: () => Promise<void>,
     { walDisk = new RealWalDisk(), maxAheadBytes = MAX_AHEAD_BYTES }: WriteAheadOptions,
   ): Promise<WriteAhead> {
-    return new WriteAhead(await WriteAheadFile.create(path, walDisk), wal, maxAheadBytes)
+    return new WriteAhead(await WriteAheadFile.create(path, walDisk), syncLogs, maxAheadBytes)
   }
 
   /** True if nothing may be written before a sync. Callers check it in the turn in which they write. */
@@ -120,7 +120,6 @@ export class WriteAhead {
   /** Leaves the content of the file as it is. */
   async close(): Promise<void> {
     clearTimeout(this.#timer)
-    await this.#wal.close()
     await this.#file.close()
   }
 
@@ -157,7 +156,7 @@ export class WriteAhead {
    * sync would succeed without them.
    */
   #syncWal(): Promise<void> {
-    this.#lastWalSync = this.#lastWalSync.then(() => this.#wal.sync())
+    this.#lastWalSync = this.#lastWalSync.then(this.#syncLogs)
     return this.#lastWalSync
   }
 
