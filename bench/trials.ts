@@ -3,6 +3,7 @@
 //   node bench/trials.ts head-and-host --times 20     kill the head and the host of an actor at the same moment
 //   node bench/trials.ts many-peers --peers 20        all see all, one head
 //   node bench/trials.ts whole-mesh                   kill every peer and start them again; then with one disk wiped
+//   node bench/trials.ts damaged-files --only facts   damage each kind of file of one keeper, while another is behind
 //   node bench/trials.ts idle --minutes 10            memory, processor time and messages of a mesh at rest
 //   node bench/trials.ts chaos --times 100 --minutes 2 --parallel 3 --clients 2 --pace 100 --first 1
 //                                                     `mesh chaos` over many seeds, with totals
@@ -11,6 +12,7 @@
 
 import { parseArgs } from 'node:util'
 import { chaosSeeds } from './trials/chaos-seeds.ts'
+import { damagedFiles } from './trials/damaged-files.ts'
 import { headAndHost } from './trials/head-and-host.ts'
 import { idle } from './trials/idle.ts'
 import { manyPeers } from './trials/many-peers.ts'
@@ -23,6 +25,7 @@ const TRIALS: Readonly<
   'head-and-host': { peers: 5, run: headAndHost },
   'many-peers': { peers: 20, run: manyPeers },
   'whole-mesh': { peers: 5, run: wholeMesh },
+  'damaged-files': { peers: 3, run: damagedFiles },
   idle: { peers: 5, run: idle },
   chaos: { peers: 5, run: chaosSeeds },
 }
@@ -38,6 +41,7 @@ async function main(): Promise<void> {
       parallel: { type: 'string', default: '1' },
       clients: { type: 'string', default: '4' },
       pace: { type: 'string', default: '50' },
+      only: { type: 'string', default: '' },
       json: { type: 'boolean', default: false },
       help: { type: 'boolean', default: false },
     },
@@ -46,7 +50,7 @@ async function main(): Promise<void> {
   const trial = TRIALS[name]
   if (trial === undefined || values.help) {
     process.stderr.write(
-      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--first seed] [--parallel n] [--clients n] [--pace ms] [--json]\n`,
+      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
     )
     process.exitCode = values.help ? 0 : 2
     return
@@ -62,13 +66,14 @@ async function main(): Promise<void> {
       parallel: Number(values.parallel),
       clients: Number(values.clients),
       pace: Number(values.pace),
+      only: values.only,
       say,
       teardown: (end) => ends.push(end),
     })
     const text = values.json
       ? JSON.stringify({ trial: name, ...outcome }, null, 2)
       : Object.entries(outcome)
-          .map(([figure, value]) => `${figure.padEnd(20)}${JSON.stringify(value)}`)
+          .map(([figure, value]) => `${figure.padEnd(26)}${JSON.stringify(value)}`)
           .join('\n')
     process.stdout.write(`${text}\n`)
     process.exitCode = outcome.ok ? 0 : 1

@@ -13,6 +13,8 @@ export interface Trial {
   readonly parallel: number
   readonly clients: number
   readonly pace: number
+  /** For damaged files: a regular expression that selects some of them. */
+  readonly only: string
   readonly say: (line: string) => void
   readonly teardown: (end: () => Promise<void>) => void
 }

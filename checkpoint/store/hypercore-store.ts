@@ -21,7 +21,14 @@ import {
   StoreFailedError,
 } from './errors.ts'
 import type { FactsJournal } from './facts-journal.ts'
-import { type HypercoreLogs, isLogKey, type NewLog, newLog, type OpenLog } from './hypercore-logs.ts'
+import {
+  type HypercoreLogs,
+  isLogKey,
+  type NewLog,
+  newLog,
+  type OpenLog,
+  type Unreadable,
+} from './hypercore-logs.ts'
 import { blockOf, decodeProof, verifyProofs } from './hypercore-proof.ts'
 import type { LengthsFile } from './lengths-file.ts'
 import { type OpenFiles, type OpeningOptions, openFiles } from './opening.ts'
@@ -212,6 +219,7 @@ class HypercoreStore implements LogStore {
 
   onDamage(listener: (log: LogKey, index: number) => void): void {
     this.#damaged = listener
+    queueMicrotask(() => this.#report(this.#files.unreadable))
   }
 
   close(): Promise<void> {
@@ -254,7 +262,10 @@ class HypercoreStore implements LogStore {
 
   async #replaceCorestore(): Promise<void> {
     const { directory, wal } = this.#files
-    const unreadable = await replaceInUse(directory, this.#logs, wal, this.#lengths.logs)
+    this.#report(await replaceInUse(directory, this.#logs, wal, this.#lengths.logs))
+  }
+
+  #report(unreadable: Unreadable): void {
     for (const [log, index] of unreadable) this.#damaged(log, index)
   }
 

@@ -56,6 +56,7 @@ export interface OpenFiles {
   /** Close it last. */
   readonly lock: Closable
   readonly mended: readonly string[]
+  readonly unreadable: Unreadable
 }
 
 interface Closable {
@@ -118,8 +119,11 @@ class Opening {
     const needed = neededLogs(found.facts, promised)
     const usable = await this.#loadIfSound(needed, blocks)
     if (typeof usable === 'string') this.#assertKnown(promised, directory.logs)
-    const { logs, held, unreadable } =
-      typeof usable === 'string' ? await this.#rebuild(needed, blocks) : usable
+    const {
+      logs,
+      held,
+      unreadable = new Map(),
+    } = typeof usable === 'string' ? await this.#rebuild(needed, blocks) : usable
 
     const wal = this.#keep(new WalSync(logs.walDirectory, () => logs.currentWal(), walDisk))
     await wal.sync() // write-ahead-file A2
@@ -130,7 +134,7 @@ class Opening {
     const lengths = this.#keep(await LengthsFile.create(directory.lengths, boot, held, journal.version))
     if (typeof usable === 'string') {
       const kept = await endSalvage(directory)
-      const lacking = new Set([...owing.map(({ key }) => key), ...(unreadable?.keys() ?? [])]).size
+      const lacking = new Set([...owing.map(({ key }) => key), ...unreadable.keys()]).size
       const where =
         owing.length > 0 ? ` The damaged files are kept in ${kept} until a start finds no log short.` : ''
       const outcome =
@@ -146,7 +150,7 @@ class Opening {
       () => logs.gate.pass(() => wal.sync()),
       this.#options,
     )
-    return { directory, systemBoot: boot, logs, journal, lengths, wal, ahead, lock, mended }
+    return { directory, systemBoot: boot, logs, journal, lengths, wal, ahead, lock, mended, unreadable }
   }
 
   /** Makes the files of a new store, or finishes that. The facts come last: without them, nothing was ever promised. */
