@@ -350,3 +350,20 @@ test('an actor that was restored after its deletion rings without a call', async
   await node.restoreActor(file, 'Bell', 'one')
   await vi.waitFor(() => expect(rung).toBe(true), 20_000)
 })
+
+test('a restored mesh has the dead letters, and its warning does not tell an encrypted cause', async () => {
+  const encryption = { key: new Uint8Array(32).fill(7) }
+  const node = await start({ encryption })
+  await node.actor(Account, 'closed').look()
+  await node.stopActor('Account', 'closed')
+  await node.actor(Account, 'ada').send('rent', 'closed', 5)
+  await vi.waitFor(async () => expect(await node.deadLetters()).toHaveLength(1), 20_000)
+  const file = join(tempDir(), 'backup')
+  await node.backup(file)
+  const dataDir = tempDir()
+  await restoreBackup(file, dataDir)
+  const restored = await start({ dataDir, encryption })
+  expect(await restored.deadLetters()).toMatchObject([{ args: ['rent', 5], code: 'ACTOR_DIED' }])
+  const warning = '1 dead letter: a send to Account/closed failed for good in receive. '
+  await vi.waitFor(() => expect(restored.status().warnings.join()).toContain(warning), 20_000)
+})

@@ -66,7 +66,7 @@ export interface RuntimeLogger {
 export const silent: RuntimeLogger = { info: () => {}, warn: () => {} }
 
 export const whatFollows = ({ willRetry }: { readonly willRetry: boolean }): string =>
-  willRetry ? 'It will be tried again' : 'It becomes a dead letter: see "mesh dead-letters"'
+  willRetry ? 'will be retried' : 'becomes a dead letter (see "mesh dead-letters")'
 
 export function reportSend(
   logger: RuntimeLogger,
@@ -74,7 +74,10 @@ export function reportSend(
   event: SendFailed,
   follows = whatFollows(event),
 ): void {
-  logger.warn({ ...event, err: event.error }, `a send failed. ${follows}`)
+  logger.warn(
+    { ...event, err: event.error },
+    `a send of ${event.method} to ${event.type}/${event.name} failed, and ${follows}`,
+  )
   events.sendFailed?.(event)
 }
 

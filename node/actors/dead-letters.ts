@@ -277,14 +277,19 @@ export class DeadLetters {
     const pauseMs = hadNoEffect ? retryInMs(info?.retry ?? DEFAULT_RETRY, 1, error) : undefined
     const event = { from: undefined, type, name, method, attempt: 1, willRetry: false, error }
     if (error instanceof CallCancelledError)
-      return reportSend(logger, events, event, 'The app has cancelled it')
-    const lost = 'It is lost, unless its method has run'
-    if (closed()) return reportSend(logger, events, event, `${lost}: this node was closed first`)
+      return reportSend(logger, events, event, 'is not kept, because the app has cancelled it')
+    const lost = 'is lost unless its method has run'
+    if (closed()) return reportSend(logger, events, event, `${lost}, because this node was closed first`)
     const work: FailedWork = { origin: {}, target: key, method, args, init, attempts: 1, ...causeOf(error) }
     const kept =
       pauseMs === undefined ? call('keep', [work], NO_LIMIT_MS) : call('adopt', [work, pauseMs], NO_LIMIT_MS)
     kept.catch((why: unknown) =>
-      reportSend(logger, events, event, `${lost}: the mesh could not keep it. ${causeOf(why).cause}`),
+      reportSend(
+        logger,
+        events,
+        event,
+        `${lost}, because the mesh could not keep it (${causeOf(why).cause})`,
+      ),
     )
     reportSend(logger, events, { ...event, willRetry: pauseMs !== undefined })
   }

@@ -311,7 +311,7 @@ export interface SendOutcome extends ActorName {
   readonly method: string
   /** Counts from 1. */
   readonly attempt: number
-  /** False: it has failed for good, and becomes a dead letter. */
+  /** False: it has failed for good. It becomes a dead letter, unless the app sent it and has cancelled it or closed its node. */
   readonly willRetry: boolean
   /** The error of the method, or the reason why it was not called. */
   readonly error: unknown

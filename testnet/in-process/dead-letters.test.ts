@@ -6,7 +6,10 @@ import { createTestMesh } from './index.ts'
 
 /** The world outside of the mesh. */
 const outside = { failures: 0, runs: 0, node: undefined as MeshNode | undefined }
-beforeEach(() => Object.assign(outside, { failures: 0, runs: 0 }) && undefined)
+beforeEach(() => {
+  outside.failures = 0
+  outside.runs = 0
+})
 
 class Mailer extends Actor<{ sent: string[] }> {
   static readonly options: ActorOptionsInput = {}
@@ -50,7 +53,8 @@ class Order extends Actor {
 }
 
 async function stage(actors: Record<string, typeof Mailer | typeof Order> = { Mailer, Order }) {
-  const mesh = await createTestMesh({ peers: 3, actors, log: () => {} })
+  const lines: string[] = []
+  const mesh = await createTestMesh({ peers: 3, actors, log: (line) => lines.push(line) })
   onTestFinished(() => mesh.close())
   outside.node = mesh.node
   const warnings = () =>
@@ -62,7 +66,7 @@ async function stage(actors: Record<string, typeof Mailer | typeof Order> = { Ma
         .join(),
     )
   const sent = (name = 'main') => mesh.actor<Mailer>(actors['Mailer'] as typeof Mailer, name).sent()
-  return { mesh, node: mesh.node, order: mesh.actor(Order, 'one'), sent, warnings }
+  return { mesh, node: mesh.node, order: mesh.actor(Order, 'one'), sent, warnings, lines }
 }
 
 test('outbox S6: a send that fails for good is a dead letter, which all peers show, through sleep, moves and crashes', async () => {
@@ -166,6 +170,37 @@ test('a send of the app is retried by the mesh, and then kept, also if its peer 
   expect(await sent()).toEqual(['ada'])
   expect(await node.deadLetters()).toMatchObject([{ from: undefined, args: ['nobody'], attempts: 5 }])
 })
+
+test('failed sends of the app do not wait for each other', async () => {
+  const { mesh, node } = await stage()
+  for (let n = 0; n < 20; n++) await mesh.actor(Mailer, 'main').send.mail('nobody')
+  await mesh.advance('3 minutes')
+  expect(await node.deadLetters()).toHaveLength(20)
+})
+
+test('a node that closes says which sends of its app are lost', async () => {
+  const { mesh, lines } = await stage()
+  await mesh.peer(0).actor(Mailer, 'down').send.mail('ada')
+  await mesh.peer(0).close()
+  await mesh.advance('1 second')
+  expect(lines.join()).toContain('is lost unless its method has run, because this node was closed first')
+})
+
+test('a letter for which there is no room waits with its sender', async () => {
+  class Refuser extends Mailer {
+    static override readonly options = { retry: { attempts: 1 } }
+  }
+  const { mesh, node, order, lines } = await stage({ Mailer: Refuser, Order })
+  outside.failures = 2
+  for (const letter of 'ab') {
+    await order.tell('main', letter.repeat(9 * 1024 * 1024))
+    await mesh.advance('10 seconds')
+  }
+  expect(lines.join()).toContain('the mesh keeps at most')
+  await node.dropDeadLetters([1])
+  await mesh.advance('2 minutes')
+  expect((await node.deadLetters()).map(({ id, args: [to] }) => [id, (to as string)[0]])).toEqual([[2, 'b']])
+}, 60_000)
 
 test('alarms M5: an alarm that fails for good is a dead letter, whose retry reaches only the actor that set it', async () => {
   const { mesh, node, order, sent } = await stage()

@@ -73,6 +73,7 @@ test.each<[string, Plan]>([
   ['without an ID', (schedule) => schedule.every(HOUR, 'run')],
   ['with other arguments each time', (schedule) => schedule.every(HOUR, 'run', Date.now())],
   ['with another length each time', (schedule) => schedule.every(HOUR + ++starts, 'run')],
+  ['as one time after the other', (schedule) => schedule.with({ id: 'job' }).at(Date.now() + HOUR, 'run')],
   ['by the calendar', (schedule) => schedule.cron('0 * * * *', 'run')],
   [
     'after cancelling it',
@@ -92,8 +93,19 @@ test.each<[string, Plan]>([
 ])('agenda-draft D2: the start for a one-time alarm %s does not put it off', async (_, plan) => {
   const { mesh, job } = await stage(plan)
   await job.look()
-  await mesh.advance(1.5 * HOUR)
+  await mesh.advance(0.75 * HOUR)
+  await job.look()
+  await mesh.advance(0.5 * HOUR)
   expect((await job.look()).runs).toHaveLength(1)
+})
+
+test('agenda-draft D3: onActivate adds each date once, and replaces no other', async () => {
+  const dates = [new Date('2032-01-01')]
+  const { mesh, job } = await stage((schedule) => dates.map((date) => schedule.at(date, 'run')))
+  await job.look()
+  await mesh.advance(HOUR)
+  dates.unshift(new Date('2033-01-01'))
+  expect((await job.look()).alarms.map(({ at }) => at.getUTCFullYear())).toEqual([2032, 2033])
 })
 
 test('agenda-draft D1: intervals that a method sets again keep their rhythms, and different ones stay apart', async () => {

@@ -299,7 +299,7 @@ test('a failing alarm is retried after its pauses, and reported', async () => {
   mesh.on('alarm:failed', () => seconds.push(Math.round((mesh.now - due) / 1000)))
   await mesh.advance('2 days')
   expect(seconds).toEqual([0, 1, 5, 21, 85])
-  expect(log[0]).toMatch(/Diary\/a: the method of an alarm failed: no luck/)
+  expect(log[0]).toMatch(/Diary\/a: the method of an alarm failed, and will be retried: no luck/)
 })
 
 test('an open stream and a watch continue after a long time', async () => {

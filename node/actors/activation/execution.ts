@@ -23,7 +23,6 @@ import { withNewFields } from '../execute/migration.ts'
 import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
 import { BECOME, STATE } from '../type/reserved.ts'
-import { checkMethod } from '../type/type-info.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
 import { attemptOf, isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
@@ -144,7 +143,6 @@ export class Execution {
     const { frame, alarm } = job
     if (frame.system) return this.#runSystemCall(job)
     if (alarm === undefined) return info.readOnly.has(frame.method) ? this.#read(job) : this.#write(job)
-    checkMethod(info, frame.method, 'alarm') // an earlier class has set it
     if (isWanted(log.agenda, alarm)) return this.#write(job)
     jobs.answer(job, { kind: 'retry', why: 'the alarm was cancelled' }) // alarms M3
     return undefined

@@ -3,7 +3,7 @@
 // Code sets the same alarms again and again, most of all in onActivate, which runs whenever an alarm wakes the actor.
 //
 //  D1 A repeating alarm that is set again with the same rhythm keeps its next time.
-//  D2 onActivate puts off no alarm that is due.
+//  D2 onActivate puts off no alarm that is due. Nor does its `after` put off an equal alarm: nobody chooses when an actor starts.
 //  D3 Alarms without an ID do not multiply. One that repeats, or that onActivate sets, is not added if an equal one is there.
 //     Otherwise a repeating one of onActivate replaces what an earlier start has set for the same method.
 
@@ -12,7 +12,6 @@ import {
   type AgendaChange,
   type AlarmEntry,
   ending,
-  type Rhythm,
   type SendEntry,
   sendLine,
 } from '../../../checkpoint/records/agenda.ts'
@@ -40,7 +39,9 @@ import { isSameRhythm, nextTime } from './rhythm.ts'
 /** The IDs that are made for repeating alarms of onActivate begin with it (D3). */
 const OF_START = '#start'
 
-type Wanted = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
+type Call = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
+/** `isDelay`: its time counts from now. */
+type Wanted = Call & { readonly isDelay: boolean }
 
 export interface AgendaDraftInit {
   readonly agenda: Agenda
@@ -112,7 +113,7 @@ export class AgendaDraft {
       )
     }
     if (id !== undefined) checkId(id)
-    const wanted = { at, every, method, args }
+    const wanted = { at, every, method, args, isDelay: 'afterMs' in when }
     const known = id ?? this.#idFor(wanted)
     const isNew = known === undefined || this.#find(known) === undefined
     if (isNew && this.#count() >= MAX_ALARMS) {
@@ -122,11 +123,17 @@ export class AgendaDraft {
     }
     const drawn = known === undefined ? take() : 0
     const own = known ?? `${this.#setAtStart && every !== 0 ? OF_START : '#'}${drawn}`
-    const kept = this.#keepsItsTime(own, every, now)
+    const kept = this.#keepsItsTime(own, wanted, now)
     this.#setAtStart?.add(own)
+    // One that is due rings under another ID, so that the ID is free for its next time (D2).
+    const givesWay = kept !== undefined && id !== undefined && every === 0 && at > now && isReady(kept, now)
+    if (givesWay) {
+      const n = take()
+      this.#change(['set', `#${n}`, kept.at, 0, kept.method, kept.args, n])
+    }
     // An alarm that stays as it is also keeps its number and its failures.
-    if (kept !== undefined && !isNew && isSame(kept, wanted)) return own
-    const time = kept === undefined ? at : (kept.plannedAt ?? kept.at)
+    else if (kept !== undefined && !isNew && isSame(kept, wanted)) return own
+    const time = kept === undefined || givesWay ? at : (kept.plannedAt ?? kept.at)
     this.#change(['set', own, time, every, method, args, drawn, ...ending(traceForLater())])
     return own
   }
@@ -141,18 +148,19 @@ export class AgendaDraft {
     const free = all.filter(
       ({ id, method }) => id.startsWith('#') && method === wanted.method && !atStart?.has(id),
     )
-    const equal = free.find((alarm) => isSame(alarm, wanted))
+    const equal = free.find((alarm) => serves(alarm, wanted))
     if (equal !== undefined || atStart === undefined || !repeats) return equal?.id
     return free.find(({ id }) => id.startsWith(OF_START))?.id
   }
 
   /** The alarm with that ID, if its time stays when it is set again. */
-  #keepsItsTime(id: string, every: Rhythm, now: number): AlarmEntry | undefined {
+  #keepsItsTime(id: string, wanted: Wanted, now: number): AlarmEntry | undefined {
+    const { every } = wanted
     const isStart = this.#setAtStart !== undefined
     const before = this.#find(id) ?? (isStart ? this.#init.agenda.alarm(id) : undefined)
     if (before === undefined) return undefined
     const isDue = before.at <= now || isBegun(before) || before.failures > 0
-    if (isStart && isDue) return before // D2
+    if (isStart && (isDue || serves(before, wanted))) return before // D2
     return every !== 0 && isSameRhythm(before.every, every) ? before : undefined // D1
   }
 
@@ -206,7 +214,16 @@ export class AgendaDraft {
   }
 }
 
-const isSame = (a: Wanted, b: Wanted): boolean =>
+/** It is due, and no attempt has begun. */
+const isReady = (alarm: AlarmEntry, now: number): boolean =>
+  alarm.at <= now && !isBegun(alarm) && alarm.failures === 0
+
+/** The alarm does what is wanted, and does it in time. */
+const serves = (alarm: Call, wanted: Wanted): boolean =>
+  isSame(alarm, wanted) &&
+  (wanted.every !== 0 || (wanted.isDelay ? alarm.at <= wanted.at : alarm.at === wanted.at))
+
+const isSame = (a: Call, b: Call): boolean =>
   a.method === b.method && isSameRhythm(a.every, b.every) && Buffer.compare(a.args, b.args) === 0
 
 /** The first time of an alarm, and its rhythm. Throws BadInputError. */

@@ -39,10 +39,16 @@ export interface OutboxInit {
   readonly commit: (changes: readonly AgendaChange[]) => Promise<void>
 }
 
+/** The entries of a line wait for each other. */
+type Line = ActorKey | number
+
+/** A failed send of the app has lost its place in any order. In one line, thousands would fail one after the other. */
+const lineOf = ({ n, target, origin, failures }: SendEntry): Line => (origin && failures ? n : target)
+
 export class Outbox {
   readonly #init: OutboxInit
-  /** Entries that may be sent, by target. The first one of each is on its way, or waits for its retry. */
-  readonly #queues = new Map<ActorKey, SendEntry[]>()
+  /** Entries that may be sent, by line. The first one of each is on its way, or waits for its retry. */
+  readonly #queues = new Map<Line, SendEntry[]>()
   /** Ends all pauses. */
   readonly #stopping: Signal
   #answered: number[] = []
@@ -62,8 +68,9 @@ export class Outbox {
 
   /** Takes an entry whose record is acknowledged (S1). */
   add(entry: SendEntry): void {
-    const queue = this.#queues.get(entry.target)
-    if (queue === undefined) void this.#serve(entry.target, [entry])
+    const line = lineOf(entry)
+    const queue = this.#queues.get(line)
+    if (queue === undefined) void this.#serve(line, [entry])
     else queue.push(entry)
   }
 
@@ -83,9 +90,9 @@ export class Outbox {
     this.#commit().catch(() => {})
   }
 
-  /** Ends when the target's queue is empty, or when the actor has ended here. */
-  async #serve(target: ActorKey, queue: SendEntry[]): Promise<void> {
-    this.#queues.set(target, queue)
+  /** Ends when the queue is empty, or when the actor has ended here. */
+  async #serve(line: Line, queue: SendEntry[]): Promise<void> {
+    this.#queues.set(line, queue)
     try {
       for (let entry = queue[0]; entry !== undefined && !this.#stopped; entry = queue[0]) {
         await this.#carryOut(entry)
@@ -94,7 +101,7 @@ export class Outbox {
     } catch {
       // The actor has ended here, and its next home has the entries.
     }
-    this.#queues.delete(target)
+    this.#queues.delete(line)
   }
 
   /** Resolves when the entry was answered, or is a dead letter. Rejects if the actor has ended here. */

@@ -223,7 +223,7 @@ export class LocalExecutor implements Executor {
     if (kind === 'hook') return this.#callLater(() => call?.apply(this.#instance, values))
     if (call === undefined)
       throw new UnknownMethodError(
-        `${this.#info.name} has no method ${JSON.stringify(method)} any more, but an alarm calls it. Add it again, or cancel the alarm with this.schedule.cancel(id)`,
+        `${this.#info.name} has no method ${JSON.stringify(method)} any more, but an alarm calls it. Add it again, and the alarm runs. Or drop its dead letter, and end a repeating one with this.schedule.cancel(id)`,
       )
     return call.apply(this.#instance, values)
   }

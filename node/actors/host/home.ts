@@ -145,7 +145,7 @@ function agendaServices(
     ],
     sendFailed: (event) => reportSend(logger, events, event),
     alarmFailed: (event) => {
-      logger.warn({ ...event, err: event.error }, `the method of an alarm failed. ${whatFollows(event)}`)
+      logger.warn({ ...event, err: event.error }, `the method of an alarm failed, and ${whatFollows(event)}`)
       events.alarmFailed?.(event)
     },
   }

@@ -17,8 +17,10 @@ export function DeadLetters({ mesh, actor }) {
       (found) => setLetters(found.toReversed()),
       () => {}, // the warnings say what is wrong with the mesh
     )
-  // Whenever the list of actors is new.
-  useEffect(() => void look(), [mesh.actors, actor])
+  // Whenever the list of actors is new. The first letter of a mesh makes the actor that keeps them.
+  useEffect(() => {
+    if (mesh.actors.some(({ type }) => type === 'mesh:dead-letters')) look()
+  }, [mesh.actors, actor])
   if (letters.length === 0) return null
   const rows = letters.map(({ id, kind, type, name, method, args, from, cause, attempts, runs, at }) => {
     const call = `${type}/${name}.${method}(${args})`
