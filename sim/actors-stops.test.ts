@@ -47,12 +47,15 @@ test.each([
   [1, 'close'],
   [3, 'leave'],
   [3, 'close'],
-] as const)('recover E2: %i peer(s) %s in turn and return, and no restart is counted', async (peers, how) => {
-  const { at, expectUntouched } = await strictMesh(peers)
-  for (const id of at.ids) await at.mesh.await(stop(at, id, how))
-  for (const id of at.ids) await at.mesh.start(id)
-  await expectUntouched()
-})
+] as const)(
+  'recover E2: peers stop in turn and return, and no restart is counted: %i by %s',
+  async (peers, how) => {
+    const { at, expectUntouched } = await strictMesh(peers)
+    for (const id of at.ids) await at.mesh.await(stop(at, id, how))
+    for (const id of at.ids) await at.mesh.start(id)
+    await expectUntouched()
+  },
+)
 
 test.each(['leave', 'close'] as const)(
   'recover E2: all peers %s at once, and one returns late',
@@ -82,6 +85,16 @@ test.each(['leave', 'close'] as const)('recover E2: a rolling restart by %s coun
     await at.mesh.start(id)
     await at.mesh.clock.run(5000)
   }
+  await expectUntouched()
+})
+
+test('recover E2: a process manager kills a peer whose leave takes too long, and nothing is counted', async () => {
+  const { at, ref, expectUntouched } = await strictMesh(3)
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  watch(ref(zero, one).slowly(20_000))
+  watch(stop(at, zero, 'leave'))
+  await at.mesh.clock.run(10_000)
+  at.mesh.kill(zero)
   await expectUntouched()
 })
 
@@ -133,6 +146,20 @@ test.each([
   expect(await done(from, 'a')).toEqual(['first', 'second', 'third'])
   expect([begun, at.failed]).toEqual([['first', 'read', 'second', 'third'], []])
 })
+
+test.each([1, 3])(
+  'all peers leave at once, and %i of them still get the answers to their waiting calls',
+  async (busy) => {
+    const { at, ref } = await strictMesh(3)
+    const calls = at.ids
+      .slice(0, busy)
+      .flatMap((id, index) => ['x', 'y', 'z'].map((job) => ref(id, at.ids[(index + 1) % 3]!).work(job, 2000)))
+      .map(code)
+    await at.mesh.clock.run(100)
+    await at.mesh.await(Promise.all(at.ids.map((id) => stop(at, id, 'leave'))))
+    expect(new Set(await at.mesh.await(Promise.all(calls)))).toEqual(new Set(['"x"', '"y"', '"z"']))
+  },
+)
 
 test('the only peer lets a running alarm end with its calls, and keeps later ones for its next start', async () => {
   const { at, ref, begun, done } = await meshWithJobs(1)

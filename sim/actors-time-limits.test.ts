@@ -2,8 +2,9 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { code } from './actor-stage.ts'
+import { code, meshOf } from './actor-stage.ts'
 import { meshWithJobs } from './jobs.ts'
+import { Ledger } from './ledger.ts'
 
 const MINUTE = 60_000
 
@@ -52,4 +53,23 @@ test('a method that returns soon after its caller has given up keeps its changes
   expect(await code(at.mesh.await(at.send(zero, 'a', 'work', ['late', 3000], 1000)))).toBe('CALL_TIMEOUT')
   await at.mesh.clock.run(10_000)
   expect(await done(zero, 'a')).toEqual(['late'])
+})
+
+test('the sends that wait for an actor do not fill its mailbox by being repeated', async () => {
+  let isBroken = true
+  class Late extends Ledger {
+    static readonly actorName = 'Ledger'
+    protected override onActivate(): void {
+      if (isBroken) throw new Error('not yet')
+    }
+  }
+  const at = await meshOf(1, { types: [Late] })
+  const [only] = at.ids as [PeerId]
+  const late = at.runtimes.get(only)!.ref(Late, 'a')
+  const tokens = Array.from({ length: 100 }, (_, n) => `t${n}`)
+  for (const token of tokens) await late.send.add(token)
+  await at.mesh.clock.run(6 * 60_000)
+  isBroken = false
+  await at.mesh.clock.run(20_000)
+  expect([await at.tokens(only, 'a'), at.failed]).toEqual([tokens, []])
 })
