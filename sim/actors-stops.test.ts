@@ -227,6 +227,18 @@ test.each(['restart', 'kill'] as const)(
   },
 )
 
+test('a halted daemon is not started, although daemons start without a call', async () => {
+  const { at, ref, begun } = await meshWithJobs(1, { ...STRICT, daemon: true })
+  const [only] = at.ids as [PeerId]
+  await at.mesh.await(ref(only, only).arm('alarm', 0, only))
+  at.mesh.kill(only)
+  await at.mesh.start(only)
+  await at.mesh.clock.run(20_000)
+  expect([isHalted(at.entry(only)!), begun]).toEqual([true, []])
+  await at.mesh.await(at.runtimes.get(only)!.restart('Ledger', only))
+  await at.mesh.until('its alarm rings', () => begun.length > 0)
+})
+
 test('a halted actor can be deleted', async () => {
   const { at, done } = await strictMesh(1)
   const [only] = at.ids as [PeerId]
