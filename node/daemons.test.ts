@@ -53,7 +53,7 @@ test('a peer is lost: its daemon waits, the others continue, and it returns with
   const ofC = () => a.actors().find(({ name }) => name === peerId)!
   await vi.waitFor(() => expect(ofC()).toMatchObject({ status: 'waiting', peer: null }), 20_000)
   expect(ofC().cause).toBe('it lives on c only, which is not here')
-  expect(a.status().warnings.filter((text) => text.includes('Probe'))).toEqual([])
+  expect(a.status().warnings.filter((text) => text.includes('Probe/'))).toEqual([])
   expect(await a.actor(Probe, b.peerId).read()).toMatchObject({ peer: b.peerId })
   const again = await start({ dataDir, name: 'c' })
   expect(await a.actor(Probe, peerId).with({ timeoutMs: 20_000 }).read()).toEqual({ starts: 2, peer: peerId })

@@ -3,7 +3,7 @@
 //
 // There are two kinds: a log that would lack a majority of its keepers, and actors that would find no other home.
 
-import { compareIds, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
+import { compareIds, type LogKey, type PeerId, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
 import type { JournalClass, Keeper } from '../../mesh/log-types.ts'
 import { Reach } from '../../mesh/membership/reach.ts'
 import type { Member } from '../../mesh/membership/types.ts'
@@ -47,6 +47,8 @@ interface Finding {
 interface Log {
   readonly key: LogKey
   readonly what: readonly string[]
+  /** Its writer can replace it by one with other keepers. */
+  readonly isOpen: boolean
   readonly writer: PeerId
   readonly keepers: readonly Keeper[]
   readonly class: JournalClass
@@ -63,6 +65,7 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
     {
       key: pointer.key,
       what: [REGISTRY],
+      isOpen: true,
       writer: peerOfBoot(pointer.writer),
       keepers: pointer.keepers,
       class: { level: 'synced', keepers: SAFE_KEEPERS },
@@ -70,6 +73,7 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
     ...[...registry.journals.values()].map((journal) => ({
       ...journal,
       what: contentOf(journal, registry),
+      isOpen: journal.status.kind === 'open',
       writer: peerOfBoot(journal.boot),
     })),
   ]
@@ -106,13 +110,18 @@ const leftKeepers = ({ access, peers }: RegistryState): readonly PeerId[] =>
   access.known.flatMap(({ peer, kept }) => (kept && !peers.has(peer) ? peer : []))
 
 /** Whose state may be in the journal. Empty if nobody's is. */
-function contentOf(journal: JournalEntry, { actors, boots }: RegistryState): readonly string[] {
-  const isWritten = journal.status.kind === 'open'
-  const types = (isWritten ? [journal.boot] : [...boots.keys()])
-    .flatMap((boot) => actors.alikeAt(boot))
-    .filter(({ options }) => sameClass(options.class, journal.class))
-    .map(({ type }) => titleOf(type))
-  return isWritten || types.length > 0 ? types : ['actors that wait for a home']
+function contentOf(journal: JournalEntry, { actors }: RegistryState): readonly string[] {
+  if (journal.status.kind === 'open')
+    return actors
+      .alikeAt(journal.boot)
+      .flatMap(({ type, options }) => (sameClass(options.class, journal.class) ? titleOf(type) : []))
+  // Their homes are copying the others into open journals. Nobody does that for an actor without a home.
+  const waiting = actors
+    .unusual()
+    .filter(({ home, sources }) => home === null && sources.some((source) => source.journal === journal.key))
+  return waiting.length > 0
+    ? waiting.map(({ key }) => titleOf(typeOfActor(key)))
+    : ['actors that are being copied']
 }
 
 function titleOf(type: string): string {
@@ -193,6 +202,7 @@ function whyTooFew(log: Log, sound: readonly PeerId[], seen: Seen): Pick<Finding
     const alone = able === 1 && !isPicky ? '. If one peer is all you want, "mesh expel" the others' : ''
     return said(`Start ${listed(away)} again, or add ${another}${alone}`)
   }
+  if (away.length > 0 && !log.isOpen) return said(`If that lasts, start ${listed(away)} again`)
   if (isShort) return said(`Add ${another}`, 'fewer than three peers can keep copies')
   if (apart.length > 0) return said('"mesh doctor" says why')
   if (having('damaged').length > 0) return said('"mesh status" there says more')

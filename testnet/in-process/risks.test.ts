@@ -115,6 +115,14 @@ test('the only peer with a class', async () => {
   expect(risksAt(mesh)).toEqual([])
 })
 
+test('nobody makes new copies for actors that wait for a home', async () => {
+  const mesh = await start({ peers: [{ actors: {} }, { actors: {} }, { actors: {} }, {}] })
+  await mesh.crash(3)
+  expect(risksAt(mesh, [0, 1, 2])).toEqual([
+    expect.stringMatching(/would stop Counter actors: peer-3 is lost. If that lasts, start peer-3 again$/),
+  ])
+})
+
 test('the only peer that can read migrated states', async () => {
   class Newer extends Counter {
     static readonly version = 1
