@@ -529,6 +529,7 @@ test.each([3, 5, 6])(
     const read = code(at.send(three, 'a', 'all'))
     await at.mesh.clock.run(2000)
     expect(at.entry('a', three)!.incarnation).toBe(1)
+    expect(await at.tokens(two, 'a')).toEqual(['new'])
     at.mesh.network.fate = undefined
     expect(await at.mesh.await(Promise.all([early, late, read]))).not.toContain('ACTOR_DIED')
     expect((await at.tokens(two, 'a')).toSorted()).toEqual(['early', 'late', 'new'])

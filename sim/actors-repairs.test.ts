@@ -186,6 +186,24 @@ test.each(['throw', 'hang'])(
   },
 )
 
+test('a restore interrupts an alarm that hangs on the present state, and the alarm then runs on the restored one', async () => {
+  class Ringing extends Touchy {
+    arm(): void {
+      this.schedule.after(10, this.ring)
+    }
+    async ring(): Promise<void> {
+      this.state.tokens.push((await meet(this.state.tokens)) ? 'stale' : 'rung')
+    }
+  }
+  const { at, from, runtime } = await spoiled('hang', Ringing)
+  await at.call(from, 'a', 'arm')
+  await at.mesh.until('it hangs', () => badStarts === 1)
+  await at.mesh.await(runtime.ref('Ledger', 'a').restore({ record: 2 }))
+  hanging.resolve()
+  await at.mesh.clock.run(1000)
+  expect([await at.tokens(from, 'a'), badStarts]).toEqual([['good', 'rung'], 1])
+})
+
 test('repairs F1: a restore takes effect once, although its answer is lost and the actor still cannot start', async () => {
   const { at, runtime, kill } = await spoiled('throw')
   await kill()

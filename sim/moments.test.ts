@@ -190,10 +190,10 @@ test('moment M1: the backup also waits for calls whose actor is still starting',
   const at = await meshOf(3, { types: [Slow, SyncedLedger] })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   for (const name of ['a', 'b', 'c', 'd']) await at.place(name, zero, name)
-  pause = () => new Promise((resolve) => void at.mesh.clock.set(100, resolve))
+  pause = () => new Promise((resolve) => void at.mesh.clock.set(2500, resolve))
   await at.move('c', one)
   // One host is busy for a while, and another one for long, once its actor has started.
-  void at.send(zero, 'd', 'slowly', ['d1', 'Ledger', 'a', 50])
+  void at.send(zero, 'd', 'slowly', ['d1', 'Ledger', 'a', 5])
   void at.send(two, 'c', 'pairs', [100_000], 600_000)
   await at.mesh.clock.run(20)
   const { busy } = await at.mesh.await(at.runtimes.get(two)!.backups.moments.take())

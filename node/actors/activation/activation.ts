@@ -21,7 +21,7 @@ import { downgradeState } from '../execute/migration.ts'
 import { type Passive, passiveOf } from '../journal/passive.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import type { Newest } from '../messages/journal-frames.ts'
-import { SYSTEM_CALLS } from '../type/reserved.ts'
+import { RESTORE, SYSTEM_CALLS } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ActivationLog } from './activation-log.ts'
 import { Activator, type ActivatorOwner } from './activator.ts'
@@ -146,7 +146,8 @@ export class Activation implements ActivatorOwner {
 
   receive(frame: CallFrame, reply: Reply): void {
     if (this.#ended !== undefined || !this.isOpen) return reply(MOVING) // H3
-    if (frame.system && this.#live?.isSpoiled) void this.#unblock(this.#live, frame)
+    if (frame.system && frame.method === RESTORE && this.#live?.mayHang)
+      void this.#unblock(this.#live, frame, reply)
     if (this.#live !== undefined) return this.#live.receive(frame, reply)
     const arrivedAt = this.#init.services.clock.now()
     const answer = this.#waiting.size === 0 ? expecting(this.entry, this.#init.services, frame, reply) : reply
@@ -181,18 +182,16 @@ export class Activation implements ActivatorOwner {
     this.#rest()
   }
 
-  /**
-   * Calls also wait while a spoiled object is replaced (own-state O2). If that fails or hangs, the actor goes on without an
-   * object, and the next attempt of the system call is a repair.
-   */
-  async #unblock(live: LiveActor, frame: CallFrame): Promise<void> {
+  /** Ends an object that keeps a restore waiting, as a kill would. The restore is then a repair, before the next start. */
+  async #unblock(live: LiveActor, frame: CallFrame, reply: Reply): Promise<void> {
     await sleep(this.#init.services.clock, SLOW_START_MS)
-    if (this.#live !== live || !this.isStaying || !live.isSpoiled || !live.holder(frame)?.isQueued) return
+    if (this.#live !== live || !this.isStaying || !live.mayHang || !live.holder(frame)?.isQueued) return
     this.#live = undefined
     this.#activating = this.log.written().then(() => this.#activator.start()) // outbox S3
     this.#activating.catch(() => {})
-    live.abandon({ kind: 'retry', why: 'its object does not start' })
+    live.abandon({ kind: 'retry', why: 'it is being restored' })
     this.#activator.interrupt()
+    this.receive({ ...frame, leftMs: frame.leftMs - SLOW_START_MS }, reply)
   }
 
   cancel(frame: CancelFrame): void {

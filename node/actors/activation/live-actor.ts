@@ -49,6 +49,8 @@ import { isSuspect, putOnRecord } from './suspects.ts'
 const LAST_READS_MS = 1000
 /** An actor with a longer call stays where it is, unless it has to leave. */
 const LONG_CALL_MS = 200
+/** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */
+const HANGING_MS = 10_000
 /** After running waiting calls for this long, the actor lets heartbeats, timers and other actors run. */
 const TURN_MS = 20
 const MOVING: Answer = { kind: 'retry', why: 'the actor is moving' }
@@ -143,6 +145,12 @@ export class LiveActor {
   get isBusy(): boolean {
     const since = this.#init.services.clock.now() - LONG_CALL_MS
     return this.#streams.size > 0 || this.#jobs.running().some((job) => job.runsSince! < since)
+  }
+
+  /** Waiting calls may never get their turn: a spoiled object has to be replaced first, or a method has run for long. */
+  get mayHang(): boolean {
+    const now = this.#init.services.clock.now()
+    return this.isSpoiled || now - (this.#turn?.runsSince ?? now) >= HANGING_MS
   }
 
   /** Nothing has happened since then, and nothing is going on. Only alarms may be left, which wake the actor in time. */
