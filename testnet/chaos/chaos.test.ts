@@ -38,6 +38,24 @@ test('a mesh that loses a peer, a link and processor time keeps every promise', 
   expect(html).toContain('<polyline class="rate"')
 }, 120_000)
 
+test('a mesh whose disks are damaged, one at a time, keeps every promise', async () => {
+  const result = await runChaos({
+    peers: 3,
+    seconds: 15,
+    seed: 1,
+    kinds: ['damage', 'rot', 'lose-store'],
+    workloads: [],
+    clientsPerPeer: 1,
+    paceMs: 60,
+    gapMs: 1000,
+    teardown: onTestFinished,
+  })
+  expect([...result.problems, ...result.stuck]).toEqual([])
+  const happened = result.faults.filter(({ skipped }) => skipped === undefined)
+  expect(happened.length).toBeGreaterThan(0)
+  for (const [n, { began }] of happened.slice(1).entries()) expect(began).toBeGreaterThan(happened[n]!.ended!)
+}, 120_000)
+
 test.each([
   ['next', 'a client chooses', "next: () => { throw new Error('no idea') }", 'its next threw Error: no idea'],
   ['next', 'an operation without a type', 'next: () => ({})', 'its next has to answer with'],

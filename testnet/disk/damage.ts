@@ -44,10 +44,11 @@ export function damageStore(dataDir: string, damage: Damage, which: number, wher
     const files = readdirSync(store, { recursive: true, withFileTypes: true })
       .filter((entry) => entry.isFile())
       .map(({ parentPath, name }) => join(parentPath, name))
-      .filter((path) => statSync(path).size > 0)
-      .sort()
-    const path = files[Math.floor(which * files.length)]!
-    const { size } = statSync(path)
+      .map((path) => ({ path, size: statSync(path).size }))
+      .filter(({ path, size }) => size > 0 && !path.includes('logs.damaged'))
+      .sort((a, b) => a.size - b.size)
+    // Large files are hit more often, because they have the blocks.
+    const { path, size } = files[Math.floor(Math.sqrt(which) * files.length)]!
     damageFile(path, damage, where)
     return `${damage} ${path} at byte ${Math.floor(size * where)} of ${size}`
   } catch (error) {
