@@ -122,7 +122,7 @@ test('a head whose own copy of the registry rots begins a new term, also as the 
   }
 })
 
-test('a candidate whose source turns out to be rotten soon reads the registry from another keeper', async () => {
+test('a mesh starts with two of three peers, although one of their copies of the registry is rotten', async () => {
   for (const index of [0, 1, 2]) {
     const at = await meshOf(3)
     await at.call(at.head, 'a', 'add', 'kept')

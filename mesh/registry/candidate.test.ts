@@ -68,6 +68,10 @@ class Campaign {
     this.#candidate.handle(peer(from), { kind: 'sealed', ...answer, ...rest })
     this.bench.settle(({ kind }) => this.own.push(kind))
   }
+  /** The keeper that was asked for blocks cannot read them. */
+  fetchedNothing(from: string, { n }: Ballot): void {
+    this.#candidate.handle(peer(from), { kind: 'fetched', log: pointer.key, from: 1, id: n, proofs: [] })
+  }
   unknown(from: string): void {
     this.#candidate.handle(peer(from), { kind: 'unknown', log: pointer.key, store: store(from) })
     this.bench.settle()
@@ -129,6 +133,15 @@ describe('C2: what was accepted is adopted', () => {
       campaign.sealed('c', ballot, 3, order[1])
       expect(campaign.proposal()?.key).toBe('high')
     })
+})
+
+test('C12 an attempt ends at once if the longest copy turns out to be damaged', () => {
+  const campaign = new Campaign()
+  const ballot = campaign.begin()
+  for (const from of ['a', 'b', 'c']) campaign.sealed(from, ballot, from === 'b' ? 9 : 3)
+  expect([campaign.isReading, campaign.lasts(10)]).toEqual([true, true])
+  campaign.fetchedNothing('b', ballot)
+  expect(campaign.lasts(10)).toBe(false)
 })
 
 test('minoritySeal: nothing is read or proposed before a majority answered this very ballot', () => {
