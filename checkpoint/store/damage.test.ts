@@ -102,7 +102,7 @@ async function repair(store: LogStore, proofs: Proofs): Promise<LogKey[]> {
 }
 
 describe.each(['a kill', 'a close'])('one damaged file after %s', (end) => {
-  const HARMLESS = ['facts', 'facts.copy', 'lengths', 'place.json', 'lock', 'CORESTORE']
+  const HARMLESS = ['facts', 'facts.copy', 'lengths', 'place.json', 'lock']
   const ROCKSDB = ['CURRENT', 'IDENTITY', 'OPTIONS', 'LOCK', 'LOG']
   const WITH_BLOCKS = ['write-ahead', '\\.log', '\\.sst', '\\.blob', 'MANIFEST']
   it.each([...HARMLESS, ...ROCKSDB, ...WITH_BLOCKS])('%s', async (kind) => {
@@ -112,9 +112,8 @@ describe.each(['a kill', 'a close'])('one damaged file after %s', (end) => {
     await store.close()
     for (const [name, damage] of Object.entries(DAMAGES)) {
       const copy = await afterKill(original)
-      if (kind === 'CORESTORE') await HypercoreLogs.isInPlace(join(copy, 'logs'))
       await damage(await fileOf(copy, kind))
-      const damaged = await open(copy, { moved: true })
+      const damaged = await open(copy)
       expect(damaged.facts.journalFloor, name).toBe(proofs.size)
       if (kind.startsWith('facts') || kind === 'lengths')
         expect(damaged.mended, name).toEqual([expect.stringContaining(join(copy, kind))])
@@ -313,6 +312,26 @@ describe('a damaged corestore', () => {
       code: 'STORE_FAILED',
       message: expect.stringContaining(remedy),
     })
+  })
+
+  it('place C4: is not taken for a copy because of a damaged file', async () => {
+    const { directory, store } = await oneLog([100])
+    await store.persist({ peers: { ['other' as never]: ['address'] } })
+    await store.close()
+    const marker = join(directory, 'logs', 'CORESTORE')
+    const copied = async () => {
+      const again = await open(directory)
+      await again.close()
+      return again.facts.copied
+    }
+    const inTheInode = (path: string) => flipAt(path, (bytes) => bytes.indexOf('inode=') + 6)
+    for (const damage of [...Object.values(DAMAGES), inTheInode]) {
+      await damage(marker)
+      expect(await copied()).toBeUndefined()
+    }
+    await cp(marker, `${marker}.copy`)
+    await rename(`${marker}.copy`, marker)
+    expect(await copied()).toBe('whole')
   })
 
   it('is not touched while another process has the store open', async () => {

@@ -263,6 +263,7 @@ class HypercoreStore implements LogStore {
   async #replaceCorestore(): Promise<void> {
     const { directory, wal } = this.#files
     this.#report(await replaceInUse(directory, this.#logs, wal, this.#lengths.logs))
+    await writePlace(directory.path, this.#journal.table.storeId, false) // place C4
   }
 
   #report(unreadable: Unreadable): void {

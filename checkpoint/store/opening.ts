@@ -24,7 +24,7 @@ import { FactsJournal, type FoundFacts, readFacts } from './facts-journal.ts'
 import { replaceFile } from './files.ts'
 import { HypercoreLogs, isLogKey, type Unreadable } from './hypercore-logs.ts'
 import { LengthsFile, type Promised, readPromised } from './lengths-file.ts'
-import { judgeCopy, writePlace } from './place.ts'
+import { isMarkerDamaged, judgeCopy, writePlace } from './place.ts'
 import { replay } from './replay.ts'
 import { endSalvage, removeDamaged, salvage, setAside } from './salvage.ts'
 import { systemBoot } from './system-boot.ts'
@@ -204,7 +204,7 @@ class Opening {
   async #located(found: FoundFacts): Promise<FoundFacts> {
     const directory = this.#directory
     if (await HypercoreLogs.isInPlace(directory.logs)) return found
-    if (!this.#options.moved) {
+    if (!this.#options.moved && !(await isMarkerDamaged(directory.path))) {
       const copied = await judgeCopy(directory.path, found.facts)
       const journal = await FactsJournal.create(directory.facts, found)
       await journal.append([{ copied: copied ?? null }]).finally(() => journal.close())

@@ -6,18 +6,23 @@
 //    a larger mesh, its votes are marked as those of a copy until the registry has admitted it (keeper K10).
 // C3 `stopped` is on the disk only while the store is closed and has written everything that it promised. A copy made
 //    then is complete.
+// C4 corestore takes a directory for a copy if its file `CORESTORE` does not describe itself. But a copy has the same
+//    content as before. If the content has changed, the file is damaged, and the store is still the original.
 
 import { readFile, realpath } from 'node:fs/promises'
 import { join } from 'node:path'
+import { crc32 } from 'node:zlib'
 import type { Copied, StoreFacts } from '../mesh-types.ts'
 import { anything, object, text } from '../shapes.ts'
 import { StoreCopiedError } from './errors.ts'
-import { replaceFile } from './files.ts'
+import { readIfThere, replaceFile } from './files.ts'
 
 interface Place {
   readonly store: string
   readonly path: string
   readonly stopped: boolean
+  /** The CRC-32 of `CORESTORE` (C4). */
+  readonly marker: unknown
 }
 
 const FILE = 'place.json'
@@ -26,11 +31,23 @@ const content = object<Omit<Place, 'stopped'> & { readonly stopped: unknown }>({
   store: text(),
   path: text(),
   stopped: anything,
+  marker: anything,
 })
 
 export async function writePlace(directory: string, store: string, stopped: boolean): Promise<void> {
-  const place: Place = { store, path: await realpath(directory), stopped }
+  const place: Place = { store, path: await realpath(directory), stopped, marker: await markerIn(directory) }
   await (await replaceFile(join(directory, FILE), Buffer.from(`${JSON.stringify(place)}\n`))).close()
+}
+
+/** C4. */
+export async function isMarkerDamaged(directory: string): Promise<boolean> {
+  const place = await readPlace(directory)
+  if (typeof place?.marker !== 'number' || place.path !== (await realpath(directory))) return false
+  return place.marker !== (await markerIn(directory))
+}
+
+async function markerIn(directory: string): Promise<number> {
+  return crc32((await readIfThere(join(directory, 'logs', 'CORESTORE'))) ?? '')
 }
 
 /** Decides by C1 and C2 what a store in `directory` is. Throws {@link StoreCopiedError} while its original is there. */
