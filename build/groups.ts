@@ -7,7 +7,7 @@ import type { ChunkingContext, CodeSplittingGroup } from 'rolldown'
 import { ENTRIES } from '../node/entries.ts'
 import { ROOT } from './project.ts'
 
-const PEER = 'node/create-node.ts'
+const PEER = 'node/peer/create-node.ts'
 const { index, cli, worker, test, 'peer-process': peerProcess, ...others } = ENTRIES
 const COMMANDS = readdirSync(join(ROOT, 'cli')).map((name) => `cli/${name}`)
 

@@ -23,7 +23,7 @@ const EXIT_GRACE_MS = 1_000
 const realServices: Services = {
   // Loaded only by the command that needs it, so that the others stay fast.
   async createNode(options) {
-    const node = await (await import('../node/create-node.ts')).createNode(options)
+    const node = await (await import('../node/peer/create-node.ts')).createNode(options)
     collectStartGarbage()
     return node
   },

@@ -24,7 +24,7 @@ export const restoreCommand: CommandSpec = {
 
 async function restoreAll(run: Run): Promise<undefined> {
   const { dataDir } = run.options<CommonOptions>()
-  const { restoreBackup } = await import('../node/restoring.ts')
+  const { restoreBackup } = await import('../node/peer/restoring.ts')
   const restored = await restoreBackup(resolve(run.io.cwd, argument(run, 0)), dataDir)
   run.print({ dataDir, ...restored }, () =>
     restored.kind === 'peer'

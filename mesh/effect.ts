@@ -1,11 +1,11 @@
 // The only way out of the core: what to write, send and report. Store operations have a number. Their results return as
 // `stored` inputs (input.ts), and the core matches each to its operation (guarantees R6).
 
+import type { RescueResult } from './head/rescue-result.ts'
 import type { BootId, LogKey, PeerId } from './ids.ts'
 import type { FactsPatch, JournalClass } from './log-types.ts'
 import type { Fact } from './membership/types.ts'
 import type { MeshMessage } from './messages.ts'
-import type { RescueResult } from './registry/rescue-result.ts'
 import type { CommandResult, MoveCommand } from './registry/types.ts'
 
 export type StoreEffect =

@@ -12,9 +12,9 @@
 //     split.
 //  L4 A peer that has left stays away while its process ends: whatever it hears, it takes no new boot.
 
+import type { Leadership } from './head/leadership.ts'
 import type { BootId } from './ids.ts'
 import type { Journals } from './journals.ts'
-import type { Leadership } from './leadership.ts'
 import type { Member } from './membership/types.ts'
 import type { Parts } from './parts.ts'
 import type { RegistryState } from './registry/types.ts'

@@ -1,12 +1,12 @@
 // What the roles of the core share. The core makes one of each.
 
 import type { Env } from './env.ts'
+import type { Plan } from './head/plan.ts'
 import type { KeptLogs } from './logs/kept-logs.ts'
 import type { Membership } from './membership/membership.ts'
 import type { PointerStore } from './pointer.ts'
 import type { Follower } from './registry/follower.ts'
 import type { Issuer } from './registry/issuer.ts'
-import type { Plan } from './registry/plan.ts'
 
 export interface Parts {
   readonly env: Env

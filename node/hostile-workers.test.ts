@@ -9,7 +9,7 @@ import { Fragile, Hostile, HostileHere } from './actors/test-support/hostile.ts'
 import { ODD } from './actors/test-support/odd.ts'
 import { ActorError, ReentrantCallError } from './api/errors.ts'
 import type { MeshNode } from './api/node.ts'
-import { createNode } from './create-node.ts'
+import { createNode } from './peer/create-node.ts'
 
 let node: MeshNode
 let dataDir: string

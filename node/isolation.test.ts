@@ -11,7 +11,7 @@ import { Shape } from './actors/test-support/isolated-older.ts'
 import { Actor } from './api/actor.ts'
 import { ActorError, ActorUnavailableError, BadInputError, MeshError } from './api/errors.ts'
 import type { MeshNode } from './api/node.ts'
-import { createNode } from './create-node.ts'
+import { createNode } from './peer/create-node.ts'
 
 let node: MeshNode
 let dataDir: string

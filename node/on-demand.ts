@@ -11,7 +11,7 @@ import type { MeshNode, NodeOptions, Restored } from './api/node.ts'
  * JOIN_FAILED, UNSUPPORTED_PLATFORM or BAD_INPUT.
  */
 export async function createNode(options: NodeOptions): Promise<MeshNode> {
-  return (await import('./create-node.ts')).createNode(options)
+  return (await import('./peer/create-node.ts')).createNode(options)
 }
 
 /**
@@ -22,5 +22,5 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
  * then.
  */
 export async function restoreBackup(backup: string, dataDir: string): Promise<Restored> {
-  return (await import('./restoring.ts')).restoreBackup(backup, dataDir)
+  return (await import('./peer/restoring.ts')).restoreBackup(backup, dataDir)
 }

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { Careless, leftovers, objects } from './actors/test-support/careless.ts'
 import type { MeshNode } from './api/node.ts'
-import { createNode } from './create-node.ts'
+import { createNode } from './peer/create-node.ts'
 
 let node: MeshNode
 let dataDir: string

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { isHalted } from '../mesh/registry/endings.ts'
-import { leave } from '../node/base/leave.ts'
+import { leave } from '../node/peer/leave.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, watch } from './actor-stage.ts'
 import { meshWithJobs } from './jobs.ts'

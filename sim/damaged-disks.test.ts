@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest'
 import { type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
-import { recoverBoot } from '../node/giving-up.ts'
-import { meshTroubles } from '../node/measure/mesh-troubles.ts'
+import { meshTroubles } from '../node/observe/mesh-troubles.ts'
+import { recoverBoot } from '../node/peer/giving-up.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
 import { type Stage, stage, synced } from './stage.ts'

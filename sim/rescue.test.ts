@@ -2,9 +2,9 @@
 
 import { describe, expect, test } from 'vitest'
 import { generationOf } from '../mesh/generation.ts'
+import type { RescueResult } from '../mesh/head/rescue-result.ts'
 import type { BootId, PeerId } from '../mesh/ids.ts'
-import type { RescueResult } from '../mesh/registry/rescue-result.ts'
-import { recoverBoot } from '../node/giving-up.ts'
+import { recoverBoot } from '../node/peer/giving-up.ts'
 import { ActorMesh } from './actor-mesh.ts'
 import { code } from './actor-stage.ts'
 

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { risksOf } from '../node/measure/risks.ts'
+import { risksOf } from '../node/observe/risks.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 

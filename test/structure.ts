@@ -25,6 +25,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     logs: [],
     placement: [],
     registry: ['membership', 'logs', 'placement'],
+    head: ['registry'],
   },
   checkpoint: { store: [], records: ['store'] },
   node: {
@@ -37,10 +38,10 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     control: ['api'],
     dash: ['control'],
     actors: ['api', 'driver'],
-    measure: ['actors'],
-    metrics: ['measure'],
+    observe: ['actors', 'transport'],
+    metrics: ['observe'],
     otel: ['metrics'],
-    base: ['measure'],
+    peer: ['metrics', 'directory', 'dash', 'platform'],
   },
   'node/actors': {
     type: [],

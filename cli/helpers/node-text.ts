@@ -2,7 +2,7 @@
 
 import { shortId } from '../../mesh/peer-names.ts'
 import type { ActorRecovered, MemberStatus, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
-import { FENCED_TEXT } from '../../node/node-events.ts'
+import { FENCED_TEXT } from '../../node/peer/node-events.ts'
 import { count, facts, shortAddress } from './output.ts'
 
 type Env = Readonly<Record<string, string | undefined>>

@@ -1,5 +1,5 @@
 // Which actors should move although nothing happened to their homes: a peer joined, the head changed, or a home fits
-// better now. Pure; the head asks (registry/balancer.ts) and moves them one by one.
+// better now. Pure; the head asks (head/balancer.ts) and moves them one by one.
 //
 // B1 A move is proposed only for one of these reasons, tried in this order, and never against one before it:
 //     1. the actor is pinned to the head and lives elsewhere;

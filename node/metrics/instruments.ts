@@ -4,7 +4,7 @@
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { ChannelMessages } from '../api/channels.ts'
 import { TIME_BOUNDS_MS } from '../api/figures.ts'
-import { ByMethod } from '../measure/by-method.ts'
+import { ByMethod } from '../observe/by-method.ts'
 import type { Attributes, Meter, Observe } from './meter.ts'
 import type { MeasuredNode, PeerState, TypeCalls } from './peer-state.ts'
 

@@ -1,6 +1,6 @@
 // Metrics of the process, under the names that dashboards for Node.js expect. Apps with OpenTelemetry have their own.
 
-import { Vitals } from '../measure/vitals.ts'
+import { Vitals } from '../observe/vitals.ts'
 import type { Meter, Observe } from './meter.ts'
 
 /** Returns the function that ends the measuring. */

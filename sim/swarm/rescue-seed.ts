@@ -8,9 +8,9 @@
 //  4. every peer is admitted in one new generation, and every actor gives all callers consistent answers
 
 import { generationOf } from '../../mesh/generation.ts'
+import type { RescueResult } from '../../mesh/head/rescue-result.ts'
 import type { PeerId } from '../../mesh/ids.ts'
 import { majority } from '../../mesh/quorum.ts'
-import type { RescueResult } from '../../mesh/registry/rescue-result.ts'
 import type { SimPeer } from '../../testnet/in-process/mesh.ts'
 import { Assignments } from '../assignments.ts'
 import type { Listed, Seen } from '../ledger.ts'

@@ -1,4 +1,4 @@
-// The rules of a node's API that need neither a real disk nor sockets. node/create-node.test.ts has the others.
+// The rules of a node's API that need neither a real disk nor sockets. node/peer/create-node.test.ts has the others.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor, type CreateOptions, type MeshNode } from '../../node/index.ts'

@@ -15,7 +15,7 @@ import { readAnswer, readQuestion } from '../../../node/actors/messages/journal-
 import { pack, readBody } from '../../../node/actors/messages/packed.ts'
 import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.ts'
 import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
-import { readFigures } from '../../../node/measure/figures-schema.ts'
+import { readFigures } from '../../../node/observe/figures-schema.ts'
 import { dialable, isOfOneMachine, probeTargets } from '../../../node/transport/addresses.ts'
 import { ChunkReader, LANES, type Lane } from '../../../node/transport/chunks.ts'
 import {

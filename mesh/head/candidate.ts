@@ -1,0 +1,410 @@
+// Taking over the registry: the keepers K(t) of the present log choose its one successor with single-decree Paxos
+// (docs/protocol/registry.md). The states follow each other:
+//
+//     idle → sealing → reading → writing → accepting → idle        (a nack or a time-out leads back to idle)
+//                  └────────── adopting ──────┘
+//
+// C1 (guarantees R3) one successor per ballot: a ballot that reached `accepting` is never used with another successor.
+// C2 if a majority's answers contain an accepted successor, the candidate adopts the one with the highest ballot.
+// C3 (protocol I5) the snapshot is on every listed keeper before the successor is proposed.
+// C4 a candidate is one boot: a new boot starts with a new ballot, above everything it has seen.
+// C5 its own copy is sealed last, when that decides. So who is cut off, and does not know it yet, seals nothing, and comes back as a
+//    keeper with which the head goes on.
+// C6 it keeps the registry alone only if at most one other peer is there that could keep it. A peer with a bad network
+//    considers the others gone, and nobody could take over from it. Such a peer seals nothing either: it would stop the
+//    head, and hold up the candidates that can succeed. A live peer that nobody has a working link to does not count,
+//    unless the head is at work: a new term that can wait is no reason to give up keepers.
+// C7 a slow step goes on while the peers that it waits for are there and cannot be replaced. A new attempt would only
+//    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals Q1).
+// C8 if nobody has enough good links to become head, slow ones count: on distant or overloaded machines, all links are slow.
+//    Only links between possible keepers decide that, and slow ones count only for the registry.
+// C9 a term that needs slow links is not given up for a link that looks better for a moment, as a lossy one does. Its keepers
+//    protect the head (promises K11), and three of them are enough.
+// C10 a head that has failed to make a boot a keeper begins no other term for that boot's sake for a while.
+// C11 once it has sealed a majority, the head can commit nothing more. It then counts the head as gone, even if the head
+//    answers pings or an old confirmation arrives late. So an attempt that fails after its seals is soon followed by another.
+// C12 (guarantees R7) it continues the longest copy only if no longer one can have been committed. A damaged copy is no
+//    witness for that, so the candidate then waits for more answers, or for the repair of that copy.
+
+import type { Env } from '../env.ts'
+import type { LogKey, PeerId, StoreId } from '../ids.ts'
+import type { Ballot, ChosenLog, Keeper, Pointer, Successor } from '../log-types.ts'
+import { compareBallots } from '../logs/ballot.ts'
+import { LogReading } from '../logs/log-reading.ts'
+import type { Force, LogMessage, SealedMessage } from '../messages.ts'
+import type { PointerStore } from '../pointer.ts'
+import { coversAcknowledged, decides, majority } from '../quorum.ts'
+import type { Follower } from '../registry/follower.ts'
+import type { RegistryTable } from '../registry/state.ts'
+import type { RegistryState } from '../registry/types.ts'
+import { SLOWEST_STEP } from '../settings.ts'
+import { NextLog } from './next-log.ts'
+import { Rivals } from './rivals.ts'
+
+type Accepted = LogMessage & { kind: 'accepted' }
+
+interface Sealing {
+  readonly kind: 'sealing'
+  readonly ballot: Ballot
+  readonly answers: Map<StoreId, SealedMessage>
+  readonly force: Force
+}
+
+type State =
+  | { readonly kind: 'idle' }
+  | Sealing
+  | {
+      readonly kind: 'reading'
+      readonly ballot: Ballot
+      readonly reading: LogReading
+      readonly holder: PeerId
+    }
+  | {
+      readonly kind: 'writing'
+      readonly ballot: Ballot
+      readonly next: NextLog
+      readonly table: RegistryTable
+    }
+  | {
+      readonly kind: 'accepting'
+      readonly ballot: Ballot
+      readonly successor: Successor
+      readonly answers: Map<StoreId, Accepted>
+    }
+
+export interface CandidateOwner {
+  /** Chooses keepers for the next term among the reachable peers, without those in `avoid` if possible. */
+  chooseKeepers(table: RegistryTable, avoid: ReadonlySet<StoreId>): readonly Keeper[]
+  /** It has links to other keepers for the next term, or may keep the registry alone. */
+  findsKeepers(state: RegistryState): boolean
+  /** At most one other is there that could keep the registry. */
+  mayKeepAlone(table: RegistryTable): boolean
+  /** As far as known here it is dead, or left. An opinion: nothing but a wait depends on it. */
+  isGone(peer: PeerId): boolean
+  /**
+   * Blocks of that registry log are about to come into this store, whether it is a keeper or not. Calls `then` once
+   * that is on disk.
+   */
+  holds(log: LogKey, term: number, then: () => void): void
+  /** `length` is the length of the chosen log if this peer wrote it. */
+  chosen(log: ChosenLog, length: number | undefined): void
+}
+
+/** Under heavy overload, a step gets up to eight times its time-out. */
+const MAX_DOUBLINGS = 3
+
+export class Candidate {
+  readonly #env: Env
+  readonly #pointers: PointerStore
+  readonly #follower: Follower
+  readonly #owner: CandidateOwner
+  #state: State = { kind: 'idle' }
+  #startedAt = 0
+  #askedAt = 0
+  #highest = 0
+  #waitUntil = 0
+  #announcedAt = 0
+  readonly #rivals: Rivals
+  /** Keepers that have answered this attempt without a vote. */
+  readonly #refusing = new Set<StoreId>()
+  /** Failed attempts in a row: the time-outs were too short for this machine, or there were too many rivals. */
+  #failures = 0
+  /** Logs to which this peer wrote snapshots. It may find its own successor accepted under a later ballot. */
+  readonly #written = new Map<LogKey, number>()
+  readonly #slow = new Set<StoreId>()
+  /** The table for which this peer found no other keeper (C6). While there is none, it stays out of the way of others. */
+  #alone: RegistryTable | undefined
+  #hasStoppedHead = false
+
+  constructor(env: Env, pointers: PointerStore, follower: Follower, owner: CandidateOwner) {
+    this.#env = env
+    this.#pointers = pointers
+    this.#follower = follower
+    this.#owner = owner
+    this.#rivals = new Rivals(env)
+  }
+
+  get active(): boolean {
+    return this.#state.kind !== 'idle'
+  }
+
+  /** It has sealed a majority of the present term's keepers (C11). */
+  get hasStoppedHead(): boolean {
+    return this.#hasStoppedHead
+  }
+
+  /** The length of the snapshot that this peer wrote to that log, if it did. */
+  written(log: LogKey): number | undefined {
+    return this.#written.get(log)
+  }
+
+  /** Starts a take-over of the present term, unless one is running or the back-off has not ended. */
+  campaign(force: Force): void {
+    const pointer = this.#pointers.current
+    if (this.#pointers.isMoving) return
+    if (!pointer || this.active || this.#env.now < this.#waitUntil || this.#isRivalled()) return
+    // A seal stops the head for good, so this peer seals nothing unless it can reach a majority.
+    const reached = pointer.keepers.filter(({ peer }) => this.#env.reaches(peer)).length
+    if (reached < majority(pointer.keepers.length)) return
+    const { state } = this.#follower
+    if (state && !this.#owner.findsKeepers(state)) return
+    if (this.#alone && this.#isAlone(this.#alone)) return
+    const ballot = { n: ++this.#highest, boot: this.#env.boot }
+    this.#refusing.clear()
+    this.#announcedAt = this.#env.now
+    this.#become({ kind: 'sealing', ballot, answers: new Map(), force })
+    this.#ask()
+  }
+
+  /** Somebody tries to take over the present term with this ballot. */
+  rivalled(ballot: Ballot): void {
+    this.#highest = Math.max(this.#highest, ballot.n)
+    this.#rivals.heard(ballot)
+  }
+
+  #isRivalled(): boolean {
+    const { ahead } = this.#rivals
+    return ahead !== undefined && this.#isThere(ahead)
+  }
+
+  #isThere(peer: PeerId): boolean {
+    return this.#env.reaches(peer) && !this.#owner.isGone(peer)
+  }
+
+  /** A step that was too slow for its time-out would be too slow again, so the time doubles. */
+  get #stepTimeout(): number {
+    return this.#env.settings.stepTimeoutMs * 2 ** Math.min(this.#failures, MAX_DOUBLINGS)
+  }
+
+  /** Ends the running attempt, because the term has moved on or the boot has ended. */
+  reset(): void {
+    this.#leave()
+    this.#slow.clear()
+    this.#waitUntil = 0
+    this.#failures = 0
+    this.#rivals.reset()
+    this.#alone = undefined
+    this.#hasStoppedHead = false
+  }
+
+  handle(from: PeerId, message: LogMessage): void {
+    const state = this.#state
+    if (state.kind === 'writing' && message.log === state.next.key) return state.next.handle(message)
+    if (message.log !== this.#pointers.current?.key) return
+    switch (message.kind) {
+      case 'sealed':
+        return this.#sealed(from, message)
+      case 'nack':
+        return this.#nack(message)
+      case 'accepted':
+        return this.#accepted(message)
+      case 'busy':
+      case 'unknown':
+        this.#refusing.add(message.store)
+        return
+      case 'fetched':
+        if (state.kind === 'reading') state.reading.handle(from, message)
+        return
+    }
+  }
+
+  tick(): void {
+    const { now, settings } = this.#env
+    const state = this.#state
+    if (state.kind === 'idle') return
+    if (now - this.#startedAt >= this.#stepTimeout && !this.#isWorthWaiting(state)) {
+      if (state.kind === 'writing') for (const store of state.next.missing()) this.#slow.add(store)
+      return this.#backOff()
+    }
+    if (now - this.#announcedAt >= settings.resendMs && this.#hasMajority()) this.#announce(state.ballot)
+    if (state.kind === 'writing') {
+      state.next.tick()
+      return
+    }
+    if (now - this.#askedAt >= settings.resendMs) this.#ask()
+  }
+
+  /** C7 */
+  #isWorthWaiting(state: State): boolean {
+    const { now, settings } = this.#env
+    if (now - this.#startedAt >= SLOWEST_STEP * settings.stepTimeoutMs || !this.#hasMajority()) return false
+    if (state.kind === 'reading') return this.#isThere(state.holder)
+    return (
+      state.kind !== 'writing' ||
+      !state.next.hasStragglers ||
+      this.#isAlone(state.table, state.next.missing())
+    )
+  }
+
+  /** Enough keepers are there that may vote for this attempt. */
+  #hasMajority(): boolean {
+    const keepers = this.#pointers.current?.keepers ?? []
+    const willing = keepers.filter(({ peer, store }) => this.#isThere(peer) && !this.#refusing.has(store))
+    return willing.length >= majority(keepers.length)
+  }
+
+  #announce(ballot: Ballot): void {
+    const env = this.#env
+    const log = this.#pointers.current?.key
+    this.#announcedAt = env.now
+    this.#rivals.heard(ballot)
+    if (log) for (const peer of env.connected.keys()) env.send(peer, { kind: 'campaigning', log, ballot })
+  }
+
+  reconnected(peer: PeerId): void {
+    if (this.#state.kind === 'writing') this.#state.next.reconnected(peer)
+    else if (this.active) this.#ask()
+  }
+
+  #become(state: State): void {
+    this.#state = state
+    this.#startedAt = this.#env.now
+    this.#askedAt = this.#env.now
+  }
+
+  /** Sends, again if necessary, the messages whose answers the present state needs. */
+  #ask(): void {
+    const pointer = this.#pointers.current
+    if (!pointer) return
+    this.#askedAt = this.#env.now
+    const state = this.#state
+    const log = pointer.key
+    if (state.kind === 'sealing') {
+      for (const keeper of pointer.keepers) this.#askToSeal(keeper, state, pointer)
+    } else if (state.kind === 'reading') {
+      state.reading.ask()
+    } else if (state.kind === 'accepting') {
+      for (const { peer, store } of pointer.keepers)
+        if (!state.answers.has(store))
+          this.#env.send(peer, {
+            kind: 'accept',
+            log,
+            store,
+            ballot: state.ballot,
+            successor: state.successor,
+          })
+    }
+  }
+
+  #askToSeal({ peer, store }: Keeper, { answers, ballot, force }: Sealing, pointer: Pointer): void {
+    const { key: log, term: order } = pointer
+    const isDeciding = decides([...answers.values(), {}], pointer.keepers.length)
+    const isFinal = answers.has(store) && answers.get(store)?.owed === undefined // C12
+    if (isFinal || (peer === this.#env.self && !isDeciding)) return // C5
+    this.#env.send(peer, { kind: 'seal', log, store, order, ballot, registry: true, force })
+  }
+
+  #sealed(from: PeerId, message: SealedMessage): void {
+    const state = this.#state
+    const pointer = this.#pointers.current
+    if (state.kind !== 'sealing' || !pointer || compareBallots(message.ballot, state.ballot) !== 0) return
+    if (!this.#isKeeper(pointer, from, message.store)) return
+    this.#refusing.delete(message.store)
+    state.answers.set(message.store, message)
+    const answers = [...state.answers.values()]
+    const own = pointer.keepers.find(({ peer }) => peer === this.#env.self)
+    if (own && !state.answers.has(own.store)) this.#askToSeal(own, state, pointer)
+    if (!decides(answers, pointer.keepers.length)) return
+    this.#hasStoppedHead = true
+    const accepted = answers
+      .flatMap((answer) => (answer.accepted ? [answer.accepted] : []))
+      .sort((a, b) => compareBallots(b.ballot, a.ballot))[0]
+    if (accepted) return this.#propose(state.ballot, accepted.successor)
+    if (!coversAcknowledged(answers, pointer.keepers.length)) return // C12
+    const best = answers.reduce((longest, answer) => (answer.length > longest.length ? answer : longest))
+    const holder = pointer.keepers.find((keeper) => keeper.store === best.store)?.peer ?? from
+    const { ballot } = state
+    const reading = new LogReading(this.#env, {
+      log: pointer.key,
+      length: best.length,
+      known: this.#follower.blocks,
+      holder,
+      id: ballot.n,
+      progressed: () => {
+        this.#startedAt = this.#env.now
+      },
+      done: (blocks) => this.#write(ballot, best, pointer, this.#follower.replay(pointer.key, blocks)),
+      failed: () => this.#backOff(),
+    })
+    this.#become({ kind: 'reading', ballot, reading, holder })
+  }
+
+  /** Writes the table as the first record of a new log, and waits until every keeper of the next term has it (C3). */
+  #write(ballot: Ballot, best: SealedMessage, pointer: Pointer, table: RegistryTable | undefined): void {
+    const keepers = table ? this.#owner.chooseKeepers(table, this.#slow) : []
+    if (!table || keepers.length === 0) return this.#backOff()
+    if (this.#isAlone(table)) {
+      this.#slow.clear() // all of them: so it was slow itself
+      this.#alone = table
+      return this.#backOff()
+    }
+    const next = new NextLog(this.#env, {
+      table,
+      term: pointer.term + 1,
+      keepers,
+      parent: { key: pointer.key, length: best.length, hash: best.hash },
+      holds: (log, term, then) => this.#owner.holds(log, term, then),
+      ready: (successor, length) => {
+        this.#written.set(successor.key, length)
+        this.#propose(ballot, successor)
+      },
+      isGone: (peer) => this.#owner.isGone(peer),
+      // Nothing has been proposed under this ballot yet (C1).
+      lost: () => this.#write(ballot, best, pointer, table),
+      failed: (slow) => {
+        for (const store of slow) this.#slow.add(store)
+        this.#backOff()
+      },
+    })
+    this.#become({ kind: 'writing', ballot, next, table })
+  }
+
+  /** C6 */
+  #isAlone(table: RegistryTable, without: readonly StoreId[] = []): boolean {
+    const avoid = new Set([...this.#slow, ...without])
+    return this.#owner.chooseKeepers(table, avoid).length === 1 && !this.#owner.mayKeepAlone(table)
+  }
+
+  #propose(ballot: Ballot, successor: Successor): void {
+    this.#become({ kind: 'accepting', ballot, successor, answers: new Map() })
+    this.#ask()
+  }
+
+  #accepted(message: Accepted): void {
+    const state = this.#state
+    const pointer = this.#pointers.current
+    if (state.kind !== 'accepting' || !pointer || compareBallots(message.ballot, state.ballot) !== 0) return
+    if (!pointer.keepers.some((keeper) => keeper.store === message.store)) return
+    state.answers.set(message.store, message)
+    if (!decides([...state.answers.values()], pointer.keepers.length)) return
+    const { successor } = state
+    this.reset()
+    const { meshId, rescues } = pointer
+    this.#owner.chosen({ ...successor, meshId, rescues }, this.#written.get(successor.key))
+  }
+
+  #nack(message: LogMessage & { kind: 'nack' }): void {
+    this.rivalled(message.promised)
+    const state = this.#state
+    const current = state.kind === 'sealing' || state.kind === 'accepting'
+    if (current && compareBallots(message.ballot, state.ballot) === 0) this.#backOff()
+  }
+
+  /** Pauses for a random while, so that two candidates do not overtake each other for ever. */
+  #backOff(): void {
+    const { settings, random, now } = this.#env
+    this.#leave()
+    this.#failures++
+    this.#waitUntil = now + settings.resendMs * (0.5 + 2 * random.number())
+  }
+
+  #leave(): void {
+    if (this.#state.kind === 'writing') this.#state.next.stop()
+    else if (this.#state.kind === 'reading') this.#state.reading.stop()
+    this.#state = { kind: 'idle' }
+  }
+
+  #isKeeper(pointer: Pointer, peer: PeerId, store: StoreId): boolean {
+    return pointer.keepers.some((keeper) => keeper.store === store && keeper.peer === peer)
+  }
+}

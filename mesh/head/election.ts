@@ -1,0 +1,66 @@
+// When this peer tries to become head: the present one is gone or makes no progress, and peers try in the order of their IDs
+// (docs/protocol/registry.md). This is only an opinion. The keepers decide what a candidate may do.
+
+import { type BootId, compareIds, peerOfBoot } from '../ids.ts'
+import type { Force } from '../messages.ts'
+import type { Parts } from '../parts.ts'
+import type { Candidate } from './candidate.ts'
+import type { Head } from './head.ts'
+
+export interface ElectionParts extends Parts {
+  readonly head: Head
+  readonly candidate: Candidate
+}
+
+export class Election {
+  readonly #parts: ElectionParts
+  #writerGone: { readonly writer: BootId; readonly since: number } | undefined
+
+  constructor(parts: ElectionParts) {
+    this.#parts = parts
+  }
+
+  /** Forgets its doubts about the head: there is another one, or this peer did not listen. */
+  reset(): void {
+    this.#writerGone = undefined
+  }
+
+  tick(): void {
+    const { env, membership, pointers, follower, head, candidate } = this.#parts
+    const pointer = pointers.current
+    if (!pointer || candidate.active) return
+    if (head.sealed) return candidate.campaign('consent')
+    if (head.writing) return
+    // A peer that is cut off hears no head, and cannot be one.
+    if (membership.reach().isCutOff(env.self)) return this.reset()
+    const { gone, force } = this.#absence(pointer.writer)
+    if (!gone) this.#writerGone = undefined
+    else if (this.#writerGone?.writer !== pointer.writer)
+      this.#writerGone = { writer: pointer.writer, since: env.now }
+    const since = this.#writerGone?.since ?? follower.progressAt
+    // A peer on an overloaded machine waits longer, because the silence may be its own fault.
+    const patience = gone ? 0 : env.settings.headTimeoutMs * membership.doubt
+    const over = env.now - since - patience
+    if (over < 0 || over < this.#rank() * env.settings.candidateStaggerMs) return
+    candidate.campaign(force)
+  }
+
+  #absence(writer: BootId): { gone: boolean; force: Force } {
+    const { env, membership, candidate } = this.#parts
+    const peer = peerOfBoot(writer)
+    const member = membership.get(peer)
+    const speaks = env.connected.get(peer) === writer
+    const newer = peer === env.self || (member !== undefined && member.boot !== writer && !speaks)
+    if (newer) return { gone: true, force: 'newer-boot' }
+    if (membership.hasEnded(writer)) return { gone: true, force: 'refused' }
+    if (membership.reach().isCutOff(peer)) return { gone: true, force: 'cut-off' }
+    const isDown = member?.liveness === 'dead' || member?.liveness === 'left'
+    return { gone: isDown || candidate.hasStoppedHead, force: 'none' } // candidate C11
+  }
+
+  /** The number of live peers with a lower ID. */
+  #rank(): number {
+    const { env, membership } = this.#parts
+    return membership.live().filter(({ peer }) => peer !== env.self && compareIds(peer, env.self) < 0).length
+  }
+}

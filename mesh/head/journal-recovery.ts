@@ -1,0 +1,251 @@
+// Recovers one journal of a lost boot: seals it at its keepers, and repairs it until a majority has all of it.
+//
+// V1 (guarantees R4, protocol I7) the journal's end is committed only once a majority has everything up to it, and it
+//    includes everything that was acknowledged.
+// V2 (guarantees R7) only `sealed` answers of the listed stores count; `unknown` never does.
+// V3 a tainted length (written before the operating system restarted, not synced) counts only when every keeper has
+//    answered, and is reported as possible loss.
+// V4 V1 is given up only if somebody accepted the loss, and only after the present keepers had time to answer. The
+//    committed end says so. If a keeper brings more before the commit, that still counts.
+// V5 (guarantees R7) a damaged copy is no witness that the blocks which it owes were never acknowledged. The recovery
+//    waits until another keeper has them, or enough sound keepers lack them.
+
+import type { Env } from '../env.ts'
+import type { LogKey, PeerId, StoreId } from '../ids.ts'
+import type { Keeper } from '../log-types.ts'
+import type { Force, LogMessage, SealedMessage } from '../messages.ts'
+import { coversAcknowledged, majority, owing } from '../quorum.ts'
+import type { JournalEnd, JournalEntry } from '../registry/types.ts'
+
+interface Goal extends JournalEnd {
+  /** The keeper with that length. */
+  readonly source: PeerId | undefined
+  readonly tainted: boolean
+  readonly since: number
+}
+
+export class JournalRecovery {
+  readonly key: LogKey
+  readonly #env: Env
+  readonly #order: number
+  readonly #keepers: readonly Keeper[]
+  /** The end of the journal, if it was closed or sealed before. */
+  readonly #known: number | undefined
+  readonly #lossAccepted: boolean
+  readonly #began: number
+  readonly #answers = new Map<StoreId, SealedMessage>()
+  readonly #heardAt = new Map<StoreId, number>()
+  readonly #holders = new Set<StoreId>()
+  /** The length to repair to, known once enough keepers have sealed. It changes only if nobody present has all of it. */
+  #goal: Goal | undefined
+  /** Counts requests, so that each asks another holder: the last one may be dead, or out of reach of the receiver. */
+  #asked = 0
+  /** When the keepers that have answered were last asked. */
+  #sealedAt: number
+
+  /** When this peer began to wait for its keepers, perhaps as the head of an earlier term. */
+  readonly #waitingSince: number
+
+  constructor(
+    env: Env,
+    { key, order, keepers, status }: JournalEntry,
+    lossAccepted: boolean,
+    waitingSince = env.now,
+  ) {
+    this.#waitingSince = waitingSince
+    this.#env = env
+    this.key = key
+    this.#order = order
+    this.#keepers = keepers
+    this.#known = status.kind === 'open' ? undefined : status.length
+    this.#lossAccepted = lossAccepted
+    this.#began = env.now
+    this.#sealedAt = env.now
+  }
+
+  /** The end of the journal, once it can be committed. */
+  get end(): JournalEnd | undefined {
+    if (!this.#goal || !this.#isRepaired(this.#goal)) return undefined
+    const { length, hash, loss } = this.#goal
+    return { length, hash, ...(loss ? { loss } : {}) }
+  }
+
+  /** A note for people about the recovery, or an empty text. */
+  get note(): string {
+    return this.#goal?.tainted
+      ? `its journal was not synced before a power failure: possible loss after record ${this.#goal.length}`
+      : ''
+  }
+
+  /** What the recovery waits for, in words; empty if nothing is missing. */
+  get waitingFor(): string {
+    const need = majority(this.#keepers.length)
+    const silent = this.#keepers.filter(({ store }) => !this.#answers.has(store)).map(({ peer }) => peer)
+    const damaged = owing([...this.#answers.values()]).map(({ store }) => this.#peerOf(store))
+    if (!this.#goal && damaged.length > 0)
+      return `its journal is damaged at ${damaged.join(', ')}, and no keeper that has answered has the lost records${silent.length > 0 ? `; missing: ${silent.join(', ')}` : ''}`
+    if (!this.#goal)
+      return `${need} of ${this.#keepers.length} keepers of its journal must answer; missing: ${silent.join(', ')}`
+    if (this.#isRepaired(this.#goal)) return ''
+    return `its journal is being repaired; ${this.#holders.size} of ${need} copies are complete`
+  }
+
+  get isSealed(): boolean {
+    return this.#goal !== undefined
+  }
+
+  /** Some missing keepers must return, or somebody must accept the loss. */
+  get lacksKeepers(): boolean {
+    return this.#goal === undefined && this.#env.now - this.#waitingSince >= this.#env.settings.stepTimeoutMs
+  }
+
+  /** Sends (again) what the keepers have not answered. */
+  ask(term: number, force: Force): void {
+    if (this.end) return
+    this.#asked++
+    this.#forgetLostTail()
+    const source = this.#source()
+    const asksAll = this.#mayHaveChanged()
+    if (asksAll) this.#sealedAt = this.#env.now
+    for (const { peer, store } of this.#keepers) {
+      if (asksAll || !this.#answers.has(store))
+        this.#env.send(peer, {
+          kind: 'seal',
+          log: this.key,
+          store,
+          order: this.#order,
+          ballot: { n: term, boot: this.#env.boot },
+          registry: false,
+          force,
+        })
+      if (this.#goal && source && !this.#holders.has(store) && this.#answers.has(store))
+        this.#env.send(peer, {
+          kind: 'fill',
+          log: this.key,
+          store,
+          upTo: this.#goal.length,
+          hash: this.#goal.hash,
+          source,
+        })
+    }
+  }
+
+  /** A damaged copy may be mended by now. And a repair that takes long may have found its source damaged. */
+  #mayHaveChanged(): boolean {
+    if (this.#env.now - this.#sealedAt < this.#env.settings.stepTimeoutMs) return false
+    return this.#goal !== undefined || owing([...this.#answers.values()]).length > 0
+  }
+
+  /** Returns whether the answer was one that counts (V2). */
+  sealed(from: PeerId, message: SealedMessage): boolean {
+    if (!this.#isKeeper(from, message.store)) return false
+    const { filled } = message
+    const answer = filled && filled.length > message.length ? { ...message, ...filled } : message // promises K4
+    this.#answers.set(message.store, answer)
+    this.#heardAt.set(message.store, this.#env.now)
+    if (this.#goal?.loss && answer.length > this.#goal.length) this.#forgetGoal() // V4
+    if (this.#goal && answer.length < this.#goal.length && this.#holders.has(message.store))
+      this.#forgetGoal()
+    this.#setGoal()
+    if (this.#goal && answer.length >= this.#goal.length) this.#holders.add(message.store)
+    return this.#goal !== undefined
+  }
+
+  held(from: PeerId, message: LogMessage & { kind: 'held' }): void {
+    if (!this.#isKeeper(from, message.store)) return
+    this.#heardAt.set(message.store, this.#env.now)
+    if (this.#goal && message.length >= this.#goal.length) this.#holders.add(message.store)
+  }
+
+  tick(): void {
+    this.#setGoal()
+  }
+
+  #setGoal(): void {
+    if (this.#goal) return
+    const answers = [...this.#answers.values()]
+    const best = answers.reduce<SealedMessage | undefined>(
+      (longest, answer) => (longest && longest.length >= answer.length ? longest : answer),
+      undefined,
+    )
+    const goal = this.#known === undefined ? this.#endOfOpen(answers, best) : this.#endOfKnown(best)
+    if (!goal) return
+    this.#goal = { ...goal, source: best && this.#peerOf(best.store), since: this.#env.now }
+    for (const answer of answers) if (answer.length >= goal.length) this.#holders.add(answer.store)
+  }
+
+  /** V1, V3, V5. */
+  #endOfOpen(
+    answers: readonly SealedMessage[],
+    best: SealedMessage | undefined,
+  ): (JournalEnd & { tainted: boolean }) | undefined {
+    const size = this.#keepers.length
+    const untainted = answers.filter(({ tainted }) => !tainted)
+    // A tainted keeper is as unsure as a silent one, but its blocks count.
+    const doubtful = answers.filter((answer) => answer.tainted || owing(answers).includes(answer))
+    const sound =
+      untainted.length >= majority(size) && size - answers.length + doubtful.length < majority(size)
+    if (best && (sound || (answers.length === size && coversAcknowledged(answers, size))))
+      return { length: best.length, hash: best.hash, tainted: !sound }
+    return this.#endWithLoss(best)
+  }
+
+  #endOfKnown(best: SealedMessage | undefined): (JournalEnd & { tainted: boolean }) | undefined {
+    if (best && this.#known !== undefined && best.length >= this.#known)
+      return { length: this.#known, hash: '', tainted: false }
+    return this.#endWithLoss(best)
+  }
+
+  /** V4. */
+  #endWithLoss(best: SealedMessage | undefined): (JournalEnd & { tainted: boolean }) | undefined {
+    const { now, settings } = this.#env
+    if (!this.#lossAccepted || now - this.#began < settings.absentPeerGraceMs) return undefined
+    const loss = { answered: this.#answers.size, keepers: this.#keepers.length }
+    return { length: best?.length ?? 0, hash: best?.hash ?? '', tainted: false, loss }
+  }
+
+  /**
+   * If no present peer has all of it, nobody can repair the others. A majority lacks the rest, so that was never
+   * acknowledged. The goal is then chosen again from the keepers that are here, or that come back (V1, guarantees G7).
+   */
+  #forgetLostTail(): void {
+    const canRepair = this.#keepers.some((keeper) => this.#isHere(keeper) && this.#holders.has(keeper.store))
+    if (!this.#goal || canRepair || this.#lossAccepted) return
+    for (const keeper of this.#keepers) if (!this.#isHere(keeper)) this.#answers.delete(keeper.store)
+    this.#forgetGoal()
+    this.#setGoal()
+  }
+
+  #forgetGoal(): void {
+    this.#holders.clear()
+    this.#goal = undefined
+  }
+
+  #isRepaired({ length, since }: Goal): boolean {
+    // If the journal had ended before, one complete copy is enough.
+    const need = this.#known === undefined ? majority(this.#keepers.length) : 1
+    if (this.#holders.size >= need) return true
+    const waited = this.#env.now - since >= this.#env.settings.stepTimeoutMs
+    return this.#lossAccepted && waited && (this.#holders.size > 0 || length === 0) // V4
+  }
+
+  #source(): PeerId | undefined {
+    const able = this.#keepers.filter((keeper) => this.#holders.has(keeper.store) && this.#isHere(keeper))
+    return able[this.#asked % Math.max(1, able.length)]?.peer ?? this.#goal?.source
+  }
+
+  /** It has a link, or has just answered through another peer. */
+  #isHere({ peer, store }: Keeper): boolean {
+    const { now, settings } = this.#env
+    const heardAt = this.#heardAt.get(store) ?? Number.NEGATIVE_INFINITY
+    return this.#env.reaches(peer) || now - heardAt < settings.stepTimeoutMs
+  }
+
+  #peerOf(store: StoreId): PeerId | undefined {
+    return this.#keepers.find((keeper) => keeper.store === store)?.peer
+  }
+
+  #isKeeper(peer: PeerId, store: StoreId): boolean {
+    return this.#keepers.some((keeper) => keeper.store === store && keeper.peer === peer)
+  }
+}

@@ -1,0 +1,245 @@
+// Who writes the registry, and this peer's part in that. It becomes head by an election, or by a rescue that somebody asked
+// for, and works as head until a newer log than its own is chosen.
+
+import { foundMesh } from '../founding.ts'
+import { generationOf } from '../generation.ts'
+import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
+import type { Ballot, ChosenLog, Pointer } from '../log-types.ts'
+import type { LogMessage, RegistryMessage } from '../messages.ts'
+import type { Parts } from '../parts.ts'
+import type { RegistryState } from '../registry/types.ts'
+import { Candidate, type CandidateOwner } from './candidate.ts'
+import { Election } from './election.ts'
+import { Head } from './head.ts'
+import type { WaitingRecovery } from './recovery.ts'
+import { Rescue, type RescueOwner } from './rescue.ts'
+import { Steward } from './steward.ts'
+
+export interface LeadershipOwner {
+  /** A peer that leaves does not become head. */
+  isLeaving(): boolean
+  /** This peer, as head, has applied committed commands. */
+  applied(): void
+  /** A rescue began another generation, so this boot has ended. */
+  fence(): void
+}
+
+export class Leadership {
+  readonly #parts: Parts
+  readonly #owner: LeadershipOwner
+  readonly #candidate: Candidate
+  readonly #rescue: Rescue
+  readonly #election: Election
+  readonly #head: Head
+  readonly #steward: Steward
+  /** The log whose head was reported last. */
+  #reported: LogKey | undefined
+
+  constructor(parts: Parts, owner: LeadershipOwner) {
+    const { env, membership, pointers, follower, logs, plan } = parts
+    this.#parts = parts
+    this.#owner = owner
+    const candidateOwner: CandidateOwner & RescueOwner = {
+      chooseKeepers: (table, avoid) => {
+        const without = new Set([...avoid, ...plan.silentStores(table)])
+        const keepers = plan.registryKeepers(table, pointers.current?.keepers ?? [], without)
+        // Before anybody is admitted, and after everybody else is gone, the candidate's own store is what there is.
+        return keepers.length > 0 ? keepers : [{ peer: env.self, store: env.store }]
+      },
+      // Silence does not count here: on slow machines, everybody is silent for a moment.
+      findsKeepers: (state) =>
+        plan.registryKeepers(state, pointers.current?.keepers ?? [], new Set()).length > 1 ||
+        plan.mayKeepAlone(state),
+      mayKeepAlone: (table) => plan.mayKeepAlone(table),
+      // Its stream may be open still: that of a frozen process, or of a cable that was pulled.
+      isGone: (peer) => membership.isGone(peer) || !plan.canUseLink(peer),
+      hearsHead: () => {
+        const { writer, hearsHead } = follower
+        // Its last messages may be read, or passed on, after its end.
+        const hasEnded = writer && membership.isGone(peerOfBoot(writer)) && membership.hasEnded(writer)
+        return hearsHead && !hasEnded
+      },
+      holds: (log, term, then) => logs.hold(log, 'registry', term, then),
+      chosen: (log, length) => this.#chosen(log, length),
+      fence: () => owner.fence(),
+    }
+    this.#candidate = new Candidate(env, pointers, follower, candidateOwner)
+    this.#rescue = new Rescue(env, parts, candidateOwner)
+    this.#head = new Head(env, follower, {
+      canDecide: (command) => this.#steward.canDecide(command),
+      decide: (commands) => (follower.state ? this.#steward.decide(follower.state, commands) : commands),
+      applied: () => owner.applied(),
+      sealed: () => this.#steward.reset(),
+      keeperLost: () => this.#candidate.campaign('consent'),
+    })
+    const roles = { ...parts, head: this.#head, candidate: this.#candidate }
+    this.#steward = new Steward(roles)
+    this.#election = new Election(roles)
+  }
+
+  /** It is the head: its log is the newest, and a majority of the keepers has stored that. */
+  get isHead(): boolean {
+    return this.#head.established
+  }
+  /** It writes the newest registry log, as the head or soon to be. */
+  get isWriting(): boolean {
+    return this.#head.writing
+  }
+  /** The copies of the registry that are behind. Only the head knows. */
+  get behind(): Head['behind'] {
+    return this.#head.behind
+  }
+  /** Why actors of lost boots are not back yet. Only the head knows. */
+  recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
+    return this.#steward.waiting()
+  }
+  /** Why nobody may give up what is missing of a boot; loss.ts. */
+  lossRefusal(state: RegistryState, boot: BootId): string | null | undefined {
+    return this.#steward.lossRefusal(state, boot)
+  }
+
+  /** Makes this peer the head of a new mesh. */
+  found(): void {
+    const { env, logs } = this.#parts
+    foundMesh(env, logs, (log, length) => this.#chosen(log, length))
+  }
+  /** This head's own copy of its log is damaged, so it begins a new term. */
+  renew(): void {
+    this.#candidate.campaign('consent')
+  }
+  rescue(order: Parameters<Rescue['begin']>[0]): void {
+    this.#rescue.begin(order)
+  }
+  keepJournals(reader: Parameters<Steward['keepJournals']>[0]): void {
+    this.#steward.keepJournals(reader)
+  }
+
+  /** This store gave its promise to a candidate, or a candidate says that it is at work. */
+  rivalled(log: LogKey, ballot: Ballot): void {
+    if (log === this.#parts.pointers.current?.key) this.#candidate.rivalled(ballot)
+  }
+
+  handle(from: PeerId, boot: BootId, message: LogMessage | RegistryMessage): void {
+    const { env, pointers } = this.#parts
+    switch (message.kind) {
+      case 'ack':
+      case 'confirmed':
+      case 'logSealed':
+      case 'unknown':
+      case 'fetched':
+        this.#head.handle(message)
+        this.#rescue.handle(from, message)
+        return this.#candidate.handle(from, message)
+      case 'sealed':
+      case 'held':
+        this.#steward.handle(from, message)
+        return this.#candidate.handle(from, message)
+      case 'nack':
+      case 'accepted':
+      case 'busy':
+        return this.#candidate.handle(from, message)
+      case 'pointer':
+        // A relayed message may be late, and the disk that it speaks for may be lost by now.
+        if (env.connected.get(from) === boot) this.#head.pointerStored(from, message.pointer.key)
+        // Another candidate may have completed the take-over that this peer proposed.
+        return pointers.adopt(message.pointer, () =>
+          this.#lead(message.pointer.key, this.#candidate.written(message.pointer.key)),
+        )
+      case 'cmd':
+        if (this.#head.writing) return this.#head.submit(from, boot, message.issued)
+        return pointers.sendTo(from)
+      case 'campaigning':
+        return message.ballot.boot === boot ? this.rivalled(message.log, message.ballot) : undefined
+      case 'offer':
+        return this.#offered(message.log)
+      case 'survey':
+        return this.#rescue.survey(from, message)
+      case 'surveyed':
+        return this.#rescue.surveyed(from, message)
+    }
+  }
+
+  /** The head asks this peer to replace it. */
+  #offered(log: LogKey): void {
+    const { pointers, follower, plan } = this.#parts
+    const pointer = pointers.current
+    if (log !== pointer?.key || !follower.state || this.#owner.isLeaving()) return
+    if (plan.isTermPossible(follower.state, pointer.keepers)) this.#candidate.campaign('consent')
+  }
+
+  #chosen(log: ChosenLog, length: number | undefined): void {
+    const { env, membership, pointers } = this.#parts
+    const addresses: Record<PeerId, readonly string[]> = {}
+    for (const peer of [env.self, ...log.keepers.map((keeper) => keeper.peer)])
+      addresses[peer] = membership.get(peer)?.description.addresses ?? []
+    const pointer = { ...log, addresses }
+    pointers.adopt(pointer, () => {
+      for (const peer of env.connected.keys()) env.send(peer, { kind: 'pointer', pointer })
+      this.#lead(pointer.key, length)
+    })
+  }
+
+  /** Begins to work as head, once, if this boot wrote the `length` blocks with which the newest log begins. */
+  #lead(log: LogKey, length: number | undefined): void {
+    const { env, pointers } = this.#parts
+    const pointer = pointers.current
+    if (length === undefined || pointer?.key !== log || pointer.writer !== env.boot) return
+    if (this.#head.writing) return
+    this.#head.begin(pointer, length)
+    this.#steward.reset()
+  }
+
+  /** There is a newer log, which ends all that belonged to the one before. */
+  moved(pointer: Pointer, before: Pointer | undefined): void {
+    const { env, pointers, follower } = this.#parts
+    this.#rescue.reset()
+    this.reset()
+    follower.moveTo(pointer)
+    this.#election.reset()
+    if (!before || generationOf(before.term) === generationOf(pointer.term)) return
+    // A boot ends with its generation, except the one that carried out the rescue and writes the new registry.
+    if (pointer.writer !== env.boot) this.#owner.fence()
+    for (const peer of env.connected.keys()) pointers.sendTo(peer)
+  }
+
+  /** This boot has ended. */
+  reset(): void {
+    this.#candidate.reset()
+    this.#head.resign()
+    this.#steward.reset()
+  }
+
+  /** The registry or the view has changed, so the head looks for work. */
+  touch(how?: { readonly viewChanged: boolean }): void {
+    this.#steward.touch(how)
+  }
+
+  reconnected(peer: PeerId): void {
+    this.#head.reconnected(peer)
+    this.#candidate.reconnected(peer)
+    this.#rescue.reconnected(peer)
+    this.#parts.issuer.reconnected(peer)
+    this.#steward.reconnected()
+    this.#steward.touch()
+  }
+
+  /** `stalled`: this peer did not listen, so it knows nothing against the head. */
+  tick(stalled: boolean): void {
+    this.#candidate.tick()
+    this.#rescue.tick()
+    this.#head.tick()
+    if (stalled) this.#election.reset()
+    if (!this.#owner.isLeaving()) this.#election.tick()
+  }
+
+  /** Does the head's work after each step. */
+  work(): void {
+    this.#steward.tick()
+    this.#head.flush()
+    const { env, pointers, follower } = this.#parts
+    const pointer = pointers.current
+    if (!pointer || !follower.head || this.#reported === pointer.key) return
+    this.#reported = pointer.key
+    env.event({ kind: 'head', peer: follower.head, term: pointer.term })
+  }
+}

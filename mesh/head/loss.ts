@@ -1,0 +1,52 @@
+// Whether people may give up the missing data of a lost boot: only if waiting may not be enough.
+
+import type { Env } from '../env.ts'
+import { type BootId, peerOfBoot } from '../ids.ts'
+import type { Keeper } from '../log-types.ts'
+import { isLive } from '../membership/facts.ts'
+import type { Membership } from '../membership/membership.ts'
+import { majority } from '../quorum.ts'
+import { journalsOf } from '../registry/recover.ts'
+import type { JournalEntry, RegistryState } from '../registry/types.ts'
+import type { Recovery } from './recovery.ts'
+
+export interface LossParts {
+  readonly env: Env
+  readonly membership: Membership
+  readonly recovery: Recovery | undefined
+}
+
+/**
+ * Why loss cannot be accepted for this boot, in words; null if it can. The registry itself refuses unknown boots.
+ * Undefined for the few seconds in which nobody can know: the keepers, or the peer itself, may be about to answer a new
+ * head.
+ */
+export function lossRefusal(state: RegistryState, boot: BootId, parts: LossParts): string | null | undefined {
+  const entry = state.boots.get(boot)
+  if (!entry) return null
+  const { env, membership, recovery } = parts
+  if (recovery) {
+    if (recovery.lacksKeepers) return null
+    if (!recovery.isSealed) return undefined
+    return 'it is being recovered without loss at this moment. Run "mesh reports" in a few seconds'
+  }
+  if (entry.status !== 'dead') {
+    const member = membership.get(peerOfBoot(boot))
+    const isHere = member?.boot === boot && isLive(member.liveness)
+    return isHere ? 'it is not lost. Its peer is here, and needs no recovery' : undefined
+  }
+  const journals = journalsOf(state, boot)
+  // A majority has all of each journal (journal-recovery V1). If a majority is here, one of them has everything, so it
+  // is enough to wait for its answer. If fewer are here, the journal ends with the longest copy among them.
+  const isWhole = ({ keepers }: JournalEntry): boolean =>
+    keepers.filter((keeper) => isHere(keeper, parts)).length >= majority(keepers.length)
+  if (!journals.every(isWhole)) return null
+  return journals.length === 0
+    ? 'it was recovered, and its journals are not needed any more'
+    : `it was recovered, and each of its ${journals.length} journals that are still needed has a majority of its keepers connected to ${env.self}`
+}
+
+function isHere({ peer, store }: Keeper, { env, membership }: LossParts): boolean {
+  const description = membership.get(peer)?.description
+  return env.reaches(peer) && description?.store === store && description.damaged !== true
+}

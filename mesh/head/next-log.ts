@@ -1,0 +1,113 @@
+// Prepares the registry's next log: a new log whose first records are a snapshot of the table.
+//
+// C3 (protocol I5) the snapshot is on every listed keeper before the log is proposed or named to anybody.
+
+import type { Env } from '../env.ts'
+import type { LogKey, PeerId, StoreId } from '../ids.ts'
+import type { Keeper, Successor } from '../log-types.ts'
+import { LogWriter } from '../logs/writer.ts'
+import type { LogMessage } from '../messages.ts'
+import { snapshotBlocks } from '../registry/blocks.ts'
+import type { RegistryTable } from '../registry/state.ts'
+
+export interface NextLogInit {
+  readonly table: RegistryTable
+  readonly term: number
+  readonly keepers: readonly Keeper[]
+  readonly parent: Successor['parent']
+  /** Blocks of that log are about to come into this store, whether it is a keeper or not. Calls `then` once that is on disk. */
+  readonly holds: (log: LogKey, term: number, then: () => void) => void
+  /** Every keeper has the snapshot, of `length` blocks. */
+  readonly ready: (successor: Successor, length: number) => void
+  /** The peer is considered gone, or has no working link to this one, so there is no point in waiting for it. */
+  readonly isGone: (peer: PeerId) => boolean
+  /** A keeper without the snapshot is gone, so other keepers must be chosen at once. */
+  readonly lost: () => void
+  /** The snapshot cannot be written to these keepers in time. */
+  readonly failed: (slow: readonly StoreId[]) => void
+}
+
+export class NextLog {
+  readonly #env: Env
+  readonly #init: NextLogInit
+  #key: LogKey | undefined
+  #writer: LogWriter | undefined
+  readonly #startedAt: number
+  /** How long the fastest keeper took for the snapshot. */
+  #fastestMs = Number.POSITIVE_INFINITY
+  #blocks = 0
+  #stopped = false
+
+  constructor(env: Env, init: NextLogInit) {
+    this.#env = env
+    this.#init = init
+    this.#startedAt = env.now
+    env.createLog((key) => {
+      if (this.#stopped) return env.drop(key)
+      this.#begin(key)
+    })
+  }
+
+  get key(): LogKey | undefined {
+    return this.#key
+  }
+
+  handle(message: LogMessage): void {
+    const writer = this.#writer
+    if (this.#stopped || !writer || !this.#key) return
+    writer.handle(message)
+    if (writer.holders(this.#blocks).length > 0)
+      this.#fastestMs = Math.min(this.#fastestMs, this.#env.now - this.#startedAt)
+    if (this.#stopped || writer.length < this.#blocks || writer.missing().length > 0) return
+    this.stop()
+    const { term, keepers, parent, ready } = this.#init
+    ready({ term, writer: this.#env.boot, key: this.#key, keepers, parent }, this.#blocks)
+  }
+
+  tick(): void {
+    const { isGone, lost } = this.#init
+    this.#writer?.tick()
+    if (this.#stopped || !this.#writer?.missing().some(({ peer }) => isGone(peer))) return
+    this.stop()
+    lost()
+  }
+  reconnected(peer: PeerId): void {
+    this.#writer?.reconnected(peer)
+  }
+
+  /** Keepers that do not have the snapshot yet. */
+  missing(): readonly StoreId[] {
+    return (this.#writer?.missing() ?? []).map(({ store }) => store)
+  }
+
+  /** The missing keepers take more than twice as long as the fastest one, so others may do better. */
+  get hasStragglers(): boolean {
+    return this.#env.now - this.#startedAt > 2 * this.#fastestMs
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#writer?.stop()
+  }
+
+  #begin(key: LogKey): void {
+    const { table, term, keepers, holds, failed } = this.#init
+    const fail = (slow: readonly StoreId[]) => {
+      if (this.#stopped) return
+      this.stop()
+      failed(slow)
+    }
+    this.#key = key
+    const blocks = snapshotBlocks(table, this.#env.codec)
+    this.#blocks = blocks.length
+    this.#writer = new LogWriter(
+      this.#env,
+      { key, class: 'registry', order: term, keepers, length: 0 },
+      { committed: () => {}, sealed: () => fail([]), keeperLost: ({ store }) => fail([store]) },
+    )
+    const writer = this.#writer
+    holds(key, term, () => {
+      if (!this.#stopped) for (const block of blocks) writer.append(block, () => {})
+    })
+  }
+}

@@ -1,0 +1,78 @@
+import { expect, test } from 'vitest'
+import { actorKey, bootId, logKey, type PeerId, peerId, storeId } from '../ids.ts'
+import { Reach } from '../membership/reach.ts'
+import type { Member } from '../membership/types.ts'
+import { applyIssued } from '../registry/apply.ts'
+import { emptyRegistry } from '../registry/state.ts'
+import { Plan } from './plan.ts'
+
+const peers = ['head', 'near', 'far'].map(peerId) as [PeerId, PeerId, PeerId]
+const [head, near, far] = peers
+const boot = (peer: PeerId) => bootId(peer, '1')
+
+/** The head's plan for three admitted peers. `link`: the boot at the other end of its link to the far one. */
+function planWith({ unreached = [] as readonly PeerId[], link = boot(far) }) {
+  const table = emptyRegistry(logKey('log-0'))
+  for (const [index, peer] of peers.entries()) {
+    const entry = {
+      peer,
+      name: peer,
+      store: storeId(peer),
+      boot: boot(peer),
+      addresses: [],
+      labels: {},
+      types: ['Counter'],
+      canHost: true,
+      canKeep: true,
+    }
+    const command = { kind: 'admit', entry, previous: [] } as const
+    applyIssued(table, { boot: boot(head), n: index + 1, floor: index + 1, command })
+  }
+  const members = peers.map((peer) => ({
+    peer,
+    boot: boot(peer),
+    liveness: 'alive',
+    description: { store: storeId(peer) },
+    ...(peer === far && { unreached }),
+  })) as unknown as Member[]
+  const plan = new Plan(
+    {
+      self: head,
+      boot: boot(head),
+      connected: new Map(peers.map((peer) => [peer, peer === far ? link : boot(peer)])),
+      store: storeId(head),
+    } as never,
+    {
+      get: (id: PeerId) => members.find(({ peer }) => peer === id),
+      reach: () => new Reach(members),
+      isShaky: () => false,
+    } as never,
+    { head } as never,
+  )
+  return { table, plan }
+}
+
+test('a store keeps nothing new while the link to its peer is that of an unknown boot', () => {
+  const keepers = ({ table, plan }: ReturnType<typeof planWith>) =>
+    plan.journalKeepers(table, boot(head), { level: 'synced', keepers: 3 }, 'seed').map(({ peer }) => peer)
+  expect(keepers(planWith({}))).toContain(far)
+  expect(keepers(planWith({ link: bootId(far, '2') }))).toEqual([head, near])
+})
+
+test('an actor gets no home without a working link to the head, although the connection still looks open', () => {
+  const { table, plan } = planWith({ unreached: [head] })
+  const actors = Array.from({ length: 12 }, (_, n) => ({
+    key: actorKey('Counter', `${n}`),
+    options: { maxRestarts: -1, class: { level: 'replicated', keepers: 3 }, labels: {} } as const,
+    init: new Uint8Array(),
+    incarnation: 1,
+    epoch: 0,
+    home: null,
+    sources: [],
+    base: 0,
+    restarts: 0,
+    status: { kind: 'running' } as const,
+  }))
+  const homes = new Set(plan.homes(table).place(actors).values())
+  expect([...homes].sort()).toEqual([boot(head), boot(near)])
+})

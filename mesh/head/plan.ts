@@ -1,0 +1,336 @@
+// Derives the candidates for keepers.ts and hosts.ts from the registry and the view. Only the head plans, and a plan
+// counts only once it is committed.
+
+import { hasMethod, versionAt } from '../abilities.ts'
+import type { Env } from '../env.ts'
+import { type ActorKey, type BootId, type PeerId, type StoreId, typeOfActor } from '../ids.ts'
+import type { JournalClass, Keeper } from '../log-types.ts'
+import type { Membership } from '../membership/membership.ts'
+import { namesOf } from '../peer-names.ts'
+import { keyIdsOf } from '../placement/candidates.ts'
+import { isOpen, suits } from '../placement/fit.ts'
+import {
+  chooseKeepers,
+  chooseRegistryKeepers,
+  type HostCandidate,
+  type KeeperCandidate,
+  keepersNeedChange,
+  registryKeepersNeedChange,
+} from '../placement/keepers.ts'
+import { whyNoHome } from '../placement/why.ts'
+import { tolerance } from '../quorum.ts'
+import { sameClass } from '../registry/class.ts'
+import type { Follower } from '../registry/follower.ts'
+import { isBeforeChange } from '../registry/keys.ts'
+import { journalsOf } from '../registry/recover.ts'
+import type { ActorEntry, JournalEntry, RegistryState } from '../registry/types.ts'
+import { HomePlan, hostActorOf } from './home-plan.ts'
+
+export class Plan {
+  readonly #env: Env
+  readonly #membership: Membership
+  readonly #follower: Follower
+
+  constructor(env: Env, membership: Membership, follower: Follower) {
+    this.#env = env
+    this.#membership = membership
+    this.#follower = follower
+  }
+
+  /** A peer that has been away for less than `patienceMs` still counts as present, because it may be restarting. */
+  #keeperCandidates(state: RegistryState, patienceMs: number): KeeperCandidate[] {
+    const kept = new Map<string, number>()
+    for (const { keepers } of state.journals.values())
+      for (const { store } of keepers) kept.set(store, (kept.get(store) ?? 0) + 1)
+    return [...state.peers.values()].map((entry) => ({
+      peer: entry.peer,
+      store: entry.store,
+      name: entry.name,
+      labels: entry.labels,
+      canKeep: entry.canKeep,
+      leaving: entry.leaving,
+      ...this.#presence(entry.peer, entry.store, patienceMs),
+      load: kept.get(entry.store) ?? 0,
+    }))
+  }
+
+  #isHere(peer: PeerId, patienceMs: number): boolean {
+    if (peer === this.#env.self) return true
+    const member = this.#membership.get(peer)
+    if (!member) return false
+    // A link to another boot proves nothing about this one, or about its disk.
+    if (member.liveness === 'alive' || member.liveness === 'suspect')
+      return this.#env.connected.get(peer) === member.boot || patienceMs > 0
+    return member.liveness === 'dead' && this.#env.now - member.since < patienceMs
+  }
+
+  /** `away`: it still counts as present, but gets nothing new meanwhile. */
+  #presence(peer: PeerId, store: StoreId, patienceMs: number): { live: boolean; away: boolean } {
+    const live = this.#isHere(peer, patienceMs) && this.#hasStore(peer, store)
+    return { live, away: live && !this.#isHere(peer, 0) }
+  }
+
+  /** Whether the peer still has that store. If it returned with another disk, it keeps nothing under the old store's name. */
+  #hasStore(peer: PeerId, store: StoreId): boolean {
+    return peer === this.#env.self
+      ? store === this.#env.store
+      : this.#membership.get(peer)?.description.store === store
+  }
+
+  journalKeepers(state: RegistryState, boot: BootId, wanted: JournalClass, seed: string): readonly Keeper[] {
+    const entry = [...state.peers.values()].find((peer) => peer.boot === boot)
+    if (!entry) return []
+    const host = { peer: entry.peer, store: entry.store }
+    const all = this.#keeperCandidates(state, 0)
+    const choose = (candidates: readonly KeeperCandidate[]): readonly Keeper[] =>
+      chooseKeepers({ candidates, spec: wanted, host, head: this.#env.self, seed })
+    const reached = choose(this.#reachedBy(entry.peer, all))
+    // A minority may be out of the host's reach. Writes do not wait for them, and they get their copies once they have a link.
+    const others = choose(all).filter(({ peer }) => !reached.some((keeper) => keeper.peer === peer))
+    return [...reached, ...others.slice(0, Math.min(wanted.keepers - reached.length, reached.length - 1))]
+  }
+
+  /**
+   * Leaves out keepers without a working link to the host. The host reaches itself, even if the head does not reach it.
+   * If only one keeper is left, all stay: it is better that writes wait than that they are on one disk only.
+   */
+  #reachedBy(
+    host: PeerId,
+    candidates: readonly KeeperCandidate[],
+    isLinked = (peer: PeerId): boolean => !this.#membership.reach().areApart(host, peer),
+  ): readonly KeeperCandidate[] {
+    if (!this.#membership.reach().isAnybodyApart) return candidates
+    const isLive = ({ peer, live, store }: KeeperCandidate): boolean =>
+      peer === host ? this.#hasStore(peer, store) : live && isLinked(peer)
+    const reached = candidates.map((candidate) => ({ ...candidate, live: isLive(candidate) }))
+    return reached.filter(({ live, canKeep }) => live && canKeep).length > 1 ? reached : candidates
+  }
+
+  /** Slow links count only for the registry (candidate C8). A journal would wait for them at every write. */
+  #usable(candidates: readonly KeeperCandidate[]): readonly KeeperCandidate[] {
+    return this.#reachedBy(this.#env.self, candidates, (peer) => this.canUseLink(peer))
+  }
+
+  /** Whether this peer's link to it works, or is slow but needed for the registry (candidate C8). */
+  canUseLink(peer: PeerId): boolean {
+    return !this.#membership.reach().areApart(this.#env.self, peer) || this.#membership.isSlowButNeeded(peer)
+  }
+
+  /** For each journal: why it should continue in a new one, or false. */
+  rolling(state: RegistryState): (journal: JournalEntry) => false | string {
+    let candidates: KeeperCandidate[] | undefined
+    return (journal) => {
+      candidates ??= this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
+      return this.#needsRoll(state, journal, candidates)
+    }
+  }
+
+  #needsRoll(state: RegistryState, journal: JournalEntry, all: readonly KeeperCandidate[]): false | string {
+    const entry = [...state.peers.values()].find((peer) => peer.boot === journal.boot)
+    if (!entry) return false
+    const candidates = this.#reachedBy(entry.peer, all)
+    const reason = keepersNeedChange({
+      keepers: journal.keepers,
+      spec: journal.class,
+      candidates,
+      host: { peer: entry.peer, store: entry.store },
+      head: this.#env.self,
+    })
+    const hasOldKey = isBeforeChange(state, journal) // keys Y3
+    if (reason === false && !hasOldKey) return false
+    // A set that survives fewer losses than the present one is no improvement, so wait until somebody can take the
+    // place. A keeper that is leaving does not count as a copy any more, and waits for this.
+    const next = this.journalKeepers(state, journal.boot, journal.class, journal.boot)
+    const has = (keepers: readonly Keeper[], store: StoreId) =>
+      keepers.some((keeper) => keeper.store === store)
+    const staying = candidates.filter(
+      ({ store, live, leaving }) => live && !leaving && has(journal.keepers, store),
+    )
+    const worse = tolerance(next.length) < tolerance(journal.keepers.length, staying.length)
+    const same =
+      next.length === journal.keepers.length && next.every(({ store }) => has(journal.keepers, store))
+    if (hasOldKey && next.length > 0 && !worse) return 'the encryption key has changed'
+    return next.length === 0 || worse || same ? false : reason
+  }
+
+  registryKeepers(
+    state: RegistryState,
+    current: readonly Keeper[],
+    avoid: ReadonlySet<string>,
+  ): readonly Keeper[] {
+    const candidates = this.#usable(this.#keeperCandidates(state, 0)).map((candidate) =>
+      avoid.has(candidate.store) ? { ...candidate, live: false } : candidate,
+    )
+    return chooseRegistryKeepers(candidates, current, this.#env.self)
+  }
+
+  /** A keeper that is away counts as present for a while, because it may return before a new copy is made. */
+  registryNeedsChange(
+    state: RegistryState,
+    current: readonly Keeper[],
+    isIgnored = (_keeper: Keeper): boolean => false,
+  ): false | string {
+    const all = this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
+    // A peer that would not be chosen for the new term is no reason to begin one.
+    const candidates = this.#usable(all).filter((each) => !isIgnored(each))
+    return this.#needsChange(candidates, current)
+  }
+
+  /**
+   * No other keepers would let the registry survive more losses. A peer without a link may have just ended, or may not
+   * have met this one yet. The answer holds in both cases.
+   */
+  isRegistrySafe(state: RegistryState, current: readonly Keeper[]): boolean {
+    const linked = this.#keeperCandidates(state, 0)
+    const admitted = linked.map((each) => ({ ...each, live: this.#mayBeRunning(state, each.peer) }))
+    return [linked, admitted].every((candidates) => !this.#needsChange(this.#usable(candidates), current))
+  }
+
+  #mayBeRunning(state: RegistryState, peer: PeerId): boolean {
+    const { boot } = state.peers.get(peer)!
+    const isGone = this.#membership.isGone(peer) && this.#isPresentBoot(peer, boot)
+    return state.boots.get(boot)?.status === 'live' && !isGone
+  }
+
+  #needsChange(candidates: readonly KeeperCandidate[], current: readonly Keeper[]): false | string {
+    // Three keepers get no more over slow links: a lossy peer looks slow now and then (candidate C9).
+    const kept = candidates.filter(({ store }) => current.some((keeper) => keeper.store === store))
+    const areEnough = this.#membership.lacksLinks && kept.filter(({ live }) => live).length >= 3
+    return registryKeepersNeedChange(areEnough ? kept : candidates, current)
+  }
+
+  /**
+   * Whether all keepers of the next term answer at present. The term begins when they have the snapshot, and until then
+   * nobody can commit anything. So while somebody is silent for an unknown reason, a head that works does not begin a
+   * new term. Nor does it give up its keepers for a single one because a live peer is slow (candidate C6).
+   */
+  isTermPossible(state: RegistryState, current: readonly Keeper[]): boolean {
+    const next = this.registryKeepers(state, current, new Set())
+    const endsAlone = next.length === 1 && current.length > 1 && this.#possibleKeepers(state).length >= 3
+    if (endsAlone && !this.registryNeedsChange(state, current)) return false
+    return next.every(({ peer }) => this.#answers(peer))
+  }
+
+  /** At most one other peer is there that could keep the registry, so that more than one keeper would be no better. */
+  mayKeepAlone(state: RegistryState): boolean {
+    const { self } = this.#env
+    const reach = this.#membership.reach()
+    // A peer with a bad network reaches nobody either, so it must not conclude anything from that.
+    const isOut = (peer: PeerId): boolean => reach.isIsolated(peer) && !reach.isIsolated(self)
+    return this.#possibleKeepers(state).filter((peer) => !isOut(peer)).length < 3
+  }
+
+  /** The peers that could keep the registry, if their links were good. */
+  #possibleKeepers(state: RegistryState): readonly PeerId[] {
+    const reach = this.#membership.reach()
+    return [...state.peers.values()]
+      .filter(
+        ({ peer, store, canKeep, leaving }) =>
+          canKeep &&
+          !leaving &&
+          this.#hasStore(peer, store) &&
+          this.#membership.get(peer)?.liveness !== 'left' &&
+          !this.#membership.isSurelyDead(peer) &&
+          (peer === this.#env.self || !reach.isCutOff(peer)),
+      )
+      .map(({ peer }) => peer)
+  }
+
+  /** Stores of peers that left the last ping unanswered: who has to begin a term does not wait for them. */
+  silentStores(state: RegistryState): readonly StoreId[] {
+    return [...state.peers.values()].flatMap(({ peer, store }) => (this.#answers(peer) ? [] : store))
+  }
+
+  #answers(peer: PeerId): boolean {
+    const boot = this.#env.connected.get(peer)
+    if (peer === this.#env.self || this.#membership.isSlowButNeeded(peer)) return true
+    return boot !== undefined && this.#membership.asks(boot)
+  }
+
+  /**
+   * The possible homes of actors, with the resources that are left. A batch of commands is decided before any of it is
+   * applied, so each planned home counts for the next command.
+   */
+  homes(state: RegistryState): HomePlan {
+    const journals = new Map<BootId, readonly JournalEntry[]>()
+    const journalsAt = (home: BootId): readonly JournalEntry[] =>
+      journals.get(home) ?? journals.set(home, journalsOf(state, home)).get(home)!
+    return new HomePlan(
+      state,
+      () => this.#hostCandidates(state),
+      (actor) => this.#holders(state, actor, actor.home === null ? [] : journalsAt(actor.home)),
+    )
+  }
+
+  /** Why the actor has no home, in words; empty if it has one, or is about to get one. */
+  whyNoHome(key: ActorKey): string {
+    const { state } = this.#follower
+    const actor = state?.actors.get(key)
+    if (!state || actor?.home !== null || actor.status.kind !== 'running') return ''
+    return whyNoHome(hostActorOf(actor), this.#hostCandidates(state), namesOf(state.peers.values()))
+  }
+
+  /** Another peer that can run the actor and has the method; undefined if there is none. */
+  homeWith(key: ActorKey, method: string): PeerId | undefined {
+    const { state } = this.#follower
+    const actor = state?.actors.get(key)
+    if (!state || !actor) return undefined
+    const able = this.#hostCandidates(state).filter((peer) => hasMethod(peer, typeOfActor(key), method))
+    if (able.length === 0) return undefined
+    return new HomePlan(
+      state,
+      () => able,
+      () => [],
+    ).betterFor(actor)
+  }
+
+  /** If no other home can read the actor's state: the newest version of its class among them. */
+  olderHome(key: ActorKey): number | undefined {
+    const { state } = this.#follower
+    const actor = state?.actors.get(key)
+    if (!state || !actor) return undefined
+    const asked = hostActorOf(actor)
+    const others = this.#hostCandidates(state).filter(
+      (candidate) => isOpen(candidate) && candidate.boot !== actor.home,
+    )
+    if (others.some((candidate) => suits(candidate, asked))) return undefined
+    const older = others.filter((candidate) => suits(candidate, { ...asked, version: 0 }))
+    return older.length === 0 ? undefined : Math.max(...older.map((peer) => versionAt(peer, asked.type)))
+  }
+
+  #hostCandidates(state: RegistryState): HostCandidate[] {
+    const reach = this.#membership.reach()
+    return [...state.peers.values()].map((entry) => ({
+      boot: entry.boot,
+      peer: entry.peer,
+      labels: entry.labels,
+      types: entry.types,
+      ...(entry.abilities && { abilities: entry.abilities }),
+      ...(entry.resources ? { resources: entry.resources } : {}),
+      ...keyIdsOf(entry),
+      canHost: entry.canHost,
+      leaving: entry.leaving,
+      live:
+        this.#isHere(entry.peer, 0) &&
+        !reach.areApart(this.#follower.head ?? this.#env.self, entry.peer) &&
+        !reach.isCutOff(entry.peer) &&
+        this.#isPresentBoot(entry.peer, entry.boot) &&
+        state.boots.get(entry.boot)?.status === 'live',
+      shaky: this.#membership.isShaky(entry.peer),
+      head: entry.peer === this.#follower.head,
+      occupancy: state.actors.at(entry.boot),
+    }))
+  }
+
+  #isPresentBoot(peer: PeerId, boot: BootId): boolean {
+    return peer === this.#env.self ? boot === this.#env.boot : this.#membership.get(peer)?.boot === boot
+  }
+
+  /** Peers that keep the newest journal with the actor's state, and can load it without a transfer. */
+  #holders(state: RegistryState, actor: ActorEntry, ofHome: readonly JournalEntry[]): readonly PeerId[] {
+    const own = ofHome.findLast(({ class: of }) => sameClass(of, actor.options.class))
+    const newest = actor.sources[0]
+    const journal = own ?? (newest ? state.journals.get(newest.journal) : undefined)
+    return journal ? journal.keepers.map(({ peer }) => peer) : []
+  }
+}

@@ -1,0 +1,399 @@
+// The rescue of a registry whose majority is lost for good, on one peer and only because somebody decided so (ADR
+// 0009). This peer asks every connected peer what it knows, makes the longest copy the first log of a new generation,
+// and stores it at a set of keepers. The states follow each other:
+//
+//     idle → asking → reading → writing → storing → idle    (before writing, a refusal leads back to idle at any point)
+//
+// X1 never while a majority of the registry's keepers may be there. One that answers, or one peer that hears a head, is
+//    enough for a refusal.
+// X2 one rescue at a time among connected peers: of two, the one on the peer with the higher ID gives up.
+// X3 nothing is sealed or voted on: peers that return later follow, or are refused as another mesh (pointer P1).
+// X4 (guarantees R2) it is done, and reported as done, once its pointer is on this disk. Until then, the end of this
+//    process undoes it.
+// X5 a copy counts only if it may have everything that was committed. For the term of the pointer, only the log that
+//    the pointer names counts, because a candidate that lost that term wrote an older table. If a copy turns out to be
+//    incomplete, the next one is tried.
+
+import type { Env } from '../env.ts'
+import { firstOf } from '../generation.ts'
+import { compareIds, type LogKey, type PeerId, type StoreId } from '../ids.ts'
+import type { ChosenLog, Keeper, Pointer, Successor } from '../log-types.ts'
+import { formerLength, type KeptLogs, soundLength } from '../logs/kept-logs.ts'
+import { LogReading } from '../logs/log-reading.ts'
+import type { LogMessage, RegistryCopy, RegistryMessage } from '../messages.ts'
+import type { PointerStore } from '../pointer.ts'
+import { majority } from '../quorum.ts'
+import type { Follower } from '../registry/follower.ts'
+import { rescueRegistry } from '../registry/rescued.ts'
+import type { RegistryTable } from '../registry/state.ts'
+import { NextLog } from './next-log.ts'
+import type { RescueAccount, RescueResult } from './rescue-result.ts'
+
+/** `at`: when it arrived. */
+type Survey = RegistryMessage & { kind: 'surveyed' } & { readonly at: number }
+
+/** A copy of the registry, and the peer that has it. `follower`: the blocks that this peer has applied, which are only in memory. */
+interface Found extends RegistryCopy {
+  readonly holder: PeerId
+  readonly follower: boolean
+}
+
+interface Order {
+  readonly token: number
+  readonly acceptLoss: boolean
+}
+
+type State =
+  | { readonly kind: 'idle' }
+  | { readonly kind: 'asking'; readonly order: Order; readonly answers: Map<PeerId, Survey> }
+  | {
+      readonly kind: 'reading'
+      readonly order: Order
+      readonly answers: ReadonlyMap<PeerId, Survey>
+      readonly account: RescueAccount
+      readonly reading: LogReading
+    }
+  | {
+      readonly kind: 'writing'
+      readonly order: Order
+      readonly account: RescueAccount
+      readonly table: RegistryTable
+      readonly next: NextLog
+    }
+  | { readonly kind: 'storing'; readonly order: Order; readonly account: RescueAccount; readonly log: LogKey }
+
+export interface RescueOwner {
+  /** This peer continues as a new boot, because no boot survives a rescue. */
+  fence(): void
+  chooseKeepers(table: RegistryTable, avoid: ReadonlySet<StoreId>): readonly Keeper[]
+  isGone(peer: PeerId): boolean
+  /** The head had its majority a moment ago, and its process has not ended since. */
+  hearsHead(): boolean
+  holds(log: LogKey, term: number, then: () => void): void
+  chosen(log: ChosenLog, length: number): void
+}
+
+export class Rescue {
+  readonly #env: Env
+  readonly #pointers: PointerStore
+  readonly #follower: Follower
+  readonly #logs: KeptLogs
+  readonly #owner: RescueOwner
+  #state: State = { kind: 'idle' }
+  #since = 0
+  #askedAt = 0
+  #id = 0
+  readonly #slow = new Set<StoreId>()
+  /** Copies that turned out to be incomplete, by holder and log (X5). */
+  readonly #parts = new Set<string>()
+
+  constructor(
+    env: Env,
+    parts: { pointers: PointerStore; follower: Follower; logs: KeptLogs },
+    owner: RescueOwner,
+  ) {
+    this.#env = env
+    this.#pointers = parts.pointers
+    this.#follower = parts.follower
+    this.#logs = parts.logs
+    this.#owner = owner
+  }
+
+  get active(): boolean {
+    return this.#state.kind !== 'idle'
+  }
+
+  /** Without `acceptLoss`, only finds out what a rescue would do. */
+  begin(order: Order): void {
+    if (this.active)
+      return this.#answer(order, {
+        ok: false,
+        why: 'busy',
+        detail: 'this peer is already carrying out a rescue. Wait for its end',
+      })
+    if (!this.#pointers.current)
+      return this.#answer(order, {
+        ok: false,
+        why: 'nothing-found',
+        detail: 'this peer has never been in a mesh, so there is nothing to rescue',
+      })
+    this.#id++
+    this.#slow.clear()
+    this.#parts.clear()
+    this.#become({ kind: 'asking', order, answers: new Map() })
+    this.#ask()
+  }
+
+  /** A newer term is known: either this rescue's own, or somebody else's. */
+  reset(): void {
+    const state = this.#state
+    if (state.kind === 'idle') return
+    if (state.kind === 'storing' && this.#pointers.current?.key === state.log) {
+      this.#state = { kind: 'idle' }
+      return this.#answer(state.order, { ok: true, done: true, account: state.account }) // X4
+    }
+    this.#refuse('not-needed', 'the registry has a new head')
+  }
+
+  /** Answers another peer that considers a rescue. */
+  survey(from: PeerId, { id }: RegistryMessage & { kind: 'survey' }): void {
+    const pointer = this.#pointers.current
+    this.#env.send(from, {
+      kind: 'surveyed',
+      id,
+      store: this.#env.store,
+      term: pointer?.term ?? -1,
+      hearsHead: this.#owner.hearsHead(),
+      rescuing: this.#state.kind !== 'idle' && this.#state.order.acceptLoss,
+      damaged: this.#isDamaged(),
+      copies: this.#stored(),
+    })
+  }
+
+  surveyed(from: PeerId, message: RegistryMessage & { kind: 'surveyed' }): void {
+    if (this.#state.kind === 'asking' && message.id === this.#id)
+      this.#state.answers.set(from, { ...message, at: this.#env.now })
+  }
+
+  handle(from: PeerId, message: LogMessage): void {
+    const state = this.#state
+    if (state.kind === 'reading' && message.kind === 'fetched') state.reading.handle(from, message)
+    else if (state.kind === 'writing' && message.log === state.next.key) state.next.handle(message)
+  }
+
+  reconnected(peer: PeerId): void {
+    if (this.#state.kind === 'writing') this.#state.next.reconnected(peer)
+  }
+
+  tick(): void {
+    const { now, settings } = this.#env
+    const state = this.#state
+    if (state.kind === 'idle' || state.kind === 'storing') return
+    const late = now - this.#since >= settings.stepTimeoutMs
+    const due = now - this.#askedAt >= settings.resendMs
+    if (state.kind === 'asking') {
+      const isInTime = now - this.#since < 2 * settings.stepTimeoutMs
+      const waits = isInTime && [...state.answers.values()].some((answer) => this.#isOldNews(answer))
+      if (late && !waits) this.#decide(state)
+      else if (due) this.#ask()
+    } else if (state.kind === 'reading') {
+      if (late)
+        this.#refuse('failed', `${state.account.holder} stopped sending its copy. Run the rescue again`)
+      else if (due) {
+        this.#askedAt = now
+        state.reading.ask()
+      }
+    } else if (late) this.#writeAgain(state, state.next.missing())
+    else state.next.tick()
+  }
+
+  #become(state: State): void {
+    this.#state = state
+    this.#since = this.#env.now
+    this.#askedAt = this.#env.now
+  }
+
+  #ask(): void {
+    this.#askedAt = this.#env.now
+    for (const peer of this.#env.connected.keys()) this.#env.send(peer, { kind: 'survey', id: this.#id })
+  }
+
+  /** It had heard the head, perhaps before the question, and has not answered again since. So the head may be gone. */
+  #isOldNews({ hearsHead, at }: Survey): boolean {
+    return hearsHead && at - this.#since < this.#env.settings.headTimeoutMs
+  }
+
+  /** All peers have had time to answer. */
+  #decide(state: State & { kind: 'asking' }): void {
+    const refusal = this.#refusal(state, this.#pointers.current!)
+    if (refusal) return this.#refuse(refusal.why, refusal.detail)
+    this.#choose(state)
+  }
+
+  #choose({ order, answers }: State & { kind: 'asking' | 'reading' }): void {
+    const pointer = this.#pointers.current!
+    const found = this.#best(answers)
+    if (!found)
+      return this.#refuse(
+        'nothing-found',
+        'no connected peer has a readable copy of the registry. Start the peers that kept it, or make a new mesh from a backup with "mesh restore"',
+      )
+    const present = this.#present(answers, pointer)
+    const account: RescueAccount = {
+      term: found.term,
+      records: found.length,
+      holder: found.holder,
+      keepers: pointer.keepers.map(({ peer }) => peer),
+      missing: pointer.keepers.filter(({ store }) => !present.has(store)).map(({ peer }) => peer),
+    }
+    if (order.acceptLoss) return this.#read(order, answers, account, found)
+    this.#answer(order, { ok: true, done: false, account })
+    this.#state = { kind: 'idle' }
+  }
+
+  /** X1, X2. */
+  #refusal(
+    { answers }: State & { kind: 'asking' },
+    pointer: Pointer,
+  ): { why: 'not-needed' | 'busy'; detail: string } | undefined {
+    const { self } = this.#env
+    const ahead = [...answers].find(([, { term }]) => term > pointer.term)?.[0]
+    if (ahead)
+      return {
+        why: 'not-needed',
+        detail: `${ahead} knows of a newer head. Run "mesh status" in a moment`,
+      }
+    const hearing = [...answers].filter(([, { hearsHead }]) => hearsHead)
+    const hears = this.#owner.hearsHead() ? self : hearing.find(([, answer]) => !this.#isOldNews(answer))?.[0]
+    const silent = hearing[0]?.[0]
+    if (!hears && silent)
+      return {
+        why: 'busy',
+        detail: `${silent} heard the head a few seconds ago, and has not answered since. Try again in a few seconds`,
+      }
+    if (hears)
+      return {
+        why: 'not-needed',
+        detail: `${hears} hears the head, so the registry has its majority and needs no rescue`,
+      }
+    const present = this.#present(answers, pointer)
+    if (present.size >= majority(pointer.keepers.length))
+      return {
+        why: 'not-needed',
+        detail: `${present.size} of the registry's ${pointer.keepers.length} keepers are here, which is a majority. They will continue by themselves`,
+      }
+    const other = [...answers].find(([peer, { rescuing }]) => rescuing && compareIds(peer, self) < 0)?.[0]
+    return other && { why: 'busy', detail: `${other} is already carrying out a rescue. One is enough` }
+  }
+
+  /** The keepers that can take part in a new term. A damaged copy would be mended by now if another one had its blocks. */
+  #present(answers: ReadonlyMap<PeerId, Survey>, pointer: Pointer): ReadonlySet<StoreId> {
+    const all = [{ store: this.#env.store, damaged: this.#isDamaged() }, ...answers.values()]
+    const here = new Set(all.flatMap(({ store, damaged }) => (damaged ? [] : store)))
+    return new Set(pointer.keepers.flatMap(({ store }) => (here.has(store) ? store : [])))
+  }
+
+  #isDamaged(): boolean {
+    const key = this.#pointers.current?.key
+    const log = key && this.#logs.get(key)
+    return log !== undefined && soundLength(log) < formerLength(log)
+  }
+
+  /** The longest copy of the newest term. A log that only a candidate wrote also has everything that was committed before it. */
+  #best(answers: ReadonlyMap<PeerId, Survey>): Found | undefined {
+    const { self } = this.#env
+    const pointer = this.#pointers.current!
+    const own: Found[] = this.#stored().map((copy) => ({ ...copy, holder: self, follower: false }))
+    const { applied } = this.#follower
+    if (this.#follower.stateTerm === pointer.term)
+      own.push({ log: pointer.key, term: pointer.term, length: applied, holder: self, follower: true })
+    const others = [...answers].flatMap(([holder, { copies }]) =>
+      copies.map((copy) => ({ ...copy, holder, follower: false })),
+    )
+    const newer = (a: Found, b: Found) => a.term - b.term || a.length - b.length
+    const counts = ({ holder, log, term }: Found) =>
+      (term !== pointer.term || log === pointer.key) && !this.#parts.has(`${holder} ${log}`) // X5
+    return [...own, ...others]
+      .filter(counts)
+      .reduce<Found | undefined>((best, copy) => (best && newer(best, copy) >= 0 ? best : copy), undefined)
+  }
+
+  /** Registry logs with blocks in this store. */
+  #stored(): readonly RegistryCopy[] {
+    return this.#logs
+      .held()
+      .filter((log) => log.facts.class === 'registry' && log.facts.order >= 0 && soundLength(log) > 0)
+      .map((log) => ({ log: log.facts.key, term: log.facts.order, length: soundLength(log) }))
+  }
+
+  #read(
+    order: Order,
+    answers: ReadonlyMap<PeerId, Survey>,
+    account: RescueAccount,
+    { log, length, holder, follower }: Found,
+  ): void {
+    const failed = () => {
+      this.#parts.add(`${holder} ${log}`) // X5
+      const state = this.#state
+      if (state.kind === 'reading') this.#choose(state)
+    }
+    const done = (blocks: readonly Uint8Array[]) => {
+      const table = this.#follower.replay(log, blocks)
+      return table ? this.#rescue(order, account, table) : failed()
+    }
+    if (follower) return done(this.#follower.blocks)
+    const reading = new LogReading(this.#env, {
+      log,
+      length,
+      known: [],
+      holder,
+      id: this.#id,
+      progressed: () => {
+        this.#since = this.#env.now
+      },
+      done,
+      failed,
+    })
+    this.#become({ kind: 'reading', order, answers, account, reading })
+  }
+
+  #rescue(order: Order, account: RescueAccount, table: RegistryTable): void {
+    const env = this.#env
+    const pointer = this.#pointers.current!
+    const cause = `the registry lost the majority of its keepers. It was rescued from the copy of ${account.holder}, up to record ${account.records} of term ${account.term}. Later changes are lost`
+    env.event({ kind: 'warning', code: 'RESCUE', text: cause })
+    this.#owner.fence()
+    rescueRegistry(table, { generation: this.#generation(pointer), boot: env.boot, at: env.wall, cause })
+    this.#write(order, account, table)
+  }
+
+  #generation(pointer: Pointer): number {
+    return pointer.rescues.length + 1
+  }
+
+  #write(order: Order, account: RescueAccount, table: RegistryTable): void {
+    const pointer = this.#pointers.current!
+    const again = (slow: readonly StoreId[]) => {
+      const state = this.#state
+      if (state.kind === 'writing') this.#writeAgain(state, slow)
+    }
+    const next = new NextLog(this.#env, {
+      table,
+      term: firstOf(this.#generation(pointer)),
+      keepers: this.#owner.chooseKeepers(table, this.#slow),
+      parent: null,
+      holds: (log, term, then) => this.#owner.holds(log, term, then),
+      ready: (successor, length) => this.#done(order, account, successor, length),
+      isGone: (peer) => this.#owner.isGone(peer),
+      lost: () => again([]),
+      failed: again,
+    })
+    this.#become({ kind: 'writing', order, account, table, next })
+  }
+
+  /** Leaves out keepers that do not answer. This peer's own store always answers. */
+  #writeAgain({ order, account, table, next }: State & { kind: 'writing' }, slow: readonly StoreId[]): void {
+    next.stop()
+    for (const store of slow) if (store !== this.#env.store) this.#slow.add(store)
+    this.#write(order, account, table)
+  }
+
+  #done(order: Order, account: RescueAccount, successor: Successor, length: number): void {
+    const { meshId, rescues } = this.#pointers.current!
+    this.#become({ kind: 'storing', order, account, log: successor.key })
+    this.#owner.chosen({ ...successor, meshId, rescues: [...rescues, successor.key] }, length)
+  }
+
+  #refuse(why: 'not-needed' | 'busy' | 'nothing-found' | 'failed', detail: string): void {
+    const state = this.#state
+    if (state.kind === 'idle') return
+    if (state.kind === 'reading') state.reading.stop()
+    else if (state.kind === 'writing') state.next.stop()
+    this.#state = { kind: 'idle' }
+    this.#answer(state.order, { ok: false, why, detail })
+  }
+
+  #answer({ token }: Order, result: RescueResult): void {
+    this.#env.emit({ type: 'rescued', token, result })
+  }
+}

@@ -1,0 +1,506 @@
+// The head's background work. All of it follows from the committed registry and the view, so a new head finds
+// everything that it needs. It recovers lost boots, gives homes to actors without one, moves actors to better ones,
+// keeps journals and the registry on enough keepers, retires unneeded journals, changes the encryption key, and passes
+// the head to a stable peer with a lower ID.
+
+import { type ActorKey, type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
+import type { Keeper } from '../log-types.ts'
+import type { Force, LogMessage } from '../messages.ts'
+import type { Parts } from '../parts.ts'
+import { isExpelled } from '../registry/access.ts'
+import { neededJournals } from '../registry/apply.ts'
+import { isMisplaced } from '../registry/homes.ts'
+import { isRewritten, nextKey } from '../registry/keys.ts'
+import { journalsToEnd, needsRecovery } from '../registry/recover.ts'
+import type { ActorEntry, BootEntry, Command, KeyChange, RegistryState } from '../registry/types.ts'
+import { Balancer, hasToFollow } from './balancer.ts'
+import type { Candidate } from './candidate.ts'
+import { CutOffHosts } from './cut-off.ts'
+import type { Head } from './head.ts'
+import type { HomePlan } from './home-plan.ts'
+import { lossRefusal } from './loss.ts'
+import { Recovery, type WaitingRecovery } from './recovery.ts'
+
+export interface StewardParts extends Parts {
+  readonly head: Head
+  readonly candidate: Candidate
+}
+
+/** A registry log is compacted when at least half of it is history. */
+const REGISTRY_GROWTH = 2
+
+/** The least time between two checks, for each 1,000 actors. A check may visit all of them, in about a twentieth of that time. */
+const REST_MS = 10
+
+/** A term stops all commands until its keepers have the snapshot, which takes seconds with a lossy one. */
+const TRY_AGAIN_MS = 10_000
+
+const CUT_OFF = 'its peer has no working link to most of its keepers'
+const STARTED_AGAIN = 'its peer started again'
+const LEFT = 'its peer left'
+const EXPELLED = 'its peer was expelled'
+const LOSS_ACCEPTED = 'the loss of its missing copies was accepted'
+
+export class Steward {
+  readonly #parts: StewardParts
+  readonly #recoveries = new Map<BootId, Recovery>()
+  /** Since when this peer waits for each boot. The wait continues if the same head begins a new term. */
+  readonly #waitingSince = new Map<BootId, number>()
+  /** Names of the running commands, so that no two do the same thing. */
+  readonly #busy = new Set<string>()
+  readonly #balancer: Balancer
+  readonly #cutOff: CutOffHosts
+  readonly #askedToRoll = new Map<LogKey, number>()
+  /**
+   * Journals that a keeper has sealed. If a recovery is called off, such a journal is rolled. Otherwise an idle host would be
+   * fenced by its next call, however much later.
+   */
+  readonly #sealed = new Set<LogKey>()
+  /** When each peer was last offered the head, and how often in vain. A peer that cannot take it is asked less and less. */
+  readonly #offers = new Map<PeerId, { at: number; count: number }>()
+  /** For each reader, until when it needs journals that are otherwise unneeded. */
+  readonly #readers = new Map<string, number>()
+  /** The change of the key whose data this peer found all written again, and the term in which it did. */
+  #rewritten: (KeyChange & { readonly term: number }) | undefined
+  /** When a term was last begun with each boot as a keeper, unless it has become one. */
+  readonly #tried = new Map<BootId | undefined, number>()
+  #dirty = true
+  #viewChanged = false
+  #checkedAt = Number.NEGATIVE_INFINITY
+
+  constructor(parts: StewardParts) {
+    this.#parts = parts
+    this.#balancer = new Balancer(parts)
+    this.#cutOff = new CutOffHosts(parts)
+  }
+
+  /** The registry or the view has changed, so everything is checked after a rest. A new view may begin a recovery at once. */
+  touch({ viewChanged = false } = {}): void {
+    this.#dirty = true
+    this.#viewChanged ||= viewChanged
+  }
+
+  reset(): void {
+    const writer = this.#parts.follower.writer
+    if (writer) this.#offers.delete(peerOfBoot(writer))
+    this.#recoveries.clear()
+    this.#cutOff.reset()
+    this.#busy.clear()
+    this.#askedToRoll.clear()
+    this.#dirty = true
+  }
+
+  /** Peers that are leaving wait for the journals that they keep, so none is kept for longer than somebody reads it. */
+  keepJournals({ by, ms }: { readonly by: string; readonly ms: number }): void {
+    this.#readers.set(by, this.#parts.env.now + ms)
+    this.touch()
+  }
+
+  /** Why the actors of lost boots are not back yet. */
+  waiting(): ReadonlyMap<BootId, WaitingRecovery> {
+    return new Map(
+      [...this.#recoveries].map(([boot, { waitingFor, lacksKeepers }]) => [
+        boot,
+        { waitingFor, lacksKeepers },
+      ]),
+    )
+  }
+
+  handle(from: PeerId, message: LogMessage): void {
+    if (message.kind === 'sealed' && this.#parts.follower.state?.journals.has(message.log))
+      this.#sealed.add(message.log)
+    for (const recovery of this.#recoveries.values()) recovery.handle(from, message)
+    this.#settleRecoveries()
+  }
+
+  reconnected(): void {
+    for (const recovery of this.#recoveries.values()) recovery.reconnected()
+  }
+
+  /** Chooses keepers and homes for the commands that are about to be appended in one block (head H3). */
+  decide(state: RegistryState, commands: readonly Command[]): readonly Command[] {
+    const homes = this.#parts.plan.homes(state)
+    return commands.map((command) => this.#decide(state, command, homes))
+  }
+
+  /** False while the head does not know enough to decide. The issuer of the command asks again. */
+  canDecide(command: Command): boolean {
+    const { state } = this.#parts.follower
+    return command.kind !== 'acceptLoss' || !state || this.lossRefusal(state, command.boot) !== undefined
+  }
+
+  /** See loss.ts. Peers that are not the head know of no recoveries, and judge by what they see. */
+  lossRefusal(state: RegistryState, boot: BootId): string | null | undefined {
+    const { env, membership } = this.#parts
+    return lossRefusal(state, boot, { env, membership, recovery: this.#recoveries.get(boot) })
+  }
+
+  #decide(state: RegistryState, command: Command, homes: HomePlan): Command {
+    const { plan } = this.#parts
+    switch (command.kind) {
+      case 'open':
+        return { ...command, keepers: plan.journalKeepers(state, command.boot, command.class, command.boot) }
+      case 'create': {
+        const { actor: key, options, init } = command
+        const fresh: ActorEntry = {
+          key,
+          options,
+          init,
+          incarnation: 0,
+          epoch: 0,
+          home: null,
+          sources: [],
+          base: 0,
+          restarts: 0,
+          status: { kind: 'running' },
+        }
+        return { ...command, home: homes.place([fresh]).get(key) ?? null }
+      }
+      case 'released': {
+        const moving = command.actors.flatMap(({ actor, epoch, version }) => {
+          const entry = state.actors.get(actor)
+          const isMoving = entry?.home === command.boot && entry.epoch === epoch
+          return isMoving && entry.status.kind === 'moving'
+            ? { ...entry, version: version ?? entry.version ?? 0 }
+            : []
+        })
+        const chosen = homes.place(moving)
+        return {
+          ...command,
+          actors: command.actors.map((each) => ({ ...each, home: chosen.get(each.actor) ?? null })),
+        }
+      }
+      case 'recover': {
+        const actors = [...state.actors.values()].filter(({ home }) => home === command.boot)
+        return {
+          ...command,
+          homes: Object.fromEntries(homes.place(actors)) as Record<ActorKey, BootId>,
+        }
+      }
+      case 'assign': {
+        // The homes chosen when it was issued may be full by now, because of earlier commands in the batch.
+        const waiting = command.actors.flatMap(({ actor, epoch }) => {
+          const entry = state.actors.get(actor)
+          return entry?.home === null && entry.epoch === epoch ? entry : []
+        })
+        const chosen = homes.place(waiting)
+        return {
+          ...command,
+          actors: waiting.flatMap(({ key: actor, epoch }) => {
+            const home = chosen.get(actor)
+            return home ? { actor, epoch, home } : []
+          }),
+        }
+      }
+      case 'acceptLoss': {
+        // If the situation has changed since the command was accepted, the loss may not be necessary.
+        const refusal = this.lossRefusal(state, command.boot)
+        return {
+          ...command,
+          refusal: refusal === undefined ? 'its keepers were just heard of again' : refusal,
+        }
+      }
+      default:
+        return command
+    }
+  }
+
+  tick(): void {
+    const { env, head, follower } = this.#parts
+    if (!head.established || !follower.state) return
+    // A head that is cut off from its majority could commit nothing that it begins, and would seal its own copies of
+    // others' journals.
+    if (env.now - follower.progressAt >= env.settings.headTimeoutMs) return
+    for (const recovery of this.#recoveries.values()) recovery.tick()
+    this.#settleRecoveries()
+    // Some work becomes due only because time passes, so check from time to time.
+    const state = follower.state
+    const restMs = this.#dirty ? REST_MS * Math.floor(state.actors.size / 1000) : env.settings.heartbeatMs
+    const isDue = env.now - this.#checkedAt >= Math.min(restMs, env.settings.heartbeatMs)
+    const viewChanged = this.#viewChanged
+    this.#viewChanged = false
+    if (isDue) this.#check(state)
+    else if (viewChanged) this.#recoverLostBoots(state)
+  }
+
+  #check(state: RegistryState): void {
+    this.#dirty = false
+    this.#checkedAt = this.#parts.env.now
+    this.#recoverLostBoots(state)
+    this.#assignHomeless(state)
+    this.#moveMisplaced(state)
+    this.#rebalance(state)
+    this.#rollJournals(state)
+    this.#retireJournals(state)
+    this.#changeKey(state)
+    const next = this.#successor(state)
+    // If this head is leaving, its successor will choose the keepers. A new term before that would only take time.
+    if (next === undefined || !this.#isLeaving(state)) this.#renewRegistry(state)
+    if (next !== undefined) this.#offerHead(state, next)
+  }
+
+  #issue(name: string, command: Command, settled: () => void = () => {}): void {
+    if (this.#busy.has(name)) return
+    this.#busy.add(name)
+    this.#parts.issuer.issue(command, () => {
+      this.#busy.delete(name)
+      settled()
+      this.touch()
+    })
+  }
+
+  #recoverLostBoots(state: RegistryState): void {
+    const { env, follower } = this.#parts
+    for (const entry of state.boots.values()) {
+      const { boot, lossAccepted = false } = entry
+      const lost = needsRecovery(entry) ? this.#lost(state, entry) : undefined
+      if (!lost) {
+        this.#waitingSince.delete(boot)
+        if (needsRecovery(entry)) this.#recoveries.delete(boot)
+        continue
+      }
+      const running = this.#recoveries.get(boot)
+      const { cause, force } = lost
+      const journals = journalsToEnd(state, entry)
+      if (running?.isOf(journals, lossAccepted)) running.force(force)
+      else {
+        env.event({ kind: 'recovering', boot, cause })
+        const { term } = follower
+        const waitingSince = this.#waitingSince.get(boot) ?? env.now
+        this.#waitingSince.set(boot, waitingSince)
+        const init = { boot, term, journals, force, lossAccepted, waitingSince }
+        this.#recoveries.set(boot, new Recovery(env, init))
+      }
+    }
+    for (const boot of [...this.#recoveries.keys(), ...this.#waitingSince.keys()])
+      if (!state.boots.has(boot)) {
+        this.#recoveries.delete(boot)
+        this.#waitingSince.delete(boot)
+      }
+    this.#settleRecoveries()
+  }
+
+  /** Only an opinion: if a boot is wrongly considered lost, the seals fence it, and its actors never run twice. */
+  #lost(
+    state: RegistryState,
+    { boot, status, lossAccepted }: BootEntry,
+  ): { cause: string; force: Force } | undefined {
+    const { env, membership, head } = this.#parts
+    const peer = peerOfBoot(boot)
+    if (lossAccepted) return { cause: LOSS_ACCEPTED, force: 'newer-boot' }
+    if (status === 'superseded') return { cause: this.#cause(boot), force: 'newer-boot' }
+    if (boot === env.boot) return undefined
+    const member = membership.get(peer)
+    if (!member) {
+      const waited = env.now - head.startedAt >= env.settings.absentPeerGraceMs
+      return waited
+        ? { cause: 'the head has not heard from its peer since it took over', force: 'none' }
+        : undefined
+    }
+    // A boot that the registry has never heard of is newer than all that it knows. An older one is only old news.
+    if (member.boot !== boot && !state.boots.has(member.boot))
+      return { cause: STARTED_AGAIN, force: 'newer-boot' }
+    if (member.liveness === 'dead') {
+      const hasEnded = membership.hasEnded(boot)
+      if (!hasEnded && !membership.isSurelyDead(peer)) return undefined
+      return { cause: 'its peer is dead', force: hasEnded ? 'refused' : 'none' }
+    }
+    if (member.liveness === 'left') return { cause: LEFT, force: 'consent' }
+    if (this.#cutOff.has(state, boot)) return { cause: CUT_OFF, force: 'cut-off' }
+    return undefined
+  }
+
+  #settleRecoveries(): void {
+    const { env } = this.#parts
+    for (const [boot, recovery] of this.#recoveries) {
+      const { result } = recovery
+      if (!result) continue
+      const why = this.#cause(boot)
+      const command: Command = {
+        kind: 'recover',
+        boot,
+        journals: result.journals,
+        cause: [why, ...result.notes].join('; '),
+        at: env.wall,
+        homes: {},
+        ...((why === CUT_OFF || why === EXPELLED) && { hostLives: true }),
+        ...(this.#isNoCrash(boot, why) && { noCrash: true }),
+      }
+      this.#issue(`recover ${boot}`, command, () => this.#recoveries.delete(boot))
+    }
+  }
+
+  /**
+   * If a whole mesh is stopped, its last peers have no majority to which they could say so. One that has not been heard
+   * of since then may be among them.
+   */
+  #isNoCrash(boot: BootId, cause: string): boolean {
+    const { follower, membership } = this.#parts
+    const isUnheard = follower.state?.boots.get(boot)?.status === 'live' && !membership.get(peerOfBoot(boot))
+    return isUnheard || cause === LEFT || cause === EXPELLED
+  }
+
+  #cause(boot: BootId): string {
+    const { follower, membership } = this.#parts
+    const entry = follower.state?.boots.get(boot)
+    if (entry?.lossAccepted) return LOSS_ACCEPTED
+    if (follower.state && isExpelled(follower.state, peerOfBoot(boot))) return EXPELLED
+    if (entry?.status === 'superseded') return STARTED_AGAIN
+    const member = membership.get(peerOfBoot(boot))
+    if (member?.liveness === 'left') return LEFT
+    if (member?.liveness !== 'alive') return 'its peer is dead'
+    return member.boot === boot ? CUT_OFF : STARTED_AGAIN
+  }
+
+  #assignHomeless(state: RegistryState): void {
+    const homeless = state.actors
+      .unusual()
+      .filter(({ home, status }) => home === null && status.kind === 'running')
+    if (homeless.length === 0) return
+    const homes = this.#parts.plan.homes(state).place(homeless)
+    const actors = homeless.flatMap(({ key: actor, epoch }) => {
+      const home = homes.get(actor)
+      return home ? [{ actor, epoch, home }] : []
+    })
+    if (actors.length > 0) this.#issue('assign', { kind: 'assign', actors })
+  }
+
+  /** Moves all of them at once: they cannot work where they are. */
+  #moveMisplaced(state: RegistryState): void {
+    const reach = this.#parts.membership.reach()
+    const cutOff = [...state.boots.keys()].filter((boot) => reach.isCutOff(peerOfBoot(boot)))
+    const areAnyCutOff = cutOff.some((boot) => state.actors.at(boot).load > 0)
+    const misplaced = (areAnyCutOff ? [...state.actors.values()] : state.actors.unusual()).filter(
+      (actor) =>
+        actor.status.kind === 'running' &&
+        actor.home !== null &&
+        (isMisplaced(state, actor) || cutOff.includes(actor.home)),
+    )
+    if (misplaced.length === 0) return
+    const homes = this.#parts.plan.homes(state)
+    for (const actor of misplaced) {
+      const to = homes.betterFor(actor)
+      if (to) this.#issue(`move ${actor.key}`, { kind: 'move', actor: actor.key, epoch: actor.epoch, to })
+    }
+  }
+
+  #rebalance(state: RegistryState): void {
+    if (this.#recoveries.size > 0 || this.#busy.has('assign')) return // balancer B4
+    for (const move of this.#balancer.moves(state)) {
+      const { home, options } = state.actors.get(move.actor)!
+      const { actor, epoch, to } = move
+      if (hasToFollow(options) || !home || !to) this.#issue(`move ${actor}`, move)
+      else this.#parts.env.send(peerOfBoot(home), { kind: 'suggest', actor, epoch, to }) // balancer B5
+    }
+  }
+
+  #rollJournals(state: RegistryState): void {
+    const { env, plan } = this.#parts
+    const needsRoll = plan.rolling(state)
+    for (const journal of state.journals.values()) {
+      const asked = this.#askedToRoll.get(journal.key) ?? Number.NEGATIVE_INFINITY
+      if (journal.status.kind !== 'open' || state.boots.get(journal.boot)?.status !== 'live') continue
+      const isSpoilt = this.#sealed.has(journal.key) && !this.#recoveries.has(journal.boot)
+      if (env.now - asked < env.settings.headTimeoutMs || !(isSpoilt || needsRoll(journal))) continue
+      this.#askedToRoll.set(journal.key, env.now)
+      env.send(peerOfBoot(journal.boot), { kind: 'roll', journal: journal.key })
+    }
+    for (const known of [this.#askedToRoll, this.#sealed])
+      for (const key of known.keys()) if (!state.journals.has(key)) known.delete(key)
+  }
+
+  #retireJournals(state: RegistryState): void {
+    for (const [by, until] of this.#readers) if (until <= this.#parts.env.now) this.#readers.delete(by)
+    if (this.#readers.size > 0) return
+    const needed = neededJournals(state)
+    const journals = [...state.journals.values()].filter(({ key }) => !needed.has(key)).map(({ key }) => key)
+    if (journals.length > 0) this.#issue('retire', { kind: 'retire', journals })
+  }
+
+  #changeKey(state: RegistryState): void {
+    const keyId = nextKey(state)
+    if (keyId !== undefined) this.#issue('key', { kind: 'useKey', keyId })
+    if (!isRewritten(state)) this.#rewritten = undefined
+    else if (
+      this.#rewritten?.order !== state.keyChange!.order ||
+      this.#rewritten.from !== state.keyChange!.from
+    )
+      this.#rewritten = { ...state.keyChange!, term: this.#parts.follower.term }
+    if (this.#rewritten && !this.#keepsOldKey())
+      this.#issue('key', { kind: 'dropKey', keyId: this.#rewritten.from })
+  }
+
+  /** The registry's log still has first arguments under the old key. Keepers delete a log two terms after its own. */
+  #keepsOldKey(): boolean {
+    return this.#rewritten !== undefined && this.#parts.follower.term < this.#rewritten.term + 2
+  }
+
+  #hasGrown(): boolean {
+    const { env, follower } = this.#parts
+    const { registryMaxBlocks, registryMaxBytes } = env.settings
+    const most = Math.max(registryMaxBytes, REGISTRY_GROWTH * follower.snapshotBytes)
+    return follower.applied > registryMaxBlocks || follower.bytes > most
+  }
+
+  #renewRegistry(state: RegistryState): void {
+    const { env, head, candidate, plan } = this.#parts
+    // A new term stops the commands for a moment, so the waiting ones are committed first: their issuers repeat them to
+    // the new head within a heartbeat. A head that is never idle still begins a new term in the end.
+    const age = env.now - head.startedAt
+    if (age < (head.idle ? env.settings.heartbeatMs : env.settings.headTimeoutMs)) return
+    const bootOf = ({ peer }: Keeper): BootId | undefined => state.peers.get(peer)?.boot
+    const keeping = head.keepers.map(bootOf)
+    for (const [boot, at] of this.#tried)
+      if (keeping.includes(boot) || env.now - at >= TRY_AGAIN_MS) this.#tried.delete(boot)
+    const hasFailed = (keeper: Keeper): boolean => this.#tried.has(bootOf(keeper)) // candidate C10
+    const needsKeepers = plan.registryNeedsChange(state, head.keepers, hasFailed)
+    const isDue = this.#hasGrown() || this.#keepsOldKey() || needsKeepers
+    if (!(isDue && plan.isTermPossible(state, head.keepers))) return
+    for (const keeper of plan.registryKeepers(state, head.keepers, new Set()))
+      this.#tried.set(bootOf(keeper), env.now)
+    candidate.campaign('consent')
+  }
+
+  #isLeaving(state: RegistryState): boolean {
+    return state.peers.get(this.#parts.env.self)?.leaving === true
+  }
+
+  /** The peer that should replace this one as head. */
+  #successor(state: RegistryState): PeerId | undefined {
+    const { env, head, membership } = this.#parts
+    const leaving = this.#isLeaving(state)
+    // It may be head because the peer with the lowest ID could not continue.
+    if (!leaving && env.now - head.startedAt < env.settings.handOverAfterMs) return undefined
+    const reach = membership.reach()
+    const [next] = membership
+      .members()
+      .filter(({ peer, liveness, boot }) => {
+        const entry = state.peers.get(peer)
+        return (
+          peer !== env.self &&
+          liveness === 'alive' &&
+          entry?.boot === boot &&
+          !entry.leaving &&
+          env.connected.get(peer) === boot &&
+          !reach.isCutOff(peer)
+        )
+      })
+      .sort((one, other) => compareIds(one.peer, other.peer))
+    if (!next || leaving) return next?.peer
+    // Wait until the lowest peer is stable, so that the head does not change twice.
+    const isStable = env.now - next.since >= env.settings.handOverAfterMs
+    return isStable && compareIds(next.peer, env.self) < 0 ? next.peer : undefined
+  }
+
+  #offerHead(state: RegistryState, next: PeerId): void {
+    const { env, follower } = this.#parts
+    if (!follower.log) return
+    const { at, count } = this.#offers.get(next) ?? { at: Number.NEGATIVE_INFINITY, count: 0 }
+    const patience = this.#isLeaving(state)
+      ? env.settings.headTimeoutMs
+      : env.settings.handOverAfterMs * 2 ** Math.min(count, 8)
+    if (env.now - at < patience) return
+    this.#offers.set(next, { at: env.now, count: count + 1 })
+    env.send(next, { kind: 'offer', log: follower.log })
+  }
+}

@@ -1,0 +1,218 @@
+// The answers of `status()`, `members()` and `actors()`: the registry and the view in the app's terms.
+
+import { generationOf, withinGeneration } from '../../mesh/generation.ts'
+import {
+  type ActorKey,
+  type BootId,
+  nameOfActor,
+  type PeerId,
+  peerOfBoot,
+  typeOfActor,
+} from '../../mesh/ids.ts'
+import type { Keeper } from '../../mesh/log-types.ts'
+import { knownNames, withNames } from '../../mesh/peer-names.ts'
+import { isExpelled } from '../../mesh/registry/access.ts'
+import { sameClass } from '../../mesh/registry/class.ts'
+import { isHalted, whyHalted } from '../../mesh/registry/endings.ts'
+import { isSetAside } from '../../mesh/registry/trials.ts'
+import type { ActorEntry, RegistryState } from '../../mesh/registry/types.ts'
+import { amountOf, type Resources } from '../../mesh/resources.ts'
+import { START, setAside } from '../actors/activation/trials.ts'
+import type { Runtime } from '../actors/runtime.ts'
+import { isReserved } from '../actors/type/reserved.ts'
+import type { MemberStatus, MissingLink, NodeStatus, ResourceStatus } from '../api/node.ts'
+import type { ActorStatus, PeerRef } from '../api/status.ts'
+import type { MeshDriver } from '../driver/driver.ts'
+import { live, missingRegistryKeepers } from '../driver/presence.ts'
+import { encryptionStatus } from '../encryption-key.ts'
+import type { LibP2pNetwork } from '../transport/index.ts'
+import { isHomeless } from './mesh-troubles.ts'
+import { missingLinks } from './missing-links.ts'
+import { risksOf } from './risks.ts'
+import type { Warnings } from './warnings.ts'
+
+export interface StatusParts {
+  readonly name: string
+  /** On the driver's clock. */
+  readonly startedAt: number
+  readonly driver: MeshDriver
+  readonly network: Pick<LibP2pNetwork, 'missing'>
+  readonly runtime: Runtime
+  readonly warnings: Pick<Warnings, 'full'>
+}
+
+export function peerRef(driver: MeshDriver, peer: PeerId): PeerRef {
+  const name =
+    driver.members().find((member) => member.peer === peer)?.description.name ??
+    driver.registry?.peers.get(peer)?.name
+  return { peerId: peer, name: name ?? peer.slice(-8) }
+}
+
+export function nodeStatus(parts: StatusParts): NodeStatus {
+  const { name, startedAt, driver, runtime, warnings } = parts
+  const { registry, pointer } = driver
+  const head = driver.head()
+  const { rss, heapUsed } = process.memoryUsage()
+  const living = [...(registry?.actors.values() ?? [])].filter(
+    ({ status }) => status.kind !== 'stopped' && status.kind !== 'dead',
+  )
+  const encryption = registry && encryptionStatus(registry)
+  return {
+    peerId: driver.self,
+    name,
+    boot: driver.boot,
+    meshId: pointer?.meshId ?? '',
+    head: head ? peerRef(driver, head) : null,
+    isHead: driver.isHead,
+    generation: generationOf(pointer?.term ?? 0),
+    term: pointer ? withinGeneration(pointer.term) : -1,
+    members: live(driver).length,
+    actorsHere: runtime.load(),
+    actorsTotal: living.length,
+    resources: resourcesOf(driver, driver.boot, registry?.peers.get(driver.self)?.resources),
+    registryKeepers: pointer?.keepers.length ?? 0,
+    registrySafe: driver.registrySafe,
+    admitted: driver.admitted,
+    ...(encryption && { encryption }),
+    missingLinks: missingLinksOf(parts),
+    risks: risksOf(driver),
+    warnings: warnings.full,
+    uptimeMs: Math.round(driver.now - startedAt),
+    memory: { rss, heapUsed },
+    messages: driver.messages,
+  }
+}
+
+export const missingLinksOf = ({
+  driver,
+  network,
+}: Pick<StatusParts, 'driver' | 'network'>): readonly MissingLink[] =>
+  missingLinks({
+    self: driver.self,
+    members: driver.members(),
+    dials: network.missing(),
+    refOf: (peer) => peerRef(driver, peer),
+  })
+
+export function memberStatuses(driver: MeshDriver): MemberStatus[] {
+  const head = driver.head()
+  const { now } = driver
+  const hosted = new Map<BootId, number>()
+  for (const { home } of driver.registry?.actors.values() ?? [])
+    if (home) hosted.set(home, (hosted.get(home) ?? 0) + 1)
+  return driver.members().map(({ peer, boot, liveness, since, description }) => ({
+    peerId: peer,
+    name: description.name,
+    liveness,
+    ...(driver.registry && isExpelled(driver.registry, peer) && { expelled: true }),
+    self: peer === driver.self,
+    head: peer === head,
+    addresses: description.addresses,
+    labels: description.labels,
+    resources: resourcesOf(driver, boot, description.resources),
+    types: description.types.filter((type) => !isReserved(type)),
+    actors: hosted.get(boot) ?? 0,
+    host: description.canHost,
+    keep: description.canKeep,
+    ...(description.keyId !== undefined && { keyId: description.keyId }),
+    sinceMs: Math.max(0, Math.round(now - since)),
+  }))
+}
+
+function resourcesOf(
+  driver: MeshDriver,
+  boot: BootId,
+  offered: Resources = {},
+): Readonly<Record<string, ResourceStatus>> {
+  const used = driver.registry?.actors.at(boot).resources ?? {}
+  return Object.fromEntries(
+    Object.entries(offered).map(([name, amount]) => [name, { offered: amount, used: amountOf(used, name) }]),
+  )
+}
+
+export function actorStatuses(driver: MeshDriver, runtime: Runtime): ActorStatus[] {
+  return [...(driver.registry?.actors.values() ?? [])].map((actor) => actorStatus(actor, driver, runtime))
+}
+
+/** Undefined if this peer does not know the actor. */
+export function actorStatusOf(
+  driver: MeshDriver,
+  runtime: Runtime,
+  actor: ActorKey,
+): ActorStatus | undefined {
+  const entry = driver.registry?.actors.get(actor)
+  return entry && actorStatus(entry, driver, runtime)
+}
+
+function actorStatus(actor: ActorEntry, driver: MeshDriver, runtime: Runtime): ActorStatus {
+  const waiting =
+    isHomeless(actor) || (actor.status.kind === 'running' && (isHalted(actor) || doesNotStart(actor)))
+  const cause = causeOf(actor, waiting, driver, runtime)
+  return {
+    type: typeOfActor(actor.key),
+    name: nameOfActor(actor.key),
+    status: waiting ? 'waiting' : actor.status.kind,
+    peer: actor.home ? peerRef(driver, peerOfBoot(actor.home)) : null,
+    epoch: actor.epoch,
+    restarts: actor.restarts,
+    ...(cause ? { cause } : {}),
+    keepers: keepersOf(driver.registry, actor).map(({ peer }) => peerRef(driver, peer)),
+    keepersWanted: actor.options.class.keepers,
+    durability: actor.options.class.level,
+    ...(actor.options.placement?.peer && { daemonOf: actor.options.placement.peer }),
+    ...(actor.home === driver.boot ? runtime.savedOf(actor.key) : undefined),
+  }
+}
+
+function causeOf(actor: ActorEntry, waiting: boolean, driver: MeshDriver, runtime: Runtime): string {
+  if (actor.status.kind === 'dead') return actor.status.cause
+  if (waiting && isHalted(actor)) return whyHalted(actor)
+  const [aside] = actor.trials?.filter(isSetAside) ?? []
+  if (aside !== undefined && !isHomeless(actor)) return setAside(actor, aside)
+  if (waiting && doesNotStart(actor)) return actor.failures?.cause ?? ''
+  if (waiting) return driver.whyNoHome(actor.key)
+  if (actor.home === driver.boot) return runtime.problemOf(actor.key)
+  return actor.home ? causeOfLost(actor.home, driver) : ''
+}
+
+/** Why actors on that boot do not answer; empty if no reason is known. */
+function causeOfLost(home: BootId, driver: MeshDriver): string {
+  const here = new Set(live(driver).map(({ peer }) => peer))
+  const peer = peerOfBoot(home)
+  const nameOf = knownNames(driver)
+  const name = nameOf(peer)
+  // This comes first: a head that has lost its majority still remembers recoveries, but cannot finish any.
+  if (!here.has(peer) && missingRegistryKeepers(driver).length > 0)
+    return `its host ${name} is lost, and so is the majority of the registry. "mesh status" says what to do`
+  const waiting = driver.recoveries().get(home)?.waitingFor
+  if (waiting) return withNames(waiting, nameOf)
+  if (here.has(peer)) return ''
+  const head = driver.head()
+  return head === undefined || head === driver.self
+    ? `its host ${name} is lost and being recovered`
+    : `its host ${name} is lost and being recovered. "mesh status" on ${nameOf(head)} says what is missing`
+}
+
+const doesNotStart = ({ failures, trials }: ActorEntry): boolean =>
+  (failures !== undefined && failures.cause !== '') ||
+  trials?.some((trial) => isSetAside(trial) && trial.method === START.method) === true
+
+/**
+ * The keepers that have everything that a recovery of the actor would need. Between a change of home or of keepers and
+ * the next copy, this can be more than one journal. Then only peers that keep all of them count.
+ */
+function keepersOf(registry: RegistryState | undefined, actor: ActorEntry): readonly Keeper[] {
+  if (registry === undefined) return []
+  const own = [...registry.journals.values()].filter(
+    ({ boot, class: of, order }) =>
+      boot === actor.home && order >= actor.base && sameClass(of, actor.options.class),
+  )
+  const sources =
+    actor.base > 0 ? [] : actor.sources.flatMap(({ journal }) => registry.journals.get(journal) ?? [])
+  const [first, ...others] = [...own, ...sources].map(({ keepers }) => keepers)
+  const inAll = ({ store }: Keeper): boolean =>
+    others.every((keepers) => keepers.some((keeper) => keeper.store === store))
+  // A peer that returned without its disk keeps nothing until it is chosen as a keeper again.
+  const hasDisk = ({ peer, store }: Keeper): boolean => (registry.peers.get(peer)?.store ?? store) === store
+  return (first ?? []).filter((keeper) => hasDisk(keeper) && inAll(keeper))
+}

@@ -1,0 +1,161 @@
+// The part of a node that needs neither files nor sockets. A real peer and a peer of a test mesh share it.
+
+import { peerId } from '../../mesh/ids.ts'
+import type { Report } from '../../mesh/registry/types.ts'
+import type { ActorClass, ActorRef, AnyActor, AnyRef, DeactivateReason } from '../api/actor.ts'
+import type { CreateOptions } from '../api/actor-options.ts'
+import type { CallOptions } from '../api/call-options.ts'
+import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
+import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
+import type { KeyValueStore } from '../api/kv.ts'
+import type { Daemon, MemberStatus, NodeEvents, NodeStatus } from '../api/node.ts'
+import type { ActorStatus } from '../api/status.ts'
+import type { ActorView } from '../observe/actor-view.ts'
+import {
+  actorStatuses,
+  memberStatuses,
+  nodeStatus,
+  peerRef,
+  type StatusParts,
+} from '../observe/node-status.ts'
+import { leave } from './leave.ts'
+import type { NodeEventSource } from './node-events.ts'
+
+export interface BaseParts extends StatusParts {
+  readonly events: NodeEventSource
+  readonly actorView: ActorView
+}
+
+export abstract class BaseNode {
+  readonly #parts: BaseParts
+  readonly #closed = Promise.withResolvers<void>()
+  #leaving: Promise<void> | undefined
+  #closing: Promise<void> | undefined
+
+  constructor(parts: BaseParts) {
+    this.#parts = parts
+  }
+
+  get peerId(): string {
+    return this.#parts.driver.self
+  }
+  get name(): string {
+    return this.#parts.name
+  }
+  get closed(): Promise<void> {
+    return this.#closed.promise
+  }
+  protected get isEnding(): boolean {
+    return (this.#leaving ?? this.#closing) !== undefined
+  }
+
+  actor<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
+  actor(type: string, name: string, ...init: unknown[]): AnyRef
+  actor(type: string | ActorClass, name: string, ...init: unknown[]): AnyRef {
+    return this.#parts.runtime.ref(type as string, name, ...init)
+  }
+
+  daemons<A extends AnyActor>(type: ActorClass<A>): readonly Daemon<ActorRef<A>>[]
+  daemons(type: string): readonly Daemon<AnyRef>[]
+  daemons(type: string | ActorClass): readonly Daemon<AnyRef>[] {
+    const { runtime, driver } = this.#parts
+    return runtime
+      .daemons(type)
+      .map((peer) => ({ peer: peerRef(driver, peerId(peer)), ref: runtime.ref(type as string, peer) }))
+  }
+
+  call(
+    type: string,
+    name: string,
+    method: string,
+    args: readonly unknown[],
+    options?: CallOptions,
+  ): Promise<unknown> {
+    return this.#parts.runtime.call(type, name, method, args, options)
+  }
+  iterate(
+    type: string,
+    name: string,
+    method: string,
+    args: readonly unknown[],
+    options?: CallOptions,
+  ): AsyncIterable<unknown> {
+    return this.#parts.runtime.iterate(type, name, method, args, options)
+  }
+
+  get kv(): KeyValueStore {
+    return this.#parts.runtime.kv
+  }
+
+  status(): NodeStatus {
+    return nodeStatus(this.#parts)
+  }
+  members(): readonly MemberStatus[] {
+    return memberStatuses(this.#parts.driver)
+  }
+  actors(): readonly ActorStatus[] {
+    return actorStatuses(this.#parts.driver, this.#parts.runtime)
+  }
+  reports(): readonly Report[] {
+    return this.#parts.driver.registry?.reports ?? []
+  }
+
+  actorState(type: string, name: string, options?: StateOptions): Promise<ActorState> {
+    return this.#parts.actorView.state(type, name, options)
+  }
+  explainActor(type: string, name: string): Promise<ActorExplained> {
+    return this.#parts.actorView.explain(type, name)
+  }
+
+  deadLetters(query?: DeadLetterQuery): Promise<readonly DeadLetter[]> {
+    return this.#parts.runtime.deadLetters.list(query)
+  }
+  retryDeadLetters(ids: readonly number[]): Promise<void> {
+    return this.#parts.runtime.deadLetters.end('retry', ids)
+  }
+  dropDeadLetters(ids: readonly number[]): Promise<void> {
+    return this.#parts.runtime.deadLetters.end('drop', ids)
+  }
+
+  createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void> {
+    return this.#parts.runtime.create(type, name, options)
+  }
+  stopActor(type: string, name: string): Promise<void> {
+    return this.#parts.runtime.stop(type, name)
+  }
+  killActor(
+    type: string,
+    name: string,
+    { restart = true }: { readonly restart?: boolean } = {},
+  ): Promise<void> {
+    return this.#parts.runtime.kill(type, name, restart)
+  }
+  restartActor(type: string, name: string): Promise<void> {
+    return this.#parts.runtime.restart(type, name)
+  }
+  deleteActor(type: string, name: string): Promise<void> {
+    return this.#parts.runtime.delete(type, name)
+  }
+
+  on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void {
+    return this.#parts.events.on(event, listener)
+  }
+
+  leave(): Promise<void> {
+    this.#leaving ??=
+      this.#closing ?? leave(this.#parts.driver, this.#parts.runtime).then(() => this.#closeOnce('leaving'))
+    return this.#leaving
+  }
+
+  close(): Promise<void> {
+    return this.#closeOnce('closing')
+  }
+
+  #closeOnce(reason: DeactivateReason): Promise<void> {
+    this.#closing ??= this.end(reason).then(this.#closed.resolve)
+    return this.#closing
+  }
+
+  /** Ends the actors here, and then everything else. Called once. */
+  protected abstract end(reason: DeactivateReason): Promise<void>
+}

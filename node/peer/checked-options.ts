@@ -1,0 +1,94 @@
+// Checks the options of createNode before anything is opened. Otherwise a mistyped name would have no effect, and a
+// text instead of a number would fail much later, in the middle of the protocol.
+
+import { inspect } from 'node:util'
+import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
+import { BadInputError } from '../api/errors.ts'
+import type { NodeOptions, NodeSettings } from '../api/node.ts'
+import { checkNames } from '../api/option-names.ts'
+
+type Rule = readonly [isRight: (value: unknown) => boolean, wanted: string]
+
+const isText = (value: unknown): boolean => typeof value === 'string'
+const isObject = (value: unknown): value is object =>
+  typeof value === 'object' && value !== null && !(value instanceof Map)
+
+const TEXT: Rule = [isText, 'a text']
+const FLAG: Rule = [(value) => typeof value === 'boolean', 'true or false']
+const ADDRESSES: Rule = [
+  (value) => Array.isArray(value) && value.every(isText),
+  "a list of addresses, such as ['10.0.0.5:4001']",
+]
+const NETWORKS: Rule = [ADDRESSES[0], "a list of IP addresses or networks, such as ['10.0.0.0/8']"]
+const OBJECT: Rule = [isObject, 'an object']
+
+const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
+  dataDir: TEXT,
+  moved: FLAG,
+  name: TEXT,
+  listen: ADDRESSES,
+  announce: ADDRESSES,
+  allow: NETWORKS,
+  deny: NETWORKS,
+  join: ADDRESSES,
+  joinTimeoutMs: [(value) => typeof value === 'number' && value >= 0, 'a number of milliseconds'],
+  invite: [isText, 'a text; invite() of a node gives a promise, which has to be awaited'],
+  secret: TEXT,
+  actors: [isObject, 'classes by the names of their types, such as { Counter }'],
+  labels: OBJECT,
+  resources: OBJECT,
+  mdns: FLAG,
+  host: FLAG,
+  keep: FLAG,
+  encryption: OBJECT,
+  settings: OBJECT,
+  logger: OBJECT,
+  control: FLAG,
+  dashboard: FLAG,
+  metrics: [isText, "a text: an address such as '127.0.0.1:9464', or only a port"],
+}
+
+/** Options whose values no message may contain, because messages end up in logs. */
+const SECRETS: ReadonlySet<string> = new Set(['invite', 'secret', 'encryption'])
+
+/** Throws BadInputError. An undefined option counts as missing. */
+export function checkOptions(options: NodeOptions): void {
+  if (!isObject(options))
+    throw wrong(
+      'the argument of createNode',
+      `of type ${typeof options}`,
+      'options, such as { dataDir, actors }',
+    )
+  checkNames(options, RULES, 'options')
+  for (const [name, [isRight, wanted]] of Object.entries(RULES)) {
+    const value = options[name as keyof NodeOptions]
+    if (value === undefined || isRight(value)) continue
+    const shown = SECRETS.has(name) ? `of type ${typeof value}` : shownValue(value)
+    throw wrong(`${name} of createNode`, shown, wanted)
+  }
+  if (!options.dataDir)
+    throw new BadInputError(
+      'createNode needs a dataDir, the directory for the identity and the logs of this peer',
+    )
+}
+
+/** The given settings, with defaults for missing ones. Throws BadInputError. */
+export const settingsOf = (given: NodeSettings = {}): MeshSettings =>
+  withDefaults(given, defaultMeshSettings, 'settings')
+
+function withDefaults<Values extends object>(given: object, defaults: Values, path: string): Values {
+  checkNames(given, defaults, path)
+  const values = Object.entries(defaults).map(([name, usual]) => {
+    const value: unknown = Reflect.get(given, name) ?? usual
+    const where = `${path}.${name}`
+    if (isObject(usual) && isObject(value)) return [name, withDefaults(value, usual, where)]
+    if (typeof usual === 'number' && typeof value === 'number' && value >= 0) return [name, value]
+    throw wrong(where, shownValue(value), isObject(usual) ? 'an object' : `a number; the default is ${usual}`)
+  })
+  return Object.fromEntries(values) as Values
+}
+
+const shownValue = (value: unknown): string => inspect(value, { depth: 1, breakLength: Infinity })
+
+const wrong = (what: string, shown: string, wanted: string): BadInputError =>
+  new BadInputError(`${what} is ${shown}: give ${wanted}`)

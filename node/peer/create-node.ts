@@ -1,0 +1,290 @@
+// Puts a peer together: data directory, identity, secret, network, protocol, actors, control socket. Every error that
+// it throws is in the catalogue (api/errors.ts). If it fails, it closes everything that it has opened.
+
+import { hostname } from 'node:os'
+import { resolve } from 'node:path'
+import { peerId } from '../../mesh/ids.ts'
+import { knownNames, withNames } from '../../mesh/peer-names.ts'
+import { Runtime } from '../actors/runtime.ts'
+import { fileOf } from '../actors/type/modules.ts'
+import { checkLabels, checkResources } from '../actors/type/placement.ts'
+import type { MeshNode, NodeOptions } from '../api/node.ts'
+import { openDataDirectory } from '../directory/data-directory.ts'
+import { watchDisk } from '../directory/disk-probe.ts'
+import { storeIn } from '../directory/own-store.ts'
+import { identityIn, meshOf, PeerFile } from '../directory/peer-file.ts'
+import { MeshDriver } from '../driver/driver.ts'
+import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../encryption-key.ts'
+import { offerMetrics } from '../metrics/offer.ts'
+import { countHeadChanges, peerState } from '../metrics/peer-state.ts'
+import { ActorView } from '../observe/actor-view.ts'
+import { diskUse, freeBytes, inTime, keptLogs } from '../observe/disk-use.ts'
+import { Figures } from '../observe/figures.ts'
+import { meshTroubles, NO_SECRET } from '../observe/mesh-troubles.ts'
+import { actorStatusOf, peerRef } from '../observe/node-status.ts'
+import { PeerQuestions } from '../observe/peer-questions.ts'
+import { risksOf } from '../observe/risks.ts'
+import { Warnings } from '../observe/warnings.ts'
+import { saveCompiledCode } from '../platform/code-cache.ts'
+import { realClock, realPause, realRandom } from '../real-world.ts'
+import { peerIdOf, startNetwork } from '../transport/index.ts'
+import { Credentials } from '../trust/credentials.ts'
+import { Doorkeeper } from '../trust/doorkeeper.ts'
+import { checkOptions, settingsOf } from './checked-options.ts'
+import { defaultLog } from './default-log.ts'
+import { join, planJoining } from './joining.ts'
+import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
+import { Node } from './node.ts'
+import { NodeEventSource } from './node-events.ts'
+import { meshErrorOf } from './transport-errors.ts'
+import { typesWithoutClass } from './types-without-class.ts'
+
+/** Apps call it through on-demand.ts, which describes it. */
+export async function createNode(options: NodeOptions): Promise<MeshNode> {
+  checkOptions(options)
+  const settings = settingsOf(options.settings)
+  if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
+  if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')
+  const ciphers = ciphersOf(options.encryption)
+  const logger = options.logger ?? defaultLog
+  const warnFile = (text: string) => logger.warn(text)
+  const dataDir = resolve(options.dataDir)
+  const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
+  const undo: (() => unknown)[] = [() => watch.stop()]
+  try {
+    const opening = openDataDirectory(dataDir, {
+      disk: watch,
+      moved: options.moved === true,
+      isJoining: options.invite !== undefined || options.mdns === true || (options.join ?? []).length > 0,
+      warn: warnFile,
+    })
+    // Also if it opens only after the watch has given up.
+    undo.push(() => watch.wait(opening.then(({ store }) => store.close())))
+    const directory = await watch.wait(opening, true)
+    const { store } = directory
+    await watch.wait(checkKeyOf(directory.keyId, ciphers, warnFile))
+    // Peers that have left or were expelled stay on disk, without addresses.
+    const neighbours = Object.entries(store.facts.peers).flatMap(([peer, at]) =>
+      at.length > 0 ? [peerId(peer)] : [],
+    )
+    const credentials = await watch.wait(Credentials.open(directory, neighbours, warnFile))
+    const joining = planJoining(options, directory, credentials, warnFile)
+    const identity = await watch.wait(identityIn(dataDir, directory.record, warnFile))
+    const peerFile = new PeerFile(dataDir, identity, directory.record)
+    const self = peerIdOf(identity)
+    const name = options.name ?? `${hostname()}-${self.slice(-6)}`
+    const events = new NodeEventSource(
+      self,
+      (peer) => peerRef(driver, peer),
+      (detail, text) => logger.warn(detail, text),
+    )
+    let node: Node | undefined
+    // During the start, warnings are kept, because its outcome says what matters. After it, they go to a listener, or
+    // else to the log.
+    const early: [code: string, text: string][] = []
+    const warn = (code: string, text: string): void => {
+      if (!started) early.push([code, text])
+      else if (!events.emit('warning', { code, text })) logger.warn({ code }, text)
+    }
+    let started = false
+    let fatal: Error | undefined
+    const failed = Promise.withResolvers<never>()
+    failed.promise.catch(() => {}) // after the start nobody waits for it
+    for (const text of store.mended ?? []) logger.warn({ code: 'DISK_MENDED' }, text)
+    if (store.facts.copied === 'torn')
+      warn(
+        'COPIED',
+        `${directory.path} was copied from a peer that was running or had crashed, so the last changes may be missing. A peer without others continues from it. In a mesh, the others treat it as a new disk and fill it again; if all peers were copied like this, start them with moved: true (--moved)`,
+      )
+    const driver: MeshDriver = new MeshDriver({
+      self,
+      store,
+      clock: realClock,
+      random: realRandom,
+      settings,
+      found: joining.kind === 'found',
+      moved: options.moved,
+      onEvent: (event) => {
+        if (fatal) return
+        if (event.kind === 'fenced') network?.reboot()
+        if (event.kind === 'warning') return warn(event.code, withNames(event.text, knownNames(driver)))
+        logger.debug(event, event.kind)
+        events.mesh(event)
+      },
+      onFatal: (error) => {
+        fatal = error
+        logger.fatal({ err: error }, error.message)
+        events.emit('warning', { code: 'STOPPED', text: `this peer stops: ${error.message}` })
+        failed.reject(error)
+        void node?.close()
+      },
+    })
+    void watch.hung.then((error) => {
+      driver.fail(error)
+      if (!fatal) logger.error(error.message) // The peer was closing already.
+    })
+    const doorkeeper = new Doorkeeper(credentials, driver)
+    const finishFiles = () => watch.wait(Promise.all([doorkeeper.stop(), peerFile.idle()]))
+    undo.push(finishFiles, () => driver.stop())
+    const wanted = options.listen?.length ? options.listen : DEFAULT_LISTEN
+    const network = await listenAgain(directory, wanted, (listen) =>
+      startNetwork(
+        {
+          identity,
+          boot: () => driver.boot,
+          listen,
+          announce: options.announce ?? [],
+          allow: options.allow,
+          deny: options.deny,
+          trust: doorkeeper,
+          meshId: () => driver.pointer?.meshId ?? joining.meshId,
+          usedFeatures: () => directory.usedFeatures,
+          mdns: options.mdns === true,
+          name,
+          logger,
+        },
+        driver,
+      ),
+    )
+    undo.push(() => network.stop())
+    doorkeeper.start(network)
+    const runtime: Runtime = new Runtime({
+      mesh: driver,
+      store,
+      clock: realClock,
+      pause: realPause,
+      types: options.actors ?? {},
+      ciphers,
+      // After a fatal error, the troubles of the actors are only its echo, and would hide it.
+      logger: {
+        info: logger.info.bind(logger),
+        warn: (detail: object, text: string) => fatal ?? logger.warn(detail, text),
+      },
+      events: events.ofActors,
+      statusOf: (actor) => actorStatusOf(driver, runtime, actor),
+    })
+    undo.push(() => runtime.close())
+    let isCompared = false
+    driver.onRegistry((state) => {
+      events.registry(state)
+      directory
+        .rememberFeatures(state.usedFeatures)
+        .catch((err) => logger.warn({ err }, 'cannot write features.json'))
+      if (!driver.admitted) return // Until then, the state may be an old one.
+      peerFile.save(meshOf(state, self)).catch((err) => logger.warn({ err }, 'cannot write peer.json'))
+      if (isCompared) return
+      isCompared = true
+      const text = typesWithoutClass(state, self, runtime.types)
+      if (text !== undefined) warn('TYPE_WITHOUT_CLASS', text)
+    })
+    rememberKeys(directory.keyId, ciphers, driver, (err) =>
+      logger.warn({ err }, `cannot write ${directory.keyId}`),
+    )
+    const description = {
+      name,
+      store: store.facts.storeId,
+      addresses: network.addresses(),
+      labels: options.labels ?? {},
+      types: runtime.types,
+      ...(options.resources && { resources: options.resources }),
+      ...describeKeys(ciphers),
+      canHost: options.host !== false,
+      canKeep: options.keep !== false,
+    }
+    const startedAt = performance.now()
+    const warnings = new Warnings({
+      runtime,
+      ofMesh: () => [
+        ...meshTroubles(driver, performance.now() - startedAt),
+        ...(credentials.present ? [] : [NO_SECRET]),
+      ],
+      head: () => driver.head() && peerRef(driver, driver.head()!).name,
+      freeBytes: () => freeBytes(directory.path),
+      warn: (code, text) => driver.warning(code, text),
+    })
+    const disk = inTime(realClock, () => diskUse(directory.path, store, keptLogs(driver)))
+    const questions = new PeerQuestions(driver, realClock)
+    const actorView = new ActorView({
+      clock: realClock,
+      driver,
+      runtime,
+      questions,
+      statusOf: (actor) => actorStatusOf(driver, runtime, actor),
+    })
+    const figures = new Figures({
+      mesh: driver,
+      runtime,
+      questions,
+      refOf: (peer) => peerRef(driver, peer),
+      warnings,
+      disk,
+    })
+    undo.push(() => figures.stop())
+    node = new Node({
+      figures,
+      actorView,
+      warnings,
+      directory,
+      name,
+      driver,
+      network,
+      runtime,
+      events,
+      description,
+      doorkeeper,
+      identity,
+      startedAt,
+      closeDisk: async () => {
+        // A disk that has failed cannot be closed cleanly. Its lock ends with the process.
+        await finishFiles().catch(() => {})
+        await store.close().catch(() => {})
+        watch.stop()
+      },
+    })
+    const whyNotReady = () => node?.whyNotReady
+    const headChanges = countHeadChanges(node)
+    const state = () =>
+      peerState({ driver, runtime, disk, warnings, headChanges, risks: () => risksOf(driver) })
+    const endMetrics = await offerMetrics({ peer: self, name, whyNotReady, state }, options.metrics, logger)
+    undo.push(endMetrics)
+    void node.closed.then(endMetrics)
+    if (joining.kind === 'found') {
+      // Before the mesh exists. After a crash, the first lets the peer found it still, and the second lets others join.
+      await watch.wait(peerFile.save(undefined))
+      await watch.wait(credentials.save())
+    }
+    await driver.start(network, description, runtime.abilities)
+    const over = new AbortController()
+    undo.push(() => over.abort())
+    const { joinTimeoutMs: timeoutMs } = options
+    const joined = join(joining, { driver, network, credentials, logger, timeoutMs, signal: over.signal })
+    await Promise.race([joined, failed.promise])
+    await watch.wait(credentials.save())
+    // Before the app can call an actor, the directory must know that it is a member's (own-store O1).
+    if (driver.admitted) await watch.wait(peerFile.save(meshOf(driver.registry!, self)))
+    else if (!directory.record?.mesh && driver.pointer) {
+      const addresses = Object.values(store.facts.peers).flat()
+      await watch.wait(peerFile.save({ id: driver.pointer.meshId, addresses }))
+    }
+    started = true
+    for (const [code, text] of early) logger.warn({ code }, text)
+    if (options.control === true || options.dashboard === true) {
+      const { startControlServer } = await import('../control/server.ts')
+      const control = await startControlServer(node, fileOf(options.actors ?? {}))
+      undo.push(() => control.close())
+      node.controlledBy(control)
+    }
+    if (options.dashboard === true) {
+      const { serveDash } = await import('../dash/serve-dash.ts')
+      const page = await serveDash({ dataDir: node.dataDir, changed: (text) => logger.warn(text) })
+      undo.push(() => page.close())
+      node.shownOn(page)
+    }
+    if (fatal) throw fatal // The caller could not listen for it yet.
+    saveCompiledCode()
+    return node
+  } catch (error) {
+    for (const step of undo.reverse()) await Promise.resolve(step()).catch(() => {})
+    throw meshErrorOf(error)
+  }
+}

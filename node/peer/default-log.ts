@@ -1,0 +1,22 @@
+// The log of an app without a `logger`: only warnings and errors, in words, on stderr.
+
+import { isError } from '../../checkpoint/realms.ts'
+import type { Logger } from '../api/logger.ts'
+import { logText } from '../printable.ts'
+
+const MAX_CAUSES = 8
+
+/** The messages of an error and of its causes. */
+function messageOf({ message, cause }: Partial<Error>, depth = 0): string {
+  return isError(cause) && depth < MAX_CAUSES ? `${message}: ${messageOf(cause, depth + 1)}` : `${message}`
+}
+
+function print(first: object | string, text?: string): void {
+  const { actor, err }: { actor?: string; err?: Partial<Error> | null } =
+    typeof first === 'string' ? {} : first
+  const why =
+    typeof err?.message === 'string' ? { message: messageOf(err), stack: `${err.stack}` } : undefined
+  console.error(logText({ msg: typeof first === 'string' ? first : text, actor, err: why }))
+}
+
+export const defaultLog: Logger = { debug() {}, info() {}, warn: print, error: print, fatal: print }

@@ -1,0 +1,130 @@
+// Continues without a lost majority, because a person decided so: of the registry (rescue), or of the journals of one
+// lost boot (recover). Without `acceptLoss`, both only say what they would do. They report every actor.
+
+import { generationOf, withinGeneration } from '../../mesh/generation.ts'
+import { type BootId, parseBootId, peerOfBoot } from '../../mesh/ids.ts'
+import { isCalled, knownNames, withNames } from '../../mesh/peer-names.ts'
+import { journalsOf, needsRecovery } from '../../mesh/registry/recover.ts'
+import type { RegistryState } from '../../mesh/registry/types.ts'
+import { BadInputError, MeshUnavailableError, NotNeededError } from '../api/errors.ts'
+import type { RecoverOutcome, RescueOutcome } from '../api/node.ts'
+import type { MeshDriver } from '../driver/driver.ts'
+import { Fenced } from '../driver/mesh-handle.ts'
+import { missingRegistryKeepers } from '../driver/presence.ts'
+import { peerRef } from '../observe/node-status.ts'
+import { until } from '../real-world.ts'
+
+/** Without a majority, a recovery first gives every keeper time to answer. After this long, the result is left to `reports`. */
+const RECOVERED_WITHIN_MS = 30_000
+
+export async function rescueMesh(driver: MeshDriver, acceptLoss: boolean): Promise<RescueOutcome> {
+  const before = driver.pointer?.rescues.length ?? 0
+  const result = await driver.rescue(acceptLoss)
+  if (!result.ok) {
+    const text = withNames(result.detail, knownNames(driver))
+    throw result.why === 'not-needed' ? new NotNeededError(text) : new MeshUnavailableError(text)
+  }
+  const { account, done } = result
+  const ref = (peer: typeof account.holder) => peerRef(driver, peer)
+  const outcome = {
+    done,
+    generation: generationOf(account.term),
+    term: withinGeneration(account.term),
+    records: account.records,
+    holder: ref(account.holder),
+    keepers: account.keepers.map(ref),
+    missing: account.missing.map(ref),
+  }
+  if (!done) return { ...outcome, reports: [] }
+  await untilRegistry(
+    driver,
+    ({ lostOrders, boots }) =>
+      lostOrders.length > before && ![...boots.values()].some(({ lossAccepted }) => lossAccepted),
+  )
+  const { reports } = driver.registry!
+  const first = reports.findLastIndex(({ kind }) => kind === 'rescue')
+  return { ...outcome, reports: reports.slice(Math.max(0, first)) }
+}
+
+export async function recoverBoot(
+  driver: MeshDriver,
+  target: string,
+  acceptLoss: boolean,
+): Promise<RecoverOutcome> {
+  const state = driver.registry
+  if (!state) throw new MeshUnavailableError('this peer has not read the registry yet. Try again in a moment')
+  const nameOf = knownNames(driver)
+  const boot = findBoot(state, target, nameOf)
+  const name = withNames(boot, nameOf)
+  const outcome = {
+    boot,
+    peer: peerRef(driver, peerOfBoot(boot)),
+    actors: actorsOf(state, boot),
+    waitingFor: withNames(driver.recoveries().get(boot)?.waitingFor ?? '', nameOf),
+  }
+  const refused = (why: string): NotNeededError =>
+    new NotNeededError(`no loss was accepted for ${name}: ${withNames(why, nameOf)}`)
+  if (!acceptLoss) {
+    const refusal = driver.lossRefusal(boot) ?? null
+    if (refusal !== null) throw refused(refusal)
+    if (missingRegistryKeepers(driver).length > 0)
+      throw new MeshUnavailableError(
+        `nothing of ${name} can be recovered while the registry has no majority. "mesh status" says which peers to start. If their disks are gone for good, begin with "mesh rescue"`,
+        { executed: 'no' },
+      )
+    return { ...outcome, done: false, reports: [] }
+  }
+  const known = new Set(state.reports.map(({ id }) => id))
+  const result = await driver.command({ kind: 'acceptLoss', boot, refusal: null }).catch((error: unknown) => {
+    throw error instanceof Fenced ? maybeAccepted(name) : error
+  })
+  if (!result.ok) throw refused(result.detail)
+  await untilRegistry(driver, ({ boots }) => boots.get(boot)?.lossAccepted !== true)
+  const reports = driver.registry!.reports.filter((report) => report.boot === boot && !known.has(report.id))
+  return { ...outcome, done: true, reports }
+}
+
+/** The command is not repeated under another boot, because by then there may be more to lose (apply A5). */
+const maybeAccepted = (name: string): MeshUnavailableError =>
+  new MeshUnavailableError(
+    `this peer was cut off before it got an answer, so the loss of ${name} may have been accepted or not. If "mesh reports" does not have it, run the command again`,
+    { executed: 'unknown' },
+  )
+
+/** A boot, or the one boot of a peer (by name, ID or short ID) that still has something to recover. */
+function findBoot(state: RegistryState, target: string, nameOf: (peer: string) => string): BootId {
+  const exact = state.boots.get(parseBootId(target))
+  if (exact) return exact.boot
+  const isMeant = (boot: BootId): boolean => {
+    const id = peerOfBoot(boot)
+    const peer = state.peers.get(id) ?? state.access.expelled.find((each) => each.peer === id)
+    return peer !== undefined && (isCalled(peer, target) || withNames(boot, nameOf) === target)
+  }
+  const boots = [...state.boots.values()]
+    .filter(
+      (entry) => isMeant(entry.boot) && (needsRecovery(entry) || journalsOf(state, entry.boot).length > 0),
+    )
+    .map(({ boot }) => boot)
+  const [only, ...others] = boots
+  if (only && others.length === 0) return only
+  throw new BadInputError(
+    only
+      ? `${target} can mean several: name one of ${boots.map((boot) => withNames(boot, nameOf)).join(', ')}`
+      : `nothing of ${target} is left to recover. "mesh status" and "mesh reports" name the peers that were lost`,
+  )
+}
+
+/** Actors of the boot, and actors that wait for something in its journals. */
+function actorsOf({ actors, journals }: RegistryState, boot: BootId): readonly string[] {
+  return [...actors.values()]
+    .filter(
+      ({ home, sources }) =>
+        home === boot || sources.some(({ journal }) => journals.get(journal)?.boot === boot),
+    )
+    .map(({ key }) => key)
+}
+
+/** Waits until the registry fulfils the condition, or the time is up. Later results are in the reports. */
+async function untilRegistry(driver: MeshDriver, done: (state: RegistryState) => boolean): Promise<void> {
+  await until(() => driver.registry !== undefined && done(driver.registry), RECOVERED_WITHIN_MS)
+}

@@ -1,0 +1,187 @@
+// How a peer gets into a mesh. With an empty directory and no peer to join, it founds one. Otherwise it joins one for
+// the first time, or returns to the mesh of its directory. A member that has lost its store rejoins.
+
+import { existsSync } from 'node:fs'
+import { isError } from '../../checkpoint/realms.ts'
+import type { BootId } from '../../mesh/ids.ts'
+import { mayKeep } from '../../mesh/placement/keepers.ts'
+import { tolerance } from '../../mesh/quorum.ts'
+import { isHeard } from '../../mesh/registry/access.ts'
+import { BadInputError, DataDirectoryError, JoinFailedError, WrongSecretError } from '../api/errors.ts'
+import type { Logger } from '../api/logger.ts'
+import type { NodeOptions } from '../api/node.ts'
+import type { DataDirectory } from '../directory/data-directory.ts'
+import { storeIsGone, WITHOUT_ANY_STORE } from '../directory/own-store.ts'
+import type { MeshDriver } from '../driver/driver.ts'
+import { until } from '../real-world.ts'
+import { lostIdentity } from '../transport/identity.ts'
+import {
+  createSecret,
+  decodeInvite,
+  type LibP2pNetwork,
+  parseSecret,
+  TransportError,
+} from '../transport/index.ts'
+import { type Credentials, lostSecret } from '../trust/credentials.ts'
+
+export interface Joining {
+  readonly kind: 'found' | 'join' | 'return' | 'rejoin'
+  /** Known from an invite or the disk; a founder has none yet. */
+  readonly meshId: string | undefined
+  readonly addresses: readonly string[]
+}
+
+/** The default limit of a first join: long enough for machines that start at the same time, short enough for a wrong address. */
+const JOIN_TIMEOUT_MS = 45_000
+/** If a start takes longer, the log says what it waits for… */
+const REPORT_AFTER_MS = 3_000
+/** …and repeats it after this time. */
+const REPORT_EVERY_MS = 60_000
+/**
+ * A mesh that has grown copies its registry and its actors to more peers at once. A joiner waits this long for that, so
+ * that the loss of any one peer is survived.
+ */
+export const SPREAD_MS = 2_000
+
+/** Also gives the credentials the secret or the invite of the options. */
+export function planJoining(
+  options: NodeOptions,
+  directory: DataDirectory,
+  credentials: Credentials,
+  warn: (text: string) => void,
+): Joining {
+  const invite = options.invite === undefined ? undefined : decodeInvite(options.invite)
+  const given = invite?.secret ?? (options.secret === undefined ? undefined : parseSecret(options.secret))
+  const stored = credentials.newest
+  const { pointer } = directory.store.facts
+  const mesh = directory.record?.mesh
+  const known = pointer?.meshId ?? mesh?.id
+  const addresses = [...(options.join ?? []), ...(invite?.addresses ?? [])]
+  if (known !== undefined) {
+    if (invite && invite.meshId !== known)
+      throw new DataDirectoryError(
+        'DATA_DIR_OTHER_MESH',
+        `${directory.path} belongs to mesh ${known.slice(0, 8)}, but the invite is for mesh ${invite.meshId.slice(0, 8)}. Use another data directory to join that mesh`,
+      )
+    // With other members, an unknown secret may be one that the mesh got while this peer was away.
+    if (given && stored && !invite && !credentials.has(given) && !credentials.hasOthers)
+      throw new WrongSecretError(
+        `the given secret is not that of the mesh to which ${directory.path} belongs. Leave it out, or use another data directory`,
+      )
+    if (!given && !stored) throw lostSecret(directory.secret, 'missing')
+    if (!mesh && !existsSync(directory.identity)) throw lostIdentity(directory.identity, 'missing')
+    if (given) credentials.give(given, invite?.id)
+    if (pointer) return { kind: 'return', meshId: known, addresses }
+    addresses.push(...(mesh?.addresses ?? []))
+    if (addresses.length === 0 && options.mdns !== true) throw storeIsGone(directory.path)
+    warn(
+      `the store in ${directory.path} is empty, although this peer is a member of mesh ${known.slice(0, 8)}. It rejoins with a new disk, and gets its copies from the others`,
+    )
+    return { kind: 'rejoin', meshId: known, addresses }
+  }
+  const toJoin = addresses.length > 0 || (options.mdns === true && given !== undefined)
+  if (!toJoin && directory.wasMember) throw storeIsGone(directory.path) // own-store O1
+  const secret = given ?? stored ?? (toJoin ? undefined : createSecret())
+  if (!secret)
+    throw new BadInputError(
+      'joining needs the secret of the mesh. Use an invite ("mesh invite" on a member prints one), or give the secret',
+    )
+  credentials.clear()
+  credentials.give(secret, invite?.id)
+  return toJoin
+    ? { kind: 'join', meshId: invite?.meshId, addresses }
+    : { kind: 'found', meshId: undefined, addresses }
+}
+
+export interface JoiningParts {
+  readonly driver: MeshDriver
+  readonly network: LibP2pNetwork
+  readonly credentials: Credentials
+  readonly logger: Logger
+  /** For a first join. */
+  readonly timeoutMs: number | undefined
+  /** Aborted if the start has failed for another reason. */
+  readonly signal: AbortSignal
+}
+
+/** Resolves when the peer takes part in the mesh, as createNode promises for this kind of start. */
+export async function join({ kind, addresses }: Joining, parts: JoiningParts): Promise<void> {
+  const { driver, network, credentials, logger, timeoutMs = JOIN_TIMEOUT_MS, signal } = parts
+  let refusal: unknown
+  const reporting = reportWhy(() => whyNotYet(kind, driver, network), logger)
+  const contact =
+    addresses.length === 0
+      ? undefined
+      : network
+          .connectTo(addresses, { inMesh: () => driver.pointer !== undefined })
+          .catch((error: unknown) => {
+            refusal = error
+          })
+  if (kind === 'return') {
+    // The disk has the addresses of the others. The given ones are only another way to find them.
+    void Promise.resolve(contact).then(() => {
+      clearInterval(reporting)
+      if (isError(refusal) && !isStop(refusal)) logger.warn(refusal.message)
+    })
+    return
+  }
+  const hasJoined = (): boolean => driver.admitted && credentials.newest !== undefined
+  try {
+    await until(() => hasJoined() || refusal !== undefined || signal.aborted, timeoutMs)
+  } finally {
+    clearInterval(reporting)
+  }
+  if (refusal !== undefined) throw refusal
+  if (!hasJoined())
+    throw new JoinFailedError(whyNotYet(kind, driver, network) || 'no member has sent the secret. Try again')
+  await until(() => hasCopies(driver), SPREAD_MS)
+}
+
+/** The registry and the actors would survive the loss of any one peer, as far as the mesh has the peers for that. */
+function hasCopies({ registry, pointer, registrySafe }: MeshDriver): boolean {
+  if (!registry || !pointer) return false
+  const isLive = (boot: BootId): boolean => registry.boots.get(boot)?.status === 'live'
+  const peers = [...registry.peers.values()].filter(({ boot, leaving }) => isLive(boot) && !leaving)
+  const present = pointer.keepers.filter(({ store }) => peers.some((peer) => peer.store === store))
+  if (tolerance(pointer.keepers.length, present.length) < 1) return registrySafe
+  return [...registry.journals.values()].every(({ boot, keepers, class: wanted }) => {
+    const possible = Math.min(wanted.keepers, peers.filter((peer) => mayKeep(peer, wanted)).length)
+    return !isLive(boot) || tolerance(keepers.length) >= 1 || tolerance(possible) < 1
+  })
+}
+
+const isStop = (error: Error): boolean => error instanceof TransportError && error.code === 'STOPPED'
+
+/** Empty if there is nothing to report. */
+function whyNotYet(kind: Joining['kind'], driver: MeshDriver, network: LibP2pNetwork): string {
+  const isReached = network.connected().length > 0
+  if (isReached && driver.admitted) return ''
+  if (kind === 'rejoin' && driver.pointer === undefined)
+    return `this peer has lost its store, and ${isReached ? 'so have the peers that answer' : 'no other member answers'}. Start a member that has its store. If none has, stop all peers, and ${WITHOUT_ANY_STORE}`
+  if (isReached && driver.pointer === undefined)
+    return 'the peers that answer are in no mesh yet, and wait to join one as well. Start one of them without an invite or address, so that it founds the mesh'
+  const [head, { registry }] = [driver.head(), driver]
+  const isUnheard =
+    !isHeard(registry, driver.self, true) && !network.connected().some(({ peer }) => peer === head)
+  if (isReached && head && isUnheard)
+    return 'the mesh answers, but this peer has no link to its head, and others do not pass on its request. Let it reach every peer, or join with an invite'
+  if (isReached)
+    return 'the mesh answers, but has not admitted this peer yet. It has no head ("mesh status" on a member says why), or its machines are overloaded'
+  return (
+    network.unreached()?.message ??
+    'no member of the mesh was found yet. Check that one runs on this network, or join it by its address'
+  )
+}
+
+/** Logs what a start waits for if it takes long, and again when that changes. */
+function reportWhy(why: () => string, logger: Logger): NodeJS.Timeout {
+  let [reported, reportedAt] = ['', Number.NEGATIVE_INFINITY]
+  const reporting = setInterval(() => {
+    const [text, now] = [why(), performance.now()]
+    if (text === '' || (text === reported && now - reportedAt < REPORT_EVERY_MS)) return
+    reported = text
+    reportedAt = now
+    logger.warn(`still joining: ${text}`)
+  }, REPORT_AFTER_MS)
+  return reporting.unref()
+}

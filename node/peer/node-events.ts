@@ -1,0 +1,162 @@
+// The events of a node, in the app's terms, derived from those of the protocol. If the app does not listen to bad news,
+// the log gets it, so that no app is cut off, or loses an actor, without a message.
+
+import { EventEmitter } from 'node:events'
+import type { MeshEvent } from '../../mesh/effect.ts'
+import { withinGeneration } from '../../mesh/generation.ts'
+import { type ActorKey, nameOfActor, type PeerId, peerId, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
+import { withNames } from '../../mesh/peer-names.ts'
+import type { RegistryState, Report } from '../../mesh/registry/types.ts'
+import { peerRecovered } from '../api/channels.ts'
+import { BadInputError } from '../api/errors.ts'
+import type { ActorHere, NodeEvents } from '../api/node.ts'
+import { outside } from '../api/running-call.ts'
+import type { ActorName, PeerRef } from '../api/status.ts'
+import type { RuntimeEvents } from '../runtime-events.ts'
+
+const nameOf = (key: ActorKey): ActorName => ({ type: typeOfActor(key), name: nameOfActor(key) })
+
+/** Explains {@link NodeEvents.fenced} to people. */
+export const FENCED_TEXT =
+  'the other peers considered this one lost. Its actors now run elsewhere, and it joins the mesh again'
+
+/** At most this many actors are named in one line of the log. */
+const MAX_LISTED = 5
+
+const EVENTS: Readonly<Record<keyof NodeEvents, true>> = {
+  'actor:passivated': true,
+  'actor:recovered': true,
+  'actor:started': true,
+  'actor:stopped': true,
+  'alarm:failed': true,
+  fenced: true,
+  'head:changed': true,
+  'peer:joined': true,
+  'peer:lost': true,
+  'send:failed': true,
+  warning: true,
+}
+
+export class NodeEventSource {
+  readonly #emitter = new EventEmitter()
+  readonly #self: PeerId
+  readonly #describe: (peer: PeerId) => PeerRef
+  readonly #unheard: (detail: object, text: string) => void
+  /** The last report that was emitted. Reports that are older than the first known registry are history. */
+  #reported: number | undefined
+  /** When peers that are not alive were first missed, in monotonic milliseconds. */
+  readonly #missedAt = new Map<PeerId, number>()
+
+  /** `unheard` gets bad news for which there is no listener. */
+  constructor(
+    self: PeerId,
+    describe: (peer: PeerId) => PeerRef,
+    unheard: (detail: object, text: string) => void,
+  ) {
+    this.#self = self
+    this.#describe = describe
+    this.#unheard = unheard
+    this.#emitter.setMaxListeners(0)
+  }
+
+  /** Runs the listener outside of the call or the protocol step that emits the event, and catches its errors. */
+  on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void {
+    if (!Object.hasOwn(EVENTS, event))
+      throw new BadInputError(
+        `there is no event ${String(event)}. The events are ${Object.keys(EVENTS).join(', ')}`,
+      )
+    const failed = (err: unknown): void => this.#unheard({ err }, `a listener of ${event} failed`)
+    const hear = (detail: NodeEvents[E]): void => {
+      outside(async () => listener(detail)).catch(failed)
+    }
+    this.#emitter.on(event, hear)
+    return () => this.#emitter.off(event, hear)
+  }
+
+  /** Returns whether anybody listens. */
+  emit<E extends keyof NodeEvents>(event: E, detail: NodeEvents[E]): boolean {
+    return this.#emitter.emit(event, detail)
+  }
+
+  /** Emits the events of the actors here. */
+  get ofActors(): RuntimeEvents {
+    return {
+      sendFailed: ({ from, ...event }) => this.emit('send:failed', { from: from && nameOf(from), ...event }),
+      alarmFailed: ({ actor, id, method, attempt, willRetry, error }) =>
+        this.emit('alarm:failed', { ...nameOf(actor), id, method, attempt, willRetry, error }),
+      started: ({ restored, ...event }) => this.emit('actor:started', { ...here(event), restored }),
+      passivated: (event) => this.emit('actor:passivated', here(event)),
+      stopped: ({ reason, ...event }) => this.emit('actor:stopped', { ...here(event), reason }),
+    }
+  }
+
+  mesh(event: MeshEvent): unknown {
+    switch (event.kind) {
+      case 'head':
+        return this.emit('head:changed', {
+          head: this.#describe(event.peer),
+          term: withinGeneration(event.term),
+        })
+      case 'fenced':
+        return this.#fenced({ boot: event.boot })
+      case 'peer': {
+        if (event.peer === this.#self) return undefined
+        if (event.after === 'alive') this.#missedAt.delete(event.peer)
+        else if (!this.#missedAt.has(event.peer)) this.#missedAt.set(event.peer, performance.now())
+        const was = event.before === 'alive' || event.before === 'suspect'
+        if (event.after === 'alive' && !was) return this.emit('peer:joined', this.#describe(event.peer))
+        if (event.after === 'dead' || event.after === 'left')
+          return this.emit('peer:lost', { ...this.#describe(event.peer), liveness: event.after })
+      }
+    }
+    return undefined
+  }
+
+  registry(state: Pick<RegistryState, 'reports' | 'nextReport'>): void {
+    const from = this.#reported ?? state.nextReport - 1
+    this.#reported = state.nextReport - 1
+    for (const report of state.reports) {
+      if (report.id <= from) continue
+      if (peerRecovered.hasSubscribers && report.kind === 'lost') this.#publish(report)
+      this.#recovered(report)
+    }
+  }
+
+  #publish({ boot, actors }: Report): void {
+    const lost = peerOfBoot(boot)
+    const since = this.#missedAt.get(lost)
+    const counts = { recovered: 0, waiting: 0, stopped: 0, dead: 0 }
+    for (const { outcome } of actors) counts[outcome]++
+    const durationMs = since === undefined ? undefined : performance.now() - since
+    peerRecovered.publish({ peer: this.#self, lost, durationMs, actors: counts })
+  }
+
+  #fenced(detail: NodeEvents['fenced']): void {
+    if (!this.emit('fenced', detail)) this.#unheard(detail, FENCED_TEXT)
+  }
+
+  #recovered({ id, actors }: Report): void {
+    const bad: string[] = []
+    const hasListener = this.#emitter.listenerCount('actor:recovered') > 0
+    for (const { actor, outcome, detail: raw } of actors) {
+      if (outcome === 'recovered' && !hasListener) continue // Its callers would wait for a text that nobody reads.
+      const detail = withNames(raw, (peer) => this.#describe(peerId(peer)).name)
+      const event = { type: typeOfActor(actor), name: nameOfActor(actor), outcome, detail }
+      const isHeard = this.emit('actor:recovered', event)
+      if (!isHeard && (outcome === 'waiting' || outcome === 'dead'))
+        bad.push(`${actor} is ${outcome}: ${detail}`)
+    }
+    if (bad.length === 0) return
+    const more = bad.length - MAX_LISTED
+    const rest = more > 0 ? `; and ${more} more` : ''
+    this.#unheard(
+      { report: id },
+      `not every actor was recovered: ${bad.slice(0, MAX_LISTED).join('; ')}${rest}`,
+    )
+  }
+}
+
+const here = ({ actor, epoch }: { readonly actor: ActorKey; readonly epoch: number }): ActorHere => ({
+  ...nameOf(actor),
+  epoch,
+})

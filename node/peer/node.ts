@@ -1,0 +1,178 @@
+// A running peer, as its app sees it.
+
+import { resolve } from 'node:path'
+import { type PeerHead, writeBackup } from '../../checkpoint/records/backup-file.ts'
+import type { PeerDescription } from '../../mesh/membership/types.ts'
+import type { DeactivateReason } from '../api/actor.ts'
+import { MeshUnavailableError } from '../api/errors.ts'
+import type { PeerFigures } from '../api/figures.ts'
+import type {
+  ExpelOptions,
+  ExpelOutcome,
+  InviteOptions,
+  InviteStatus,
+  RotateOptions,
+  RotateOutcome,
+} from '../api/membership.ts'
+import type { BackupOutcome, MeshNode, RecoverOutcome, RescueOutcome } from '../api/node.ts'
+import type { ControlServer } from '../control/serve.ts'
+import type { DashServer } from '../dash/serve-dash.ts'
+import type { DataDirectory } from '../directory/data-directory.ts'
+import type { Figures } from '../observe/figures.ts'
+import { LastingGaps } from '../observe/lasting-gaps.ts'
+import { inSentences } from '../observe/link-sentences.ts'
+import { missingLinksOf } from '../observe/node-status.ts'
+import type { Warnings } from '../observe/warnings.ts'
+import { encodeIdentity, type Identity } from '../transport/identity.ts'
+import type { LibP2pNetwork } from '../transport/index.ts'
+import type { Doorkeeper } from '../trust/doorkeeper.ts'
+import { inviteStatuses, makeInvite, withdrawInvite } from '../trust/invites.ts'
+import { expelPeer, rotateSecret } from '../trust/rotation.ts'
+import { BaseNode, type BaseParts } from './base-node.ts'
+import { recoverBoot, rescueMesh } from './giving-up.ts'
+
+export interface NodeParts extends BaseParts {
+  readonly directory: DataDirectory
+  readonly network: LibP2pNetwork
+  readonly figures: Figures
+  readonly warnings: Warnings
+  /** The first description that other peers get of this one. */
+  readonly description: PeerDescription
+  readonly doorkeeper: Doorkeeper
+  readonly identity: Identity
+  /** Finishes what is being written, and closes the store. Resolves also if the disk has failed or hangs. */
+  readonly closeDisk: () => Promise<void>
+}
+
+/** How often the node looks for missing links, and updates the load and addresses that others know of it. */
+const LOOK_EVERY_MS = 1000
+
+export class Node extends BaseNode implements MeshNode {
+  readonly #parts: NodeParts
+  readonly #looking: NodeJS.Timeout
+  readonly #gaps = new LastingGaps(({ to }) =>
+    this.#parts.driver.warning('NO_LINK', `over: this peer does not miss its link to ${to.name} any more`),
+  )
+  #addresses: string
+  #control: ControlServer | undefined
+  #page: DashServer | undefined
+
+  constructor(parts: NodeParts) {
+    super(parts)
+    this.#parts = parts
+    this.#addresses = parts.description.addresses.join()
+    this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS)
+    this.#looking.unref()
+  }
+
+  get dataDir(): string {
+    return this.#parts.directory.path
+  }
+  /** Why it does not take part in its mesh, as a sentence; undefined if it does. */
+  get whyNotReady(): string | undefined {
+    if (this.isEnding) return 'the peer is leaving its mesh'
+    return this.#parts.driver.admitted
+      ? undefined
+      : 'the mesh has not admitted this peer yet. Its log says what it waits for'
+  }
+
+  figures(): Promise<readonly PeerFigures[]> {
+    return this.#parts.figures.all()
+  }
+
+  invite(options?: InviteOptions): Promise<string> {
+    return makeInvite(this.#parts, options)
+  }
+  invites(): readonly InviteStatus[] {
+    return inviteStatuses(this.#parts)
+  }
+  withdrawInvite(invite: string): Promise<void> {
+    return withdrawInvite(this.#parts, invite)
+  }
+  rotateSecret(options?: RotateOptions): Promise<RotateOutcome> {
+    return rotateSecret(this.#parts, options)
+  }
+  expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome> {
+    return expelPeer(this.#parts, peer, options)
+  }
+
+  async backup(file: string): Promise<BackupOutcome> {
+    return this.#parts.runtime.backups.write(resolve(file))
+  }
+  async backupPeer(file: string): Promise<void> {
+    const { identity, driver, doorkeeper } = this.#parts
+    const { pointer } = driver
+    const secret = doorkeeper.credentials.newest
+    if (pointer === undefined || secret === undefined)
+      throw new MeshUnavailableError('this peer is not in a mesh yet. It is still looking for a member')
+    // A restored peer takes these for members.
+    const others = driver
+      .members()
+      .filter(({ peer }) => peer !== driver.self && doorkeeper.standing(peer) === 'member')
+    const head: PeerHead = {
+      at: Date.now(),
+      identity: encodeIdentity(identity),
+      secret,
+      keyId: driver.registry?.peers.get(driver.self)?.keyId,
+      pointer,
+      peers: Object.fromEntries(others.map(({ peer, description }) => [peer, description.addresses])),
+    }
+    await writeBackup(resolve(file), head, [])
+  }
+  async restoreActor(backup: string, type: string, name: string): Promise<void> {
+    return this.#parts.runtime.backups.restoreActor(resolve(backup), type, name)
+  }
+  rescue({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RescueOutcome> {
+    return rescueMesh(this.#parts.driver, acceptLoss)
+  }
+  recover(target: string, { acceptLoss }: { readonly acceptLoss: boolean }): Promise<RecoverOutcome> {
+    return recoverBoot(this.#parts.driver, target, acceptLoss)
+  }
+
+  get dashboard(): string | undefined {
+    return this.#page?.url
+  }
+
+  /** The page lives as long as the node. */
+  shownOn(page: DashServer): void {
+    this.#page = page
+  }
+
+  /** The control socket lives as long as the node. */
+  controlledBy(control: ControlServer): void {
+    this.#control = control
+    this.#parts.figures.keep()
+  }
+
+  #look(): void {
+    const { driver, runtime, figures, warnings } = this.#parts
+    driver.load(runtime.load())
+    figures.look()
+    warnings.look(performance.now())
+    this.#lookForAddresses()
+    const own = missingLinksOf(this.#parts).filter(({ from, lost }) => from.peerId === driver.self && !lost)
+    for (const text of inSentences(this.#gaps.news(own, performance.now()))) driver.warning('NO_LINK', text)
+  }
+
+  /** A machine's interfaces can change, and its addresses with them: a laptop, a new lease, a container's second network. */
+  #lookForAddresses(): void {
+    const { driver, network, description } = this.#parts
+    const addresses = network.addresses()
+    if (addresses.join() === this.#addresses) return
+    this.#addresses = addresses.join()
+    driver.describe({ ...description, addresses })
+  }
+
+  protected override async end(reason: DeactivateReason): Promise<void> {
+    const { driver, network, runtime, figures, closeDisk } = this.#parts
+    clearInterval(this.#looking)
+    figures.stop()
+    await Promise.all([runtime.finish(reason), driver.announceStop()])
+    runtime.close()
+    driver.stop()
+    this.#page?.close()
+    await this.#control?.close()
+    await network.stop()
+    await closeDisk()
+  }
+}

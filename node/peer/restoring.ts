@@ -1,0 +1,128 @@
+// Makes a data directory from a backup. A backup of a mesh gives the first peer of a new mesh, in which every actor
+// continues from the moment of the backup. The new mesh has a new secret and new identities, so it never mixes with the
+// old one. A backup of a peer gives the same peer with an empty disk, which gets its copies from the others.
+
+import { mkdir, readdir, rename, rm } from 'node:fs/promises'
+import { join, resolve } from 'node:path'
+import {
+  type BackupHead,
+  BackupUnreadable,
+  type PeerHead,
+  readBackup,
+} from '../../checkpoint/records/backup-file.ts'
+import { decode, encode } from '../../checkpoint/records/codec.ts'
+import { InvalidProofError } from '../../checkpoint/store/errors.ts'
+import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
+import type { LogStore } from '../../checkpoint/store/port.ts'
+import { firstOf } from '../../mesh/generation.ts'
+import { bootId, type LogKey, type PeerId } from '../../mesh/ids.ts'
+import type { LogFacts, Pointer } from '../../mesh/log-types.ts'
+import { snapshotBlocks } from '../../mesh/registry/blocks.ts'
+import { restoreRegistry } from '../../mesh/registry/restored.ts'
+import { decodeRegistry } from '../../mesh/registry/state.ts'
+import { BadInputError, DataDirectoryError } from '../api/errors.ts'
+import type { Restored } from '../api/node.ts'
+import { STRAYS, storeIn } from '../directory/own-store.ts'
+import { realRandom } from '../real-world.ts'
+import { writeCheckedFile } from '../transport/checked-file.ts'
+import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../transport/index.ts'
+import { writePrivateFile } from '../transport/private-file.ts'
+
+/** Apps call it through on-demand.ts, which describes it. */
+export async function restoreBackup(backup: string, dataDir: string): Promise<Restored> {
+  const path = resolve(dataDir)
+  await checkEmpty(path)
+  const made = ['store.restoring', 'identity.key', 'mesh.secret', 'key.id'].map((name) => join(path, name))
+  const [begun, identity, secret, keyId] = made as [string, string, string, string]
+  try {
+    const store = await openHypercoreStore({ directory: begun, random: realRandom.id })
+    const { head, peer } = await read(store, backup).catch(async (error: unknown) => {
+      await store.close()
+      throw error
+    })
+    if (peer) await writePrivateFile(identity, peer.identity)
+    if (peer?.keyId !== undefined) await writeCheckedFile(keyId, { ids: [peer.keyId] })
+    const self = peerIdOf(await loadIdentity(identity))
+    const restored = await (peer ? comeBack(store, self, peer) : found(store, self, head!)).finally(() =>
+      store.close(),
+    )
+    await writeSecretFile(secret, peer?.secret ?? createSecret())
+    await rename(begun, storeIn(path)) // Before that there is nothing that a peer would start with.
+    return restored
+  } catch (cause) {
+    for (const each of made) await rm(each, { recursive: true, force: true })
+    if (!(cause instanceof BackupUnreadable)) throw cause
+    throw new BadInputError(cause.message, { cause })
+  }
+}
+
+async function checkEmpty(path: string): Promise<void> {
+  await mkdir(path, { recursive: true, mode: 0o700 })
+  const found = (await readdir(path)).find((name) => !STRAYS.has(name))
+  if (found !== undefined)
+    throw new DataDirectoryError(
+      'DATA_DIR_IN_USE',
+      `${path} is not empty (it has ${found}), and a backup needs a new directory. Choose one with --data-dir`,
+    )
+}
+
+/** Reads the whole file, which must be complete, and puts the blocks into the store. */
+async function read(
+  store: LogStore,
+  backup: string,
+): Promise<{ readonly head?: BackupHead; readonly peer?: PeerHead }> {
+  const found: { head?: BackupHead; peer?: PeerHead } = {}
+  await readBackup(backup, {
+    head: (value) => {
+      found.head = value
+    },
+    peer: (value) => {
+      found.peer = value
+    },
+    piece: ({ log, proofs }) =>
+      store.ingest(log, proofs).catch((error: unknown) => {
+        if (error instanceof InvalidProofError) throw new BackupUnreadable(backup, 'it is damaged', error)
+        throw error
+      }),
+  })
+  if (!found.head && !found.peer) throw new BackupUnreadable(backup, 'a part of it is missing')
+  for (const [log, length] of found.head?.logs ?? [])
+    if ((await store.length(log)) !== length) throw new BackupUnreadable(backup, 'a part of it is missing')
+  return found
+}
+
+async function comeBack(store: LogStore, self: PeerId, { at, pointer, peers }: PeerHead): Promise<Restored> {
+  await store.persist({ pointer, peers })
+  return { kind: 'peer', peerId: self, meshId: pointer.meshId, at, actors: 0 }
+}
+
+async function found(store: LogStore, self: PeerId, head: BackupHead): Promise<Restored> {
+  const ends = new Map<LogKey, { readonly length: number; readonly hash: string }>()
+  for (const [log, length] of head.logs) ends.set(log, { length, hash: await store.hash(log, length) })
+  const table = decodeRegistry(head.registry)
+  const key = await store.createLog()
+  const keeper = { peer: self, store: store.facts.storeId }
+  restoreRegistry(table, { meshId: key, keeper, ends })
+  const term = firstOf(table.lostOrders.length)
+  const facts = (log: LogKey, logClass: LogFacts['class'], order: number): LogFacts => ({
+    key: log,
+    class: logClass,
+    systemBoot: store.systemBoot,
+    order,
+  })
+  const logs = [...table.journals.values()].map((each) => facts(each.key, each.class.level, each.order))
+  for (const block of snapshotBlocks(table, { encode, decode })) await store.append(key, block)
+  const pointer: Pointer = {
+    term,
+    writer: bootId(self, realRandom.id()),
+    key,
+    keepers: [keeper],
+    parent: null,
+    meshId: key,
+    rescues: table.lostOrders.map(() => key),
+    addresses: {},
+  }
+  const all = [facts(key, 'registry', term), ...logs]
+  await store.persist({ pointer, logs: Object.fromEntries(all.map((each) => [each.key, each])) })
+  return { kind: 'mesh', peerId: self, meshId: key, at: head.at, actors: table.actors.size }
+}

@@ -1,0 +1,29 @@
+// Finds actors whose class no peer of the mesh has. Usually somebody renamed the class, and its actors seem to be gone.
+
+import { type PeerId, typeOfActor } from '../../mesh/ids.ts'
+import type { RegistryState } from '../../mesh/registry/types.ts'
+import { isReserved } from '../actors/type/reserved.ts'
+
+/** A text about them, or undefined if there are none. `own`: the types of this peer. Peers that are away count as well. */
+export function typesWithoutClass(
+  { actors, peers }: Pick<RegistryState, 'actors' | 'peers'>,
+  self: PeerId,
+  own: readonly string[],
+): string | undefined {
+  const counts = new Map<string, number>()
+  for (const { key, status } of actors.values())
+    if (status.kind !== 'stopped' && status.kind !== 'dead')
+      counts.set(typeOfActor(key), (counts.get(typeOfActor(key)) ?? 0) + 1)
+  const others = [...peers.values()].filter(({ peer }) => peer !== self).flatMap(({ types }) => types)
+  const known = new Set([...own, ...others])
+  const lost = [...counts].filter(([type]) => !known.has(type))
+  const [first] = lost
+  if (first === undefined) return undefined
+  const said = lost.map(([type, count]) => `${type} (${count})`).join(', ')
+  const fresh = own.filter((type) => !counts.has(type) && !isReserved(type))
+  const renamed =
+    fresh.length === 0
+      ? 'start a peer that has the class'
+      : `if ${fresh.join(' or ')} is that class under a new name, give it the old one: createNode({ actors: { ${first[0]}: ${fresh[0]} } })`
+  return `no peer has the class of some actors any more: ${said}. Their states are kept until a peer has it; ${renamed}`
+}
