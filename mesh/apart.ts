@@ -51,5 +51,5 @@ export class Apart {
 const last = ({ rescues }: Pointer): string => rescues.at(-1)?.slice(0, 8) ?? 'none'
 
 function pointerIn(message: MeshMessage): Pointer | undefined {
-  return message.kind === 'pointer' || message.kind === 'app' ? message.pointer : undefined
+  return message.kind === 'pointer' || message.kind === 'append' ? message.pointer : undefined
 }

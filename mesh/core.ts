@@ -276,7 +276,7 @@ export class MeshCore {
       case 'pingReq':
       case 'pingAck':
         return this.#member({ type: 'message', from, message })
-      case 'app':
+      case 'append':
       case 'seal':
       case 'accept':
       case 'fill':

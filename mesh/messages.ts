@@ -16,7 +16,7 @@ export type Force = 'none' | 'refused' | 'consent' | 'newer-boot' | 'cut-off'
 export type LogMessage =
   /** Append: proofs of blocks `from`…; without proofs it asks for an acknowledgement of the blocks that are there. */
   | {
-      readonly kind: 'app'
+      readonly kind: 'append'
       readonly log: LogKey
       readonly store: StoreId
       readonly class: LogClass
@@ -179,7 +179,7 @@ export type RegistryMessage =
 
 /**
  * Messages that may travel through a third peer (relays L1): questions and answers that mean the same whichever way
- * they take. Not `app`, `ack`, `confirm` and `records`, which show that two peers reach each other, and no messages for
+ * they take. Not `append`, `ack`, `confirm` and `records`, which show that two peers reach each other, and no messages for
  * which nobody waits.
  */
 const RELAYABLE = [

@@ -7,7 +7,7 @@ import { code, meshOf } from './actor-stage.ts'
 import { Ledger as PlainLedger, SyncedLedger } from './ledger.ts'
 
 const isDelivery = ({ frame }: SentFrame): boolean =>
-  frame.t === 'call' && frame.id.caller.startsWith('actor:') && frame.id.path === ''
+  frame.kind === 'call' && frame.id.caller.startsWith('actor:') && frame.id.path === ''
 
 /** Places `a` on one and `b` on two. */
 async function pair(peers = 5) {
@@ -54,7 +54,7 @@ test('outbox S2: the host dies between the delivery and the removal: the target 
     at,
     one,
     ({ frame, from, to }) =>
-      frame.t === 'answer' && frame.answer.kind === 'result' && from === two && to === one,
+      frame.kind === 'answer' && frame.answer.kind === 'result' && from === two && to === one,
   )
   const boot = at.boot(one)
   await post(at, zero, 's')
@@ -77,7 +77,11 @@ test('outbox S3: a repeated delivery gets its first answer, because no floor has
     at,
     one,
     ({ frame, from, to }) =>
-      frame.t === 'answer' && frame.answer.kind === 'result' && from === two && to === one && ++answers === 3,
+      frame.kind === 'answer' &&
+      frame.answer.kind === 'result' &&
+      from === two &&
+      to === one &&
+      ++answers === 3,
   )
   const posts = ['s1', 's2', 's3'].map((token) => at.send(zero, 'a', 'post', [token, 'Ledger', 'b']))
   await at.mesh.await(Promise.all(posts), 90_000)
@@ -102,7 +106,7 @@ test('outbox S3: an alarm that begins during a call does not raise the floor abo
   await at.place('c', three, 'c1')
   await at.place('slow', four, 'slow1')
   const unheard = new Set([two, four])
-  at.onFrame = ({ frame, from, to }) => !(from === one && frame.t === 'call' && unheard.has(to))
+  at.onFrame = ({ frame, from, to }) => !(from === one && frame.kind === 'call' && unheard.has(to))
   await at.call(zero, 'a', 'armRelay', 'alarm', 500, 'Ledger', 'c')
   const posted = at.send(zero, 'a', 'postAndWait', ['sent'])
   await at.mesh.clock.run(3000)
@@ -163,7 +167,7 @@ test('callers Y1: after a stop and a new creation, old sends, alarms and late fr
   const { at, zero, one, two } = await pair()
   let late: SentFrame | undefined
   at.onFrame = (sent) => {
-    if (!isDelivery(sent) || (sent.frame.t === 'call' && sent.frame.actor !== 'Ledger/b')) return true
+    if (!isDelivery(sent) || (sent.frame.kind === 'call' && sent.frame.actor !== 'Ledger/b')) return true
     late ??= sent
     return false
   }
@@ -187,7 +191,7 @@ test('outbox S5: a recreated target gets no sends that were meant for the former
     at,
     one,
     ({ frame, from, to }) =>
-      frame.t === 'answer' && frame.answer.kind === 'result' && from === two && to === one,
+      frame.kind === 'answer' && frame.answer.kind === 'result' && from === two && to === one,
   )
   await post(at, zero, 's')
   await at.mesh.until('it died', () => seen.dead)
@@ -209,7 +213,7 @@ test('outbox S5: a repeated send to a deleted actor does not create another one'
     at,
     one,
     ({ frame, from, to }) =>
-      frame.t === 'answer' &&
+      frame.kind === 'answer' &&
       frame.answer.kind === 'result' &&
       to === one &&
       at.entry('c')?.home != null &&
@@ -249,7 +253,7 @@ test('alarms M2: the host dies during the method of an alarm: its calls and its 
     at,
     one,
     ({ frame, from, to }) =>
-      frame.t === 'answer' && frame.answer.kind === 'result' && from === two && to === one,
+      frame.kind === 'answer' && frame.answer.kind === 'result' && from === two && to === one,
   )
   await at.call(zero, 'a', 'armRelay', 'r', 500, 'Ledger', 'b')
   await at.mesh.until('it died', () => seen.dead)
@@ -370,7 +374,7 @@ test('alarms M4: an alarm that began at a lost home runs at once at the next one
   for (const id of at.others(one)) jump(at, id, -HOUR)
   await at.mesh.clock.run(20_000)
   // The alarm calls `b`, whose answer gets lost.
-  const seen = endAt(at, one, ({ frame, from }) => frame.t === 'answer' && from === two)
+  const seen = endAt(at, one, ({ frame, from }) => frame.kind === 'answer' && from === two)
   await at.call(zero, 'a', 'armRelay', 'r', 1000, 'Ledger', 'b')
   await at.mesh.until('it died', () => seen.dead)
   await at.mesh.clock.run(20_000)

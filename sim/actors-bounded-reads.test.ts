@@ -19,7 +19,7 @@ const read = (at: ActorMesh, from: PeerId, maxLagMs = LAG_MS, timeoutMs = 3000):
 function counting(at: ActorMesh, from: PeerId): { calls: number } {
   const seen = { calls: 0 }
   at.onFrame = (sent) => {
-    if (sent.from === from && sent.frame.t === 'call') seen.calls++
+    if (sent.from === from && sent.frame.kind === 'call') seen.calls++
     return true
   }
   return seen

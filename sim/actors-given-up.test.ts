@@ -43,7 +43,7 @@ async function giveUpUnheard(at: ActorMesh, peer: PeerId): Promise<() => void> {
 function answersTo(at: ActorMesh, caller: PeerId): Answer[] {
   const answers: Answer[] = []
   at.onFrame = ({ frame, to }) => {
-    if (frame.t === 'answer' && to === caller) answers.push(frame.answer)
+    if (frame.kind === 'answer' && to === caller) answers.push(frame.answer)
     return true
   }
   return answers
@@ -83,7 +83,7 @@ test('outgoing-call C5: a call that was sent twice to a host that got neither ta
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   let sent = 0
-  at.onFrame = ({ from, frame }) => from !== three || frame.t !== 'call' || sent++ > 0
+  at.onFrame = ({ from, frame }) => from !== three || frame.kind !== 'call' || sent++ > 0
   const call = at.send(three, 'a', 'add', ['a2'])
   await at.mesh.until('it was sent', () => sent === 1)
   const tell = await giveUpUnheard(at, three)
@@ -98,7 +98,7 @@ test('outgoing-call C5: a call that was sent to two hosts is not repeated, even 
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   let sent = 0
-  at.onFrame = ({ from, frame }) => from !== three || frame.t !== 'call' || sent++ > 1
+  at.onFrame = ({ from, frame }) => from !== three || frame.kind !== 'call' || sent++ > 1
   const call = at.send(three, 'a', 'add', ['a2'])
   await at.mesh.until('it was sent', () => sent === 1)
   await at.move('a', two)
@@ -114,7 +114,7 @@ test('outgoing-call C5: a host never says that a call was not executed if it had
   await at.place('a', one, 'a1')
   let first: SentFrame | undefined
   at.onFrame = (sent) => {
-    if (sent.from === three && sent.frame.t === 'call') first ??= sent
+    if (sent.from === three && sent.frame.kind === 'call') first ??= sent
     return true
   }
   await at.call(three, 'a', 'add', 'a2')
@@ -124,7 +124,7 @@ test('outgoing-call C5: a host never says that a call was not executed if it had
   const answers = answersTo(at, three)
   at.repeat(first!, one)
   const { frame } = first!
-  if (frame.t === 'call')
+  if (frame.kind === 'call')
     at.repeat(
       { ...first!, frame: { ...frame, token: 'another', id: { ...frame.id, n: frame.id.n + 1 } } },
       one,
@@ -160,7 +160,7 @@ test('a key-value read is repeated after its peer was fenced, even if a host may
   const { kv } = at.runtimes.get(zero)!
   await at.mesh.await(kv.put('k', 7))
   let lost = 0
-  at.onFrame = ({ to, frame }) => frame.t !== 'answer' || to !== three || lost++ > 0
+  at.onFrame = ({ to, frame }) => frame.kind !== 'answer' || to !== three || lost++ > 0
   const read = at.runtimes.get(three)!.kv.get('k')
   await at.mesh.until('its answer is lost', () => lost === 1)
   const tell = await giveUpUnheard(at, three)

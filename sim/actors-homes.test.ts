@@ -138,8 +138,8 @@ test('outgoing-call C2 believeALateError: an error of the old home does not end 
   let late: SentFrame | undefined
   let again = false
   at.onFrame = (sent) => {
-    if (sent.frame.t === 'call' && sent.from === three && sent.to === two) again = true
-    if (sent.frame.t !== 'answer' || sent.to !== three || sent.frame.answer.kind !== 'error') return true
+    if (sent.frame.kind === 'call' && sent.from === three && sent.to === two) again = true
+    if (sent.frame.kind !== 'answer' || sent.to !== three || sent.frame.answer.kind !== 'error') return true
     late ??= sent
     return !held
   }
@@ -243,7 +243,7 @@ test('outgoing-call C6 sleepThroughTheNews: a call that waits goes to the new ho
   at.mesh.network.fate = undefined
   let sentAt = 0
   at.onFrame = ({ frame, from, to }) => {
-    if (frame.t === 'call' && from === zero && to !== one) sentAt ||= at.mesh.clock.now
+    if (frame.kind === 'call' && from === zero && to !== one) sentAt ||= at.mesh.clock.now
     return true
   }
   await at.mesh.until('its peer knows', () => at.entry('a', zero)!.home !== boot)
@@ -300,7 +300,7 @@ test.each([1, 2, 3])(
 /** Drops all messages about the logs that `isSilent` names. The links stay good, so nobody knows why. */
 function silenceLogs(at: ActorMesh, isSilent: (log: LogKey) => boolean): void {
   at.mesh.network.fate = (from, to, message) =>
-    from !== to && message.kind === 'app' && isSilent(message.log) ? 'lost' : 0
+    from !== to && message.kind === 'append' && isSilent(message.log) ? 'lost' : 0
 }
 
 /** Rolls the present journal of the actor's host, as the head would. */

@@ -82,7 +82,7 @@ test('passive P2: a late copy of a call that threw gets the old answer after a p
   await at.place('a', one, 'a1')
   let late: SentFrame | undefined
   at.onFrame = (sent) => {
-    if (sent.from === three && sent.frame.t === 'call') late ??= sent
+    if (sent.from === three && sent.frame.kind === 'call') late ??= sent
     return true
   }
   expect(await code(at.mesh.await(at.send(three, 'a', 'addThenThrow', ['never'])))).toBe('ACTOR_ERROR')
@@ -107,7 +107,7 @@ test('passive P2: a passivated actor is copied into the next journal with its an
   await at.place('busy', one, 'b0')
   let late: SentFrame | undefined
   at.onFrame = (sent) => {
-    if (sent.from === three && sent.frame.t === 'call') late ??= sent
+    if (sent.from === three && sent.frame.kind === 'call') late ??= sent
     return true
   }
   expect(await code(at.mesh.await(at.send(three, 'a', 'addThenThrow', ['never'])))).toBe('ACTOR_ERROR')
@@ -222,7 +222,7 @@ test('outbox S1: sends of onActivate leave once, when their record is acknowledg
   announcing = true
   const unsaved: number[] = []
   at.onFrame = ({ from, frame }) => {
-    const isSent = from === one && frame.t === 'call' && frame.actor === at.key('other')
+    const isSent = from === one && frame.kind === 'call' && frame.actor === at.key('other')
     if (isSent) unsaved.push(at.runtimes.get(one)!.savedOf(at.key('a'))!.unsaved)
     return true
   }
@@ -269,7 +269,8 @@ test('kill: the life ends in the middle of a call; the state returns, and calls 
   await at.call(zero, 'a', 'add', 'a2')
   const { epoch, restarts } = at.entry('a')!
   // The method waits for an answer that never comes, so only the end of this life frees the actor.
-  at.onFrame = ({ frame }) => !(frame.t === 'call' && frame.id.path !== '' && at.entry('a')!.epoch === epoch)
+  at.onFrame = ({ frame }) =>
+    !(frame.kind === 'call' && frame.id.path !== '' && at.entry('a')!.epoch === epoch)
   const slow = at.send(zero, 'a', 'slowly', ['s1', 'Ledger', 'b', 1])
   const behind = at.send(two, 'a', 'add', ['a3'])
   await at.mesh.clock.run(500)
@@ -394,7 +395,7 @@ test('apply A7 delete: a late call to a deleted actor has no effect, and the nam
   await at.place('a', one, 'old')
   let late: SentFrame | undefined
   at.onFrame = (sent) => {
-    if (sent.from === three && sent.frame.t === 'call') late ??= sent
+    if (sent.from === three && sent.frame.kind === 'call') late ??= sent
     return true
   }
   expect(await code(at.mesh.await(at.send(three, 'a', 'addThenThrow', ['never'])))).toBe('ACTOR_ERROR')
@@ -557,7 +558,7 @@ async function deletedUnheard(): Promise<{ at: ActorMesh; host: PeerId; behind: 
 
 test('outgoing-call C9: a call after a deletion creates the actor, also if later calls overtake it and the registry comes first', async () => {
   const { at, behind } = await deletedUnheard()
-  at.onFrame = ({ frame }) => !(frame.t === 'call' && frame.actor === at.key('a'))
+  at.onFrame = ({ frame }) => !(frame.kind === 'call' && frame.actor === at.key('a'))
   const call = at.send(behind, 'a', 'add', ['new'])
   await at.call(behind, 'b', 'add', 'later')
   at.mesh.network.fate = undefined
@@ -591,7 +592,7 @@ test('outgoing-call C9: a call that the deleted actor has run is not run by a ne
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'old')
   await at.mesh.until('it is known', () => at.entry('a', three)?.home === at.boot(one))
-  at.onFrame = ({ frame }) => !(frame.t === 'answer' && frame.answer.kind === 'result')
+  at.onFrame = ({ frame }) => !(frame.kind === 'answer' && frame.answer.kind === 'result')
   const call = code(at.send(three, 'a', 'add', ['once']))
   await at.mesh.clock.run(500)
   await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a'))
@@ -605,7 +606,7 @@ test('a call that waits for an actor while that is deleted gets an error, and cr
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'old')
   await at.place('b', two, 'b1')
-  at.onFrame = ({ frame }) => !(frame.t === 'call' && frame.id.path !== '')
+  at.onFrame = ({ frame }) => !(frame.kind === 'call' && frame.id.path !== '')
   const slow = at.send(zero, 'a', 'slowly', ['s1', 'Ledger', 'b', 1])
   await at.mesh.clock.run(500)
   const behind = at.send(two, 'a', 'add', ['late'])
@@ -728,7 +729,7 @@ test('a passivated actor is loaded for its alarm, and no actor is passivated bef
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'l1', 'l1.rung'])
   // Its sends are held back for a while.
   let blocked = true
-  at.onFrame = ({ frame }) => !(blocked && frame.t === 'call' && frame.id.caller.startsWith('actor:'))
+  at.onFrame = ({ frame }) => !(blocked && frame.kind === 'call' && frame.id.caller.startsWith('actor:'))
   await at.call(zero, 'a', 'post', 's1', 'Ledger', 'b')
   await at.mesh.clock.run(IDLE_MS * 3)
   expect(at.runtimes.get(one)!.live).toBe(1)
@@ -776,7 +777,7 @@ test('apply A7, outbox S5: a send to a free name does not reach a later actor of
   let lost = 0
   const lose = { answers: true }
   at.onFrame = ({ frame, to }) => {
-    const isAnswer = lose.answers && frame.t === 'answer' && to === one && frame.answer.kind === 'result'
+    const isAnswer = lose.answers && frame.kind === 'answer' && to === one && frame.answer.kind === 'result'
     if (isAnswer) lost++
     return !isAnswer
   }

@@ -143,7 +143,7 @@ test.each([undefined, 'synced'] as const)(
     let held = 0
     at.mesh.network.fate = (from, to, message) => {
       if (message.kind === 'ack' && from === behind && message.log === missed?.log) held = message.length
-      if (missed || message.kind !== 'app' || from !== one || to !== behind) return 0
+      if (missed || message.kind !== 'append' || from !== one || to !== behind) return 0
       if (message.proofs.length === 0) return 0
       missed = { log: message.log, index: message.from }
       return 'lost'
@@ -161,7 +161,7 @@ test('writer W6: a keeper with a slow disk gets no block twice while calls go on
   at.mesh.diskSlowness.set(slow, 300)
   const sent: number[] = []
   at.mesh.network.trace = (_from, to, message) => {
-    if (message.kind === 'app' && message.log === key && to === slow)
+    if (message.kind === 'append' && message.log === key && to === slow)
       sent.push(...message.proofs.map((_, n) => message.from + n))
   }
   const calls: Promise<Proven>[] = []

@@ -19,7 +19,7 @@ describe('outgoing-call C8: a call is on its way to a host that is lost', () => 
     at.mesh.network.isUnsent = () => isUnsent
     let isSuspect = false
     at.onFrame = ({ frame }) => {
-      isSuspect ||= frame.t === 'call' && frame.lost !== undefined
+      isSuspect ||= frame.kind === 'call' && frame.lost !== undefined
       return true
     }
     const call = at.runtimes.get(caller)!.call('Ledger', 'a', 'add', ['second'], { retries })
@@ -46,8 +46,8 @@ describe('outgoing-call C8: a call is on its way to a host that is lost', () => 
     at.mesh.network.isUnsent = () => true
     let frames = 0
     at.onFrame = ({ frame }) => {
-      if (frame.t === 'call' && ++frames === 2) queueMicrotask(() => at.mesh.kill(host))
-      return frame.t === 'call' || frames > 2
+      if (frame.kind === 'call' && ++frames === 2) queueMicrotask(() => at.mesh.kill(host))
+      return frame.kind === 'call' || frames > 2
     }
     const call = at.runtimes.get(caller)!.call('Ledger', 'a', 'add', ['second'], { retries: 0 })
     await expect(at.mesh.await(call)).rejects.toMatchObject({ executed: 'unknown' })

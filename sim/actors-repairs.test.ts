@@ -208,7 +208,7 @@ test('repairs F1: a restore takes effect once, although its answer is lost and t
   const { at, runtime, kill } = await spoiled('throw')
   await kill()
   const ref = runtime.ref('Ledger', 'a')
-  at.onFrame = ({ frame }) => !(frame.t === 'answer' && frame.answer.kind === 'result')
+  at.onFrame = ({ frame }) => !(frame.kind === 'answer' && frame.answer.kind === 'result')
   const restoring = ref.restore({ record: 3 })
   await at.mesh.clock.run(4000)
   at.onFrame = () => true

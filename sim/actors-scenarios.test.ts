@@ -118,7 +118,7 @@ test('if a host dies while it stops an actor, the actor stays stopped', async ()
   await at.place('a', one, 'a1')
   await at.place('b', two, 'b1')
   // The host cannot release the actor while a method runs.
-  at.onFrame = ({ frame }) => !(frame.t === 'call' && frame.id.path !== '')
+  at.onFrame = ({ frame }) => !(frame.kind === 'call' && frame.id.path !== '')
   at.send(zero, 'a', 'slowly', ['a2', 'Ledger', 'b', 1])
   await at.mesh.clock.run(500)
   const stopping = at.runtimes.get(zero)!.stop('Ledger', 'a', 60_000)
@@ -210,8 +210,8 @@ async function withLostAnswer(at: ActorMesh, from: PeerId, name: string, token: 
   const frames: SentFrame[] = []
   let lost = false
   at.onFrame = (sent) => {
-    if (sent.frame.t === 'call' && sent.from === from) frames.push(sent)
-    const isAnswer = sent.frame.t === 'answer' && sent.to === from && sent.frame.answer.kind === 'result'
+    if (sent.frame.kind === 'call' && sent.from === from) frames.push(sent)
+    const isAnswer = sent.frame.kind === 'answer' && sent.to === from && sent.frame.answer.kind === 'result'
     if (!isAnswer || lost) return true
     lost = true
     return false
@@ -249,7 +249,7 @@ test('guarantees G3: a very late retry gets the first result, because only floor
   await at.place('a', one, 'a1')
   let lost = 0
   at.onFrame = ({ frame, to }) => {
-    const isAnswer = frame.t === 'answer' && to === three && frame.answer.kind === 'result'
+    const isAnswer = frame.kind === 'answer' && to === three && frame.answer.kind === 'result'
     if (isAnswer) lost++
     return !isAnswer || at.mesh.clock.now > stop
   }
@@ -270,7 +270,7 @@ test('duplicate-after-prune: a late copy of an answered frame is refused, at eve
   await at.place('a', one, 'a1')
   const frames: SentFrame[] = []
   at.onFrame = (sent) => {
-    if (sent.frame.t === 'call' && sent.from === three) frames.push(sent)
+    if (sent.frame.kind === 'call' && sent.from === three) frames.push(sent)
     return true
   }
   await at.call(three, 'a', 'add', 'a2')
@@ -324,7 +324,7 @@ test('live-actor L4: a call that was answered without a change has no effect whe
   await at.place('a', one, 'a1')
   let late: SentFrame | undefined
   at.onFrame = (sent) => {
-    if (sent.from === three && sent.frame.t === 'call') late ??= sent
+    if (sent.from === three && sent.frame.kind === 'call') late ??= sent
     return true
   }
   expect(await at.call(three, 'a', 'addAfter', 'a3', 'a2')).toBe(false)
@@ -340,7 +340,7 @@ test('a frame that was sent to an older epoch of the actor is not executed in a 
   await at.place('a', one, 'a1')
   let late: SentFrame | undefined
   at.onFrame = (sent) => {
-    if (sent.from === three && sent.frame.t === 'call') late ??= sent
+    if (sent.from === three && sent.frame.kind === 'call') late ??= sent
     return true
   }
   // The method throws and its caller gets the error. No record contains the call.
@@ -360,7 +360,7 @@ test('nested-call-retried-after-a-crash: the called actor runs it once, the call
   await at.place('b', two, 'b1')
   let dead = false
   at.onFrame = ({ frame, from, to }) => {
-    if (dead || frame.t !== 'answer' || frame.answer.kind !== 'result' || from !== two || to !== one)
+    if (dead || frame.kind !== 'answer' || frame.answer.kind !== 'result' || from !== two || to !== one)
       return true
     dead = true
     at.mesh.kill(one) // b's record is acknowledged, but a does not know it
@@ -382,7 +382,7 @@ test('nested call: the called host dies after its record, the retry finds it in 
   await at.place('b', two, 'b1')
   let dead = false
   at.onFrame = ({ frame, from, to }) => {
-    if (dead || frame.t !== 'answer' || frame.answer.kind !== 'result' || from !== two || to !== one)
+    if (dead || frame.kind !== 'answer' || frame.answer.kind !== 'result' || from !== two || to !== one)
       return true
     dead = true
     at.mesh.kill(two)
@@ -692,7 +692,7 @@ test('moveWithoutDrain: a release waits for the method that runs, so nothing is 
   await at.place('b', two, 'b1')
   let nested: SentFrame | undefined
   at.onFrame = (sent) => {
-    if (nested || sent.frame.t !== 'call' || sent.from !== one || sent.to !== two) return true
+    if (nested || sent.frame.kind !== 'call' || sent.from !== one || sent.to !== two) return true
     nested = sent
     return false
   }

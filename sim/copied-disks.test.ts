@@ -38,7 +38,7 @@ describe('keeper K10: a copied disk', () => {
       await on.mesh.until('it is back', () => on.driver(a).admitted)
       // From now on, b lacks the committed blocks.
       on.mesh.network.fate = (_from, to, { kind }) =>
-        to === b && ['app', 'records', 'pointer', 'seal', 'accept'].includes(kind) ? 'lost' : 0
+        to === b && ['append', 'records', 'pointer', 'seal', 'accept'].includes(kind) ? 'lost' : 0
       await on.mesh.clock.run(500)
       expect(on.driver(c).pointer!.key).toBe(key) // otherwise a has no part of the log to vote about
       for (const id of on.ids) on.mesh.kill(id)

@@ -24,7 +24,7 @@ function rotAll(on: ActorMesh | Stage, id: PeerId, log: LogKey): void {
 /** That keeper gets no more blocks of the log. */
 function holdBack({ mesh }: ActorMesh | Stage, keeper: PeerId, log: LogKey): void {
   mesh.network.fate = (_from, to, message) =>
-    to === keeper && message.kind === 'app' && message.log === log ? 'lost' : 0
+    to === keeper && message.kind === 'append' && message.log === log ? 'lost' : 0
 }
 
 /** Three peers. The newest acknowledged blocks of the host's journal are at the host and at `damaged`, and not at `late`. */
@@ -73,7 +73,7 @@ test('a repair finds the only copy of the last blocks rotten: they were not ackn
   const { boot } = on.driver(host)
   const { key } = [...on.registry.journals.values()].findLast((journal) => journal.boot === boot)!
   on.mesh.network.fate = (from, to, message) => {
-    if (message.kind === 'app' && message.log === key && to !== tail) return 'lost'
+    if (message.kind === 'append' && message.log === key && to !== tail) return 'lost'
     return message.kind === 'sealed' && from === on.ids[2]
       ? 200
       : message.kind === 'sealed' && from === on.ids[1]

@@ -67,7 +67,7 @@ describe.each([1, 2, 3])('access X2 X4, seed %d', (seed) => {
     const { head } = on
     const [peer, by] = on.ids.toReversed()
     on.seen.push((from, _to, message) => {
-      const isAppend = message.kind === 'app' && message.class === 'registry' && message.proofs.length > 0
+      const isAppend = message.kind === 'append' && message.class === 'registry' && message.proofs.length > 0
       if (from === head && isAppend) on.mesh.clock.set(seed, () => on.mesh.kill(head))
     })
     expel(on, by!, peer!)

@@ -82,7 +82,7 @@ test('a candidate of an old term gets no vote about a forgotten registry log', a
   }
   // The peer returns without any news, so it seals the log that it knows.
   on.mesh.network.fate = (_from, to, { kind }) =>
-    to === behind && ['pointer', 'records', 'app'].includes(kind) ? 'lost' : 0
+    to === behind && ['pointer', 'records', 'append'].includes(kind) ? 'lost' : 0
   let asked = 0
   on.seen.push((from, to, message) => {
     if (from === behind && to !== behind && message.kind === 'seal' && message.log === key) asked++
@@ -113,7 +113,7 @@ test('a keeper answers for a journal that it never heard of, even if it has forg
   const host = on.ids.at(-1)!
   let deaf: PeerId | undefined
   on.mesh.network.fate = (from, to, message) => {
-    if (from !== host || message.kind !== 'app' || message.class === 'registry') return 0
+    if (from !== host || message.kind !== 'append' || message.class === 'registry') return 0
     deaf ??= to
     return deaf === to ? 'lost' : 0
   }

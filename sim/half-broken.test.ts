@@ -482,7 +482,7 @@ test('a recovery that is called off leaves no seal that fences the idle host lat
 })
 
 test.each([
-  ['a write', 'app', 'add'],
+  ['a write', 'append', 'add'],
   ['a read', 'confirm', 'size'],
 ] as const)('%s that was lost with a link goes on as soon as the link is back', async (_, lost, method) => {
   const at = await populated()

@@ -21,7 +21,7 @@ describe('outgoing-call C7: 1,000 calls wait for one host', () => {
     await at.place('calm', other, 'first')
     const sent = { busy: 0, calm: 0, arrive: false }
     at.onFrame = ({ from, frame }) => {
-      if (from !== caller || frame.t !== 'call') return true
+      if (from !== caller || frame.kind !== 'call') return true
       return frame.actor === at.key('calm') ? ++sent.calm > 1 : ++sent.busy > 0 && sent.arrive
     }
     const calls = Promise.all(
@@ -55,7 +55,7 @@ describe('outgoing-call C7: 1,000 calls wait for one host', () => {
     const arrived: number[] = []
     at.mesh.kill(host)
     at.onFrame = ({ from, to, frame }) => {
-      if (from === caller && to !== host && frame.t === 'call') arrived.push(frame.id.n)
+      if (from === caller && to !== host && frame.kind === 'call') arrived.push(frame.id.n)
       return true
     }
     at.mesh.peers.get(caller)!.driver.onRegistry(() => {
@@ -120,7 +120,7 @@ describe('outgoing-call C7', () => {
   test('a lost frame is repeated in time, however many late calls are before it', async () => {
     const { at, caller } = await placed()
     let copies = 0
-    at.onFrame = ({ frame }) => frame.t !== 'call' || (frame.method === 'add' && ++copies > 1)
+    at.onFrame = ({ frame }) => frame.kind !== 'call' || (frame.method === 'add' && ++copies > 1)
     for (let n = 0; n < 1000; n++) void at.send(caller, 'a', 'size')
     await at.mesh.clock.run(200)
     await at.mesh.await(at.send(caller, 'a', 'add', ['second'], 8000))
@@ -161,7 +161,7 @@ describe('large-messages L1: a large message without an answer is repeated only 
     await at.mesh.clock.run(1000)
     const { key } = at.journals('a').at(-1)!
     const isBlocks = (message: MeshMessage): boolean =>
-      message.kind === 'app' && message.log === key && message.proofs.length > 0
+      message.kind === 'append' && message.log === key && message.proofs.length > 0
     const lost = losing(at, (message, to) => to === keeper && isBlocks(message))
     await at.call(host, 'a', 'add', LARGE)
     await at.mesh.clock.run(BEHIND_MS)
@@ -191,7 +191,7 @@ describe('large-messages L1: a large message without an answer is repeated only 
     await at.mesh.clock.run(200)
     const { key } = at.journals('a').at(-1)!
     let copies = 0
-    losing(at, (sent, to) => sent.kind === 'app' && sent.log === key && (to !== keeper || ++copies === 1))
+    losing(at, (sent, to) => sent.kind === 'append' && sent.log === key && (to !== keeper || ++copies === 1))
     await at.mesh.await(at.send(host, 'a', 'add', ['small']), 1000)
   })
 
@@ -263,7 +263,7 @@ test('candidate C10: a head does not begin one term after the other for a peer t
   const fifth = at.mesh.name(4)
   const tried = new Set<string>()
   at.mesh.network.fate = (_from, to, message) => {
-    if (to !== fifth || message.kind !== 'app' || message.class !== 'registry') return 0
+    if (to !== fifth || message.kind !== 'append' || message.class !== 'registry') return 0
     tried.add(message.log)
     return 'lost'
   }

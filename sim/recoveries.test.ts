@@ -62,7 +62,7 @@ for (const [title, loss] of losses)
     const [first, second] = journal.keepers.map(({ peer }) => peer).filter((peer) => peer !== host)
     // One keeper falls behind, so the host and the other keeper alone have the blocks that are acknowledged now.
     on.mesh.network.fate = (_from, to, message) =>
-      to === second && message.kind === 'app' && message.log === journal.key ? 'lost' : 0
+      to === second && message.kind === 'append' && message.log === journal.key ? 'lost' : 0
     await on.mesh.clock.run(300)
     const acknowledged = on.oracle.acknowledged.get(journal.key)!
     on.mesh.kill(host)
@@ -91,7 +91,7 @@ test('only-one-keeper-has-the-tail-and-dies-in-repair: nobody waits for unacknow
     const others = journal.keepers.map(({ peer }) => peer).filter((peer) => peer !== host)
     const tail = others.find((peer) => peer !== on.head && !registryKeepers.includes(peer)) ?? others.at(-1)!
     on.mesh.network.fate = (_from, to, message) =>
-      to !== tail && message.kind === 'app' && message.log === journal.key ? 'lost' : 0
+      to !== tail && message.kind === 'append' && message.log === journal.key ? 'lost' : 0
     await on.mesh.clock.run(200)
     on.mesh.kill(host)
     // It answers before the last of the others, so all keepers must get the blocks that it alone has.
@@ -122,7 +122,7 @@ test('keeper K8 oldDiskAfterAnother: an old disk that returns after an empty one
   await on.mesh.until('it is back', () => on.driver(first!).admitted)
   // One keeper falls behind, so the host and the other keeper alone have the blocks that are acknowledged now.
   on.mesh.network.fate = (_from, to, message) =>
-    to === second && message.kind === 'app' && message.log === journal.key ? 'lost' : 0
+    to === second && message.kind === 'append' && message.log === journal.key ? 'lost' : 0
   await on.mesh.clock.run(300)
   const acknowledged = on.oracle.acknowledged.get(journal.key)!
   on.mesh.kill(host)

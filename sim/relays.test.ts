@@ -48,7 +48,7 @@ test('keepers without any link to the head are sealed and repaired with a limite
   for (const keeper of keepers) unlink(on, on.head, keeper)
   await on.mesh.clock.run(3000)
   on.mesh.network.fate = (_from, to, message) =>
-    message.kind === 'app' && message.log === journal.key && to === keepers[0] ? 'lost' : 0
+    message.kind === 'append' && message.log === journal.key && to === keepers[0] ? 'lost' : 0
   await on.mesh.clock.run(500)
   let asked = 0
   on.seen.push((from, _to, { kind }) => {
@@ -67,7 +67,7 @@ test('a keeper gets missing blocks from one without a link to it', async () => {
   unlink(on, behind, whole)
   await on.mesh.clock.run(3000)
   on.mesh.network.fate = (_from, to, message) =>
-    message.kind === 'app' && message.log === journal.key && to === behind ? 'lost' : 0
+    message.kind === 'append' && message.log === journal.key && to === behind ? 'lost' : 0
   await on.mesh.clock.run(500)
   on.mesh.kill(host)
   await on.mesh.until('the boot is recovered', isRecovered(on, journal.boot), 5000)

@@ -292,7 +292,7 @@ describe('mesh recover', () => {
     const [gone, left] = keepers as [PeerId, PeerId]
     // The remaining keeper lacks the last record, although that was acknowledged.
     on.mesh.network.fate = (from, to, message) =>
-      message.kind === 'app' && from === host && to === left ? 'lost' : 0
+      message.kind === 'append' && from === host && to === left ? 'lost' : 0
     await on.call(host, 'a', 'add', 'after')
     on.mesh.kill(host)
     on.mesh.kill(gone)
@@ -325,7 +325,7 @@ describe('mesh recover', () => {
       const { on, host, boot, keepers, at } = await hosted(seed)
       const [whole, short] = keepers as [PeerId, PeerId]
       on.mesh.network.fate = (from, to, message) => {
-        if (message.kind === 'app' && from === host && to === short) return 'lost'
+        if (message.kind === 'append' && from === host && to === short) return 'lost'
         return message.kind === 'held' ? 'lost' : 0
       }
       await on.call(host, 'a', 'add', 'after')
@@ -387,7 +387,7 @@ describe('mesh recover', () => {
       const { on, host, boot, keepers, at } = await hosted(seed)
       const [whole, short] = keepers as [PeerId, PeerId]
       on.mesh.network.fate = (from, to, message) =>
-        message.kind === 'app' && from === host && to === short ? 'lost' : 0
+        message.kind === 'append' && from === host && to === short ? 'lost' : 0
       await on.call(host, 'a', 'add', 'after')
       on.mesh.kill(short)
       on.mesh.network.fate = undefined

@@ -26,7 +26,7 @@ const allSay = (at: ActorMesh, text: RegExp | undefined): Promise<void> =>
 test('a keeper that answers pings, but gets no blocks of a journal', async () => {
   const { at, ids } = await three()
   at.mesh.network.fate = (_from, to, message) =>
-    to === ids[2] && message.kind === 'app' && message.class !== 'registry' ? 'lost' : 0
+    to === ids[2] && message.kind === 'append' && message.class !== 'registry' ? 'lost' : 0
   await at.call(ids[0], 'a', 'add', 'second')
   await allSay(at, /would stop Ledger actors: peer-02 is behind with its copies/)
   at.mesh.network.fate = undefined
@@ -36,14 +36,14 @@ test('a keeper that answers pings, but gets no blocks of a journal', async () =>
 test('a keeper that gets no blocks of the registry', async () => {
   const { at, ids } = await three()
   at.mesh.network.fate = (_from, to, message) =>
-    to === ids[2] && message.kind === 'app' && message.class === 'registry' ? 'lost' : 0
+    to === ids[2] && message.kind === 'append' && message.class === 'registry' ? 'lost' : 0
   await at.mesh.await(at.live[0]!.driver.command({ kind: 'noop' }))
   await allSay(at, /would stop the registry: peer-02 is behind/)
 })
 
 test('a busy journal whose keepers answer a little late is no risk', async () => {
   const { at, ids } = await three()
-  at.mesh.network.fate = (_from, to, { kind }) => (to === ids[2] && kind === 'app' ? 200 : 0)
+  at.mesh.network.fate = (_from, to, { kind }) => (to === ids[2] && kind === 'append' ? 200 : 0)
   for (let n = 0; n < 150; n++) {
     await at.call(ids[0], 'a', 'add', String(n))
     await at.mesh.clock.run(100)

@@ -16,8 +16,8 @@ describe('a process ends at the n-th message of a kind, while the head is taken 
     ['sealed', ({ kind }) => kind === 'sealed'],
     ['accept', ({ kind }) => kind === 'accept'],
     ['accepted', ({ kind }) => kind === 'accepted'],
-    ['snapshot', (message) => message.kind === 'app' && message.class === 'registry' && !message.pointer],
-    ['app with the pointer', (message) => message.kind === 'app' && message.pointer !== undefined],
+    ['snapshot', (message) => message.kind === 'append' && message.class === 'registry' && !message.pointer],
+    ['append with the pointer', (message) => message.kind === 'append' && message.pointer !== undefined],
     ['ack', ({ kind }) => kind === 'ack'],
     ['pointer', ({ kind }) => kind === 'pointer'],
     ['records', (message) => message.kind === 'records' && message.blocks.length > 0],
@@ -104,7 +104,7 @@ test('head H1 ackBeforePointer: a late acknowledgement for a candidate does not 
   on.mesh.kill(old)
   // Acknowledgements of the snapshot arrive twice, the second time late, and the pointer is slow.
   on.mesh.network.fate = (_from, _to, message) =>
-    message.kind === 'app' && message.pointer ? 2000 : message.kind === 'pointer' ? 2000 : 0
+    message.kind === 'append' && message.pointer ? 2000 : message.kind === 'pointer' ? 2000 : 0
   on.seen.push((from, to, message) => {
     if (message.kind !== 'ack' || !others.includes(to)) return
     const { network } = on.mesh
@@ -127,7 +127,9 @@ test('only-one-keeper-has-the-tail-and-dies-in-repair: another holder is asked',
   const behind = journal.keepers.slice(3).map(({ peer }) => peer)
   // Two of five keepers fall behind, and then the host dies.
   on.mesh.network.fate = (from, to, message) =>
-    message.kind === 'app' && from === host && message.log === journal.key && behind.includes(to) ? 'lost' : 0
+    message.kind === 'append' && from === host && message.log === journal.key && behind.includes(to)
+      ? 'lost'
+      : 0
   await on.mesh.clock.run(200)
   on.mesh.kill(host)
   // The head gets the answers of both slow keepers before those of the others.
@@ -263,7 +265,7 @@ test('seal-during-a-write-in-flight: the host is frozen once at each of its mess
     const host = on.ids[2]!
     let count = 0
     on.seen.push((from, _to, { kind }) => {
-      if (kind === 'app' && from === host && ++count === n) on.mesh.freeze(host)
+      if (kind === 'append' && from === host && ++count === n) on.mesh.freeze(host)
     })
     const { boot } = on.driver(host)
     await on.mesh.until('its boot is recovered', () => on.registry.boots.get(boot)?.status === 'dead')
@@ -275,7 +277,7 @@ test('uncommitted-assign-is-not-acted-on: nobody applies a command that only the
   const on = await stage(11, 5)
   const { head } = on
   on.mesh.network.fate = (from, _to, message) =>
-    from === head && message.kind === 'app' && message.class === 'registry' ? 'lost' : 0
+    from === head && message.kind === 'append' && message.class === 'registry' ? 'lost' : 0
   on.driver(head)
     .command({
       kind: 'create',
@@ -402,7 +404,7 @@ test('retire-uncommitted-at-take-over: no keeper drops a journal that the regist
   on.mesh.network.fate = (from, _to, message) => {
     const state = on.mesh.peers.get(head)?.driver.registry
     if (state?.boots.get(boot)?.status === 'dead') retiring = true
-    return retiring && from === head && message.kind === 'app' && message.class === 'registry' ? 'lost' : 0
+    return retiring && from === head && message.kind === 'append' && message.class === 'registry' ? 'lost' : 0
   }
   on.mesh.kill(host)
   await on.mesh.until('the boot is recovered', () => retiring)
@@ -472,7 +474,7 @@ test('journals J3 ackAfterClose: late blocks are not acknowledged after the jour
       named = true
       return 1500
     }
-    return message.kind === 'app' && message.log === journal.key && !named ? 'lost' : 0
+    return message.kind === 'append' && message.log === journal.key && !named ? 'lost' : 0
   }
   await on.mesh.clock.run(100)
   on.driver(host).message(head, on.driver(head).boot, { kind: 'roll', journal: journal.key })

@@ -22,7 +22,7 @@ async function lostWhileItIsTaken(lose: (on: Stage, spare: PeerId) => void): Pro
   const spare = on.ids.find((id) => !keepers.includes(id))!
   let since: number | undefined
   on.seen.push((from, to, message) => {
-    const isSnapshot = message.kind === 'app' && message.class === 'registry' && !message.pointer
+    const isSnapshot = message.kind === 'append' && message.class === 'registry' && !message.pointer
     if (since !== undefined || !isSnapshot || from !== head || to !== spare) return
     since = on.mesh.clock.now
     lose(on, spare)

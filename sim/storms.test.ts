@@ -48,7 +48,7 @@ const isTakeOver = (message: MeshMessage): boolean =>
   ['accept', 'accepted', 'nack'].includes(message.kind) ||
   (message.kind === 'seal' && message.registry) ||
   message.kind === 'sealed' ||
-  (message.kind === 'app' && message.class === 'registry') ||
+  (message.kind === 'append' && message.class === 'registry') ||
   message.kind === 'pointer'
 
 test(`${STORMS} storms: the registry is taken over while candidates and keepers end between any two of its messages`, {
@@ -73,7 +73,7 @@ test(`${STORMS} storms: the registry is taken over while candidates and keepers 
 const isRecovery = (message: MeshMessage): boolean =>
   (message.kind === 'seal' && !message.registry) ||
   ['sealed', 'fill', 'held', 'fetch', 'fetched', 'ack'].includes(message.kind) ||
-  (message.kind === 'app' && message.class !== 'registry')
+  (message.kind === 'append' && message.class !== 'registry')
 
 for (const journals of [replicated, synced])
   test(`${STORMS} storms: hosts are recovered while their keepers fall behind, end and come back, ${journals.level}`, {

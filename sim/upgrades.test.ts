@@ -125,7 +125,7 @@ test('copies of a newer state that are made on a peer with an older class move t
   for (const name of names) expect([await at.tokens(zero, name), at.home(name)]).toEqual([tokens, two])
   let isBrought = false
   at.onFrame = ({ frame }) => {
-    isBrought ||= frame.t === 'call' && frame.method === '#become'
+    isBrought ||= frame.kind === 'call' && frame.method === '#become'
     return true
   }
   const late = origin.fork('late')

@@ -70,11 +70,11 @@ test('every frame about calls, with its fields', () => {
   const source = ['node/actors/messages/frames.ts', 'node/actors/messages/cycle-frames.ts']
     .map(read)
     .join('\n')
-  const frames = [...source.matchAll(/interface (\w+)[^{]*\{\n {2}readonly t: '(\w+)'/g)].map(
+  const frames = [...source.matchAll(/interface (\w+)[^{]*\{\n {2}readonly kind: '(\w+)'/g)].map(
     ([, name, t]) => [
       t!,
       membersOf(source, name!)
-        .filter((member) => member !== 't')
+        .filter((member) => member !== 'kind')
         .sort(),
     ],
   )
@@ -115,14 +115,18 @@ function firstCells(title: string): readonly string[] {
   return cells.flatMap((cell) => [...cell.matchAll(/`([\w-]+)`/g)].map((match) => match[1]!)).sort()
 }
 
+const KINDS = /readonly kind: '(\w+)'/g
+const unionIn = (path: string, name: string): string =>
+  read(path).split(`type ${name} =`)[1]!.split('\n\n')[0]!
+
 test.each([
-  ['handshake message', 'node/transport/handshake.ts', /^ {2}(\w+): \{.*\},$/gm],
-  ['answer', 'node/actors/messages/frames.ts', /readonly kind: '(\w+)'/g],
-  ['question', 'node/actors/messages/journal-frames.ts', /readonly q: '(\w+)'/g],
-  ['answer to a question', 'node/actors/messages/journal-frames.ts', /readonly a: '(\w+)'/g],
-  ['agenda change', 'checkpoint/records/agenda.ts', /readonly \['(\w+)'/g],
-])('the table of each %s', (title, path, pattern) => {
-  const kinds = [...read(path).matchAll(pattern)].map((match) => match[1]!)
+  ['handshake message', read('node/transport/handshake.ts'), /^ {2}(\w+): \{.*\},$/gm],
+  ['answer', unionIn('node/actors/messages/frames.ts', 'Answer'), KINDS],
+  ['question', unionIn('node/actors/messages/journal-frames.ts', 'RestoreQuestion'), KINDS],
+  ['answer to a question', unionIn('node/actors/messages/journal-frames.ts', 'RestoreAnswer'), KINDS],
+  ['agenda change', read('checkpoint/records/agenda.ts'), /readonly \['(\w+)'/g],
+])('the table of each %s', (title, source, pattern) => {
+  const kinds = [...source.matchAll(pattern)].map((match) => match[1]!)
   expect(kinds.length).toBeGreaterThan(3)
   expect(firstCells(title)).toEqual([...new Set(kinds)].sort())
 })

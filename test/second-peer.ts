@@ -101,7 +101,7 @@ export class SecondPeer {
 
   /** calls.md: the answer to a frame of the service `call`. */
   async call(frame: Message): Promise<Message> {
-    this.#frame(Lane.service, plain.encode({ service: 'call', body: { t: 'call', ...frame } }))
+    this.#frame(Lane.service, plain.encode({ service: 'call', body: { kind: 'call', ...frame } }))
     const { body } = await this.#next(
       ({ body }) => (body as Message | undefined)?.['token'] === frame['token'],
     )
@@ -176,5 +176,5 @@ function unpacked(frame: Buffer): Message {
   const body = frame.subarray(1 + frame[0]!)
   const end = 3 + body.readUInt16BE(1)
   const answer = { kind: 'result', result: body.subarray(end) }
-  return { service, body: { t: 'answer', token: body.toString('utf8', 3, end), answer } }
+  return { service, body: { kind: 'answer', token: body.toString('utf8', 3, end), answer } }
 }

@@ -2,7 +2,7 @@
 // committed, sends the committed blocks to everybody, and keeps proving that it still has its majority.
 //
 // H1 (protocol I11) the head applies, answers and sends a command only after a majority of the keepers has acknowledged
-//    it. In a new term, a majority must also have stored the pointer first, which the first `app` carries.
+//    it. In a new term, a majority must also have stored the pointer first, which the first `append` carries.
 // H2 a command is accepted only from the boot that issued it: a late command of an older boot is dropped.
 // H3 the head chooses keepers and homes when it appends, never when it applies.
 

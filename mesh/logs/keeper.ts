@@ -63,13 +63,13 @@ export class LogKeeper {
 
   handle(from: PeerId, message: LogMessage): void {
     if (this.#early && this.#isTooEarly(message)) {
-      const kept = message.kind === 'app' ? { ...message, proofs: [] } : message
+      const kept = message.kind === 'append' ? { ...message, proofs: [] } : message
       if (this.#early.length < MAX_EARLY) this.#early.push(() => this.handle(from, kept))
       return
     }
     switch (message.kind) {
-      case 'app':
-        return this.#app(from, message)
+      case 'append':
+        return this.#append(from, message)
       case 'seal':
         return this.#promises.seal(from, message)
       case 'accept':
@@ -89,7 +89,7 @@ export class LogKeeper {
   #isTooEarly(message: LogMessage): boolean {
     const isTorn = this.#env.copied === 'torn'
     switch (message.kind) {
-      case 'app':
+      case 'append':
         return isTorn || message.class !== 'registry'
       case 'seal':
         return isTorn || !message.registry
@@ -103,7 +103,7 @@ export class LogKeeper {
     }
   }
 
-  #app(from: PeerId, message: LogMessage & { kind: 'app' }): void {
+  #append(from: PeerId, message: LogMessage & { kind: 'append' }): void {
     const env = this.#env
     const answerUnknown = () => env.send(from, { kind: 'unknown', log: message.log, store: message.store })
     if (message.store !== env.store) return answerUnknown()
@@ -180,7 +180,7 @@ export class LogKeeper {
     const log = this.#logs.get(message.log)
     if (message.store !== store || log?.facts.retired === true)
       return env.send(from, { kind: 'unknown', log: message.log, store: message.store })
-    // The log is not known yet: the writer's first `app` is still on its way, and the writer will ask again.
+    // The log is not known yet: the writer's first `append` is still on its way, and the writer will ask again.
     if (!log) return
     if (this.#logs.isOutdated(log, this.#pointers.current)) return this.#pointers.sendTo(from) // K7
     log.heardAt = env.now

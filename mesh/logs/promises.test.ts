@@ -58,7 +58,7 @@ class Process {
   /** The writer asks what is held here. */
   hear(): void {
     const nothing = { class: 'registry', order: 3, from: 0, proofs: [], length: 0, commit: 0 } as const
-    this.#keeper.handle(peer('a'), { kind: 'app', log, store: store('c'), ...nothing })
+    this.#keeper.handle(peer('a'), { kind: 'append', log, store: store('c'), ...nothing })
     this.#answer()
   }
   /** A block of a journal, before and after the registry knows this process. */
@@ -71,7 +71,7 @@ class Process {
       length: 1,
       commit: 0,
     } as const
-    this.#keeper.handle(peer('a'), { kind: 'app', log: logKey('journal'), store: store('c'), ...block })
+    this.#keeper.handle(peer('a'), { kind: 'append', log: logKey('journal'), store: store('c'), ...block })
     this.bench.settle()
     const before = this.bench.sent.length
     this.#keeper.admitted()
@@ -89,7 +89,7 @@ class Process {
       commit: 0,
     } as const
     this.bench.slow = 'ingest'
-    this.#keeper.handle(peer('a'), { kind: 'app', log, store: store('c'), ...block })
+    this.#keeper.handle(peer('a'), { kind: 'append', log, store: store('c'), ...block })
     this.bench.settle()
     this.#keeper.handle(peer('a'), {
       kind: 'seal',
@@ -119,7 +119,7 @@ class Process {
       force: 'none',
     })
     const toSeal = this.#answer()
-    this.#keeper.handle(peer('b'), { kind: 'app', ...about, ...block })
+    this.#keeper.handle(peer('b'), { kind: 'append', ...about, ...block })
     return [toSeal, this.#answer()]
   }
   #answer() {

@@ -6,7 +6,7 @@
 // W2 a confirmation counts only answers to its own round, which started after the question.
 // W3 `logSealed` from any keeper ends the writer: it acknowledges nothing more.
 // W4 while there is a pointer to spread, a keeper's acknowledgement counts only once the keeper has shown that the
-//    pointer is on its disk. Without that, it may be a late answer to an `app` that the candidate sent before there was
+//    pointer is on its disk. Without that, it may be a late answer to an `append` that the candidate sent before there was
 //    a pointer.
 // W5 synced = on the disks of a majority, each of which has said so, up to that length.
 // W6 a keeper that missed a block gets it again, however busy the log is. Such a keeper answers later blocks without
@@ -278,7 +278,7 @@ export class LogWriter {
     const pointer = this.#pointer && !replica.informed ? { pointer: this.#pointer } : {}
     const sync = this.#wantsSync(replica) ? { sync: true as const } : {}
     this.#env.send(replica.keeper.peer, {
-      kind: 'app',
+      kind: 'append',
       log: this.key,
       store: replica.keeper.store,
       class: this.class,

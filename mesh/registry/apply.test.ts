@@ -304,13 +304,13 @@ describe('journals are retired only when nothing may be read from them (A4)', ()
     table.create('b')
     table.recover('b', { J: 5 }, 'c')
     table.open('c', 'K')
-    const release = (keepsPast?: true) =>
+    const release = (keepsHistory?: true) =>
       table.apply('c', {
         kind: 'released',
         boot: table.boot('c'),
         journal: logKey('K'),
         length: 3,
-        actors: [{ actor: key, epoch: table.actor.epoch, home: null, ...(keepsPast && { keepsPast }) }],
+        actors: [{ actor: key, epoch: table.actor.epoch, home: null, ...(keepsHistory && { keepsHistory }) }],
       })
     const move = () =>
       table.apply('a', { kind: 'move', actor: key, epoch: table.actor.epoch, to: peerId('a') })

@@ -413,7 +413,7 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
   const journal = table.journals.get(command.journal)
   if (!journal || journal.boot !== command.boot)
     return reject('unknown-journal', 'the release is in no journal of this boot')
-  for (const { actor: key, epoch, home, keepsPast, version } of command.actors) {
+  for (const { actor: key, epoch, home, keepsHistory, version } of command.actors) {
     const actor = table.actors.get(key)
     if (!actor || actor.home !== command.boot || actor.epoch !== epoch) continue
     if (actor.status.kind === 'stopping') end(table, actor)
@@ -425,7 +425,7 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
         epoch: epoch + 1,
         sources: [
           sourceIn(journal, command.length, epoch),
-          ...(keepsPast ? actor.sources.filter((source) => source.journal !== journal.key) : []),
+          ...(keepsHistory ? actor.sources.filter((source) => source.journal !== journal.key) : []),
         ],
         base: 0,
         status: { kind: 'running' },

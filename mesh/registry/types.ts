@@ -403,7 +403,7 @@ export type Command =
         readonly epoch: number
         readonly home: BootId | null
         /** Its older sources are needed too: its type promises a history that is not copied yet. */
-        readonly keepsPast?: true
+        readonly keepsHistory?: true
         /** Version of the state in the release record, if the host has read it. */
         readonly version?: number
       }[]

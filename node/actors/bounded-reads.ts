@@ -179,8 +179,8 @@ export class BoundedReads {
   ): Promise<Newest | undefined> {
     const { mesh, reader, newest } = this.#init
     if (home === mesh.boot) return newest({ key, incarnation, epoch })
-    const answer = await reader.ask(peerOfBoot(home), { q: 'newest', actor: key, incarnation, epoch })
-    return answer.a === 'newest' ? answer : undefined
+    const answer = await reader.ask(peerOfBoot(home), { kind: 'newest', actor: key, incarnation, epoch })
+    return answer.kind === 'newest' ? answer : undefined
   }
 
   /** Runs the method on the copy. Resolves with a function that returns its result, or throws its error. */

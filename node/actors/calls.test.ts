@@ -225,7 +225,7 @@ describe('calls', () => {
     const send = host.sendService.bind(host)
     const answers: unknown[] = []
     host.sendService = (to, frame) => {
-      if ((frame.body as { readonly t: string }).t !== 'answer') return send(to, frame)
+      if ((frame.body as { readonly kind: string }).kind !== 'answer') return send(to, frame)
       answers.push(frame.body)
       return true // and then the link is lost
     }

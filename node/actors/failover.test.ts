@@ -218,9 +218,9 @@ describe('failover', () => {
     const frames: unknown[] = []
     const { sendService } = from.peer
     from.peer.sendService = (to, frame) => {
-      const body = frame.body as { readonly t?: string }
-      const copies = body.t === 'call' ? 3 : 1
-      if (body.t === 'call') frames.push(body)
+      const body = frame.body as { readonly kind?: string }
+      const copies = body.kind === 'call' ? 3 : 1
+      if (body.kind === 'call') frames.push(body)
       for (let copy = 1; copy < copies; copy++) sendService.call(from.peer, to, frame)
       return sendService.call(from.peer, to, frame)
     }

@@ -65,7 +65,7 @@ const failure = (work: Promise<unknown>): Promise<unknown> =>
 describe.each(Object.keys(ODD))('%s', (what) => {
   test('becomes an error of limited size that every peer can read', () => {
     const error = toFrame(ODD[what]!())
-    const answer = { t: 'answer', token: 'x', answer: { kind: 'error', error } }
+    const answer = { kind: 'answer', token: 'x', answer: { kind: 'error', error } }
     expect(readFrame(answer)).toEqual(answer)
     expect(encode(answer).length).toBeLessThan(4 * 1024 * 1024)
     expect(fromFrame(error, noRef)).toBeInstanceOf(ActorError)

@@ -89,7 +89,7 @@ test('passive P2: errors and results from before a passivation are still the ans
   const frames: { to: string; frame: Parameters<typeof peer.sendService>[1] }[] = []
   const send = peer.sendService.bind(peer)
   peer.sendService = (to, frame) => {
-    if ((frame.body as { t?: string }).t === 'call') frames.push({ to, frame })
+    if ((frame.body as { kind?: string }).kind === 'call') frames.push({ to, frame })
     return send(to, frame)
   }
   await expect(mesh.clock.until(ref.fail())).rejects.toBeInstanceOf(ActorError)

@@ -61,9 +61,9 @@ test('a peer refuses to create an actor with arguments that it cannot read', asy
   const { peer } = mesh.node('a')
   peer.onService(CALL_SERVICE, (_from, _boot, body) => {
     const frame = readFrame(body)
-    if (frame?.t === 'created') answers.push(frame.why)
+    if (frame?.kind === 'created') answers.push(frame.why)
   })
-  const body = { t: 'create', token: 't', type: 'Counter', name: 'odd', init: odd[0]! } satisfies Frame
+  const body = { kind: 'create', token: 't', type: 'Counter', name: 'odd', init: odd[0]! } satisfies Frame
   peer.sendService(mesh.node('b').peer.self, { service: CALL_SERVICE, body })
   await mesh.clock.untilTrue(() => answers.length > 0)
   expect(answers).toEqual([expect.stringContaining("can't be read")])
@@ -73,7 +73,7 @@ test('a peer refuses to create an actor with arguments that it cannot read', asy
 test('the names of inherited members are not valid kinds of frame', () => {
   for (const name of Object.getOwnPropertyNames(Object.prototype)) {
     expect(readFrame({ t: name, token: 't' })).toBeUndefined()
-    expect(readFrame({ t: 'answer', token: 't', answer: { kind: name } })).toBeUndefined()
+    expect(readFrame({ kind: 'answer', token: 't', answer: { kind: name } })).toBeUndefined()
     const error = {
       kind: 'mesh',
       name: 'E',

@@ -119,7 +119,7 @@ describe('decodeMeshMessage', () => {
 describe('service frames', () => {
   it('carry plain data, and refuse functions without throwing', () => {
     const body = {
-      t: 'call',
+      kind: 'call',
       n: 2 ** 40,
       left: 1.5,
       none: undefined,

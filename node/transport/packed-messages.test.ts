@@ -9,7 +9,7 @@ import { Peers, until } from './test-peers.ts'
 const common = { log: logKey('ab'.repeat(32)), store: storeId('cd'.repeat(16)), length: 2 ** 40 }
 const ack = { kind: 'ack', ...common, synced: 128 } as const
 const proofs = [Buffer.from('a proof')]
-const app = { kind: 'app', ...common, class: 'synced', order: 3, from: 127, proofs, commit: 0 } as const
+const app = { kind: 'append', ...common, class: 'synced', order: 3, from: 127, proofs, commit: 0 } as const
 
 const peers = new Peers()
 afterEach(() => peers.stop())

@@ -1,4 +1,4 @@
-// A compact form for the two messages that each block of a log causes: the usual `app`, and its `ack`.
+// A compact form for the two messages that each block of a log causes: the usual `append`, and its `ack`.
 // docs/protocol/wire.md has the layout.
 
 import { FieldReader, packFields } from '../../checkpoint/packing.ts'
@@ -14,7 +14,7 @@ const CLASSES: readonly LogClass[] = ['registry', 'replicated', 'synced']
 
 /** Undefined if the message is not one of the usual ones. */
 export function packMessage(message: MeshMessage): Uint8Array | undefined {
-  if (message.kind !== 'app' && message.kind !== 'ack') return undefined
+  if (message.kind !== 'append' && message.kind !== 'ack') return undefined
   const { log, store, length } = message
   if (!isId(log) || !isId(store)) return undefined
   if (message.kind === 'ack')
@@ -44,7 +44,7 @@ export function unpackMessage(bytes: Uint8Array): MeshMessage | undefined {
   const from = reader.count()
   const commit = reader.count()
   if (logClass === undefined || !reader.isWhole) return undefined
-  return { kind: 'app', log, store, class: logClass, order, from, proofs: [reader.rest()], length, commit }
+  return { kind: 'append', log, store, class: logClass, order, from, proofs: [reader.rest()], length, commit }
 }
 
 const isId = ({ length }: string): boolean => length > 0 && length <= MAX_ID

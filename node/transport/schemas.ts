@@ -221,7 +221,7 @@ export const commands: Variants<Command, 'kind'> = {
         actor,
         epoch: count,
         home: nullable(boot),
-        keepsPast: yes,
+        keepsHistory: yes,
         version: optional(count),
       }),
       MANY,
@@ -316,7 +316,7 @@ const message = variants<RelayedMessage, 'kind'>('kind', relayed)
 
 export const messages: Variants<MeshMessage, 'kind'> = {
   ...relayed,
-  app: {
+  append: {
     log,
     store,
     class: oneOf('registry', 'replicated', 'synced'),

@@ -23,8 +23,8 @@ export class CallWording {
   /** Undefined if the frame is neither a call nor its answer. */
   of(sent: ServiceFrame): WordedFrame | undefined {
     const frame: Frame | undefined = readBody(sent.body)
-    if (frame?.t === 'call') return { kind: 'call', text: this.#call(frame) }
-    if (frame?.t !== 'answer') return undefined
+    if (frame?.kind === 'call') return { kind: 'call', text: this.#call(frame) }
+    if (frame?.kind !== 'answer') return undefined
     return { kind: 'answer', text: `${this.#tokens.get(frame.token) ?? 'a call'}: ${answer(frame.answer)}` }
   }
 

@@ -48,7 +48,7 @@ export class Names {
   learn(message: MeshMessage): void {
     if (message.kind === 'accept') this.registryLog(message.successor.key, message.successor.term)
     else if (message.kind === 'pointer') this.registryLog(message.pointer.key, message.pointer.term)
-    else if (message.kind === 'app' && message.class === 'registry')
+    else if (message.kind === 'append' && message.class === 'registry')
       this.registryLog(message.log, message.order)
   }
 

@@ -80,7 +80,7 @@ export class Recorder {
       this.#chosen.add(message.pointer.key)
       if (this.#init.pointerOf(to)?.key === message.pointer.key) return
     }
-    if (message.kind === 'app' && this.#isOfCandidate(message))
+    if (message.kind === 'append' && this.#isOfCandidate(message))
       this.#add([from], [to], `hold the snapshot that ${this.names.log(message.log)} begins with`)
     else if (this.#shows(message.kind, from) || (message.kind === 'ack' && this.#isOfCandidate(message)))
       this.#add([from], [to], wording(message, this.names))
@@ -123,8 +123,8 @@ export class Recorder {
    * A candidate first copies the snapshot of its new log to the keepers, before others know the log. These messages
    * belong to that.
    */
-  #isOfCandidate(message: MeshMessage & { kind: 'app' | 'ack' }): boolean {
-    const some = message.kind === 'app' ? message.proofs.length > 0 : message.length > 0
+  #isOfCandidate(message: MeshMessage & { kind: 'append' | 'ack' }): boolean {
+    const some = message.kind === 'append' ? message.proofs.length > 0 : message.length > 0
     return some && this.names.isRegistry(message.log) && !this.#chosen.has(message.log)
   }
 

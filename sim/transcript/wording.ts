@@ -44,7 +44,7 @@ export function wording(message: MeshMessage, names: Names): string {
       return `accepted, ${ballotOf(message.ballot)}`
     case 'pointer':
       return `chosen: ${successorOf(message.pointer)}`
-    case 'app': {
+    case 'append': {
       const upTo = message.from + message.proofs.length
       if (message.proofs.length === 0) return `asks how much of ${log} it has`
       return `append to ${log}: ${message.proofs.length === 1 ? `block ${message.from}` : `blocks ${message.from} to ${upTo - 1}`}`

@@ -276,7 +276,7 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
     const frames: { to: string; frame: Parameters<typeof peer.sendService>[1] }[] = []
     const send = peer.sendService.bind(peer)
     peer.sendService = (to, frame) => {
-      if ((frame.body as { t?: string }).t === 'call') frames.push({ to, frame })
+      if ((frame.body as { kind?: string }).kind === 'call') frames.push({ to, frame })
       return send(to, frame)
     }
     hold()

@@ -169,7 +169,7 @@ export class LiveActor {
     if (this.#isKnown(frame, reply)) return
     const refused = this.#refusalOf(frame)
     if (refused !== undefined) reply(refused)
-    else if (frame.series === true) this.#streams.run(frame, reply)
+    else if (frame.stream === true) this.#streams.run(frame, reply)
     else this.#accept(jobOf(frame, reply, now))
   }
 
@@ -251,7 +251,7 @@ export class LiveActor {
 
   /** True if the call runs or waits already, or was answered. Then this attempt gets its answer, too. */
   #isKnown(frame: CallFrame, reply: Reply): boolean {
-    if (frame.series === true) return this.#streams.more({ token: frame.token, taken: 0, again: true })
+    if (frame.stream === true) return this.#streams.more({ token: frame.token, taken: 0, again: true })
     if (this.#jobs.attach(frame, reply)) return true // L3
     this.#answeredCalls.raise(frame)
     return this.#answeredCalls.answer(frame, reply)
@@ -259,21 +259,21 @@ export class LiveActor {
 
   #refusalOf(frame: CallFrame): Answer | undefined {
     const { info, services } = this.#init
-    const { method, system, series, alarm } = frame
+    const { method, system, stream, alarm } = frame
     try {
-      checkMethod(info, method, series ? 'stream' : system ? 'system' : alarm ? 'alarm' : 'call')
+      checkMethod(info, method, stream ? 'stream' : system ? 'system' : alarm ? 'alarm' : 'call')
     } catch (error) {
       return errorAnswer(error)
     }
     if (!this.#mayBegin(frame)) return MOVING
-    const hasRoom = this.#load < services.limits.mailboxLimit || (!series && this.#makeRoom(frame))
+    const hasRoom = this.#load < services.limits.mailboxLimit || (!stream && this.#makeRoom(frame))
     return hasRoom ? undefined : this.#full(frame)
   }
 
   /** L8 */
   #mayBegin(frame: CallFrame, alarm?: AlarmEntry): boolean {
     if (this.#accepts === 'everything') return true
-    return this.#accepts === 'reads' && frame.series !== true && this.#runsBeside(frame, alarm)
+    return this.#accepts === 'reads' && frame.stream !== true && this.#runsBeside(frame, alarm)
   }
 
   /** Such a call may run at the same time as others: it only reads, and no fields that a write may have half changed. */

@@ -29,7 +29,7 @@ export class OpenStreams {
   }
 
   /** False if there is no such generator. */
-  more({ token, taken, again }: Omit<MoreFrame, 't' | 'actor'>): boolean {
+  more({ token, taken, again }: Omit<MoreFrame, 'kind' | 'actor'>): boolean {
     const stream = this.#open?.get(token)
     stream?.more(taken, again)
     return stream !== undefined

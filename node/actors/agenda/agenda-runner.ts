@@ -200,7 +200,7 @@ export class AgendaRunner {
       },
     }
     return {
-      t: 'call',
+      kind: 'call',
       token: '',
       id: { caller: actorCaller(key, incarnation), n, path: '' },
       floors,

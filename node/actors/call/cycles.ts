@@ -41,7 +41,7 @@ export class Cycles {
   /** Begins a probe for a run that has waited for a while. */
   look(waits: Waits): void {
     const start = edgesOf(waits)
-    if (start !== undefined) this.walk({ t: 'probe', token: '', todo: start, seen: [], start, found: '' })
+    if (start !== undefined) this.walk({ kind: 'probe', token: '', todo: start, seen: [], start, found: '' })
   }
 
   walk(probe: ProbeFrame): void {
@@ -71,7 +71,7 @@ export class Cycles {
     const victim = victimOf(seen)
     if (victim === undefined) return
     const { token, actor, id, run, at } = victim.link
-    const frame: RefuseFrame = { t: 'refuse', token, actor, id, run, cycle: victim.cycle }
+    const frame: RefuseFrame = { kind: 'refuse', token, actor, id, run, cycle: victim.cycle }
     if (at === this.#init.boot()) this.#init.refuse(frame)
     else this.#init.send(peerOfBoot(at), frame)
   }

@@ -107,7 +107,7 @@ export class Exchange {
     init: Uint8Array,
   ): { why: Promise<string>; end: () => void } | undefined {
     const token = this.token()
-    const frame: CreateFrame = { t: 'create', token, type, name, init }
+    const frame: CreateFrame = { kind: 'create', token, type, name, init }
     const why = new Promise<string>((resolve) => this.#creating.set(token, resolve))
     const end = (): void => void this.#creating.delete(token)
     if (this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })) return { why, end }
@@ -121,7 +121,7 @@ export class Exchange {
 
   #unsent(body: Uint8Array): void {
     const frame = readBody(body)
-    if (frame?.t === 'call') this.#waiting.get(frame.token)?.unsent?.(frame.token)
+    if (frame?.kind === 'call') this.#waiting.get(frame.token)?.unsent?.(frame.token)
   }
 
   #receive(from: PeerId, body: unknown): void {
@@ -129,24 +129,24 @@ export class Exchange {
     if (frame === undefined) return
     const { token } = frame
     const answer = (body: object): void => void this.#mesh.sendService(from, { service: CALL_SERVICE, body })
-    if (frame.t === 'call') {
+    if (frame.kind === 'call') {
       // The answer is still on its way. Another copy would only come after it, and delay everything else.
       if (this.#large.has(frame.token) && this.#mesh.queued(from) > 0) return
       this.#server.receive(frame, (reply) => {
         if (reply.kind === 'result' && reply.result.length > LARGE_BYTES) this.#large.add(frame.token, true)
-        answer({ t: 'answer', answer: reply, token })
+        answer({ kind: 'answer', answer: reply, token })
       })
-    } else if (frame.t === 'cancel') this.#server.cancel(frame)
-    else if (frame.t === 'more')
-      this.#server.more(frame, (reply) => answer({ t: 'answer', answer: reply, token }))
-    else if (frame.t === 'answer') this.#hear(frame.token, frame.answer)
-    else if (frame.t === 'probe') this.#server.probe(frame)
-    else if (frame.t === 'refuse') this.#server.refuse(frame)
-    else if (frame.t === 'created') this.#creating.get(frame.token)?.(frame.why)
+    } else if (frame.kind === 'cancel') this.#server.cancel(frame)
+    else if (frame.kind === 'more')
+      this.#server.more(frame, (reply) => answer({ kind: 'answer', answer: reply, token }))
+    else if (frame.kind === 'answer') this.#hear(frame.token, frame.answer)
+    else if (frame.kind === 'probe') this.#server.probe(frame)
+    else if (frame.kind === 'refuse') this.#server.refuse(frame)
+    else if (frame.kind === 'created') this.#creating.get(frame.token)?.(frame.why)
     else
       this.#server.create(frame).then(
-        (why) => answer({ t: 'created', why, token }),
-        (error: unknown) => answer({ t: 'created', why: textOf(error), token }),
+        (why) => answer({ kind: 'created', why, token }),
+        (error: unknown) => answer({ kind: 'created', why: textOf(error), token }),
       )
   }
 }

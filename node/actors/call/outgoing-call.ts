@@ -415,7 +415,7 @@ export class OutgoingCall implements Waiting, Listener {
     sent.at = now
     sent.frames++
     const frame: CallFrame = {
-      t: 'call',
+      kind: 'call',
       token: sent.token,
       id: this.#identity.id,
       floors: this.#identity.floors(),
@@ -452,7 +452,7 @@ export class OutgoingCall implements Waiting, Listener {
     if (this.#sent !== undefined && this.#identity !== undefined) {
       const { boot, token } = this.#sent
       const { id } = this.#identity
-      this.#services.exchange.cancel(peerOfBoot(boot), { t: 'cancel', token, id, actor: target.key })
+      this.#services.exchange.cancel(peerOfBoot(boot), { kind: 'cancel', token, id, actor: target.key })
     }
     this.#end(undefined, cancelled(target, method, signal, this.#executed))
   }

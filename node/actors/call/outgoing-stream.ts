@@ -216,8 +216,8 @@ export class OutgoingStream implements Waiting, Listener {
     const opened = this.#opened
     this.#openings++
     opened.delivered = exchange.send(home, {
-      t: 'call',
-      series: true,
+      kind: 'call',
+      stream: true,
       token,
       id,
       floors,
@@ -278,7 +278,7 @@ export class OutgoingStream implements Waiting, Listener {
     this.#unreportedBytes = 0
     const { exchange } = this.#services
     const { key } = this.#init.target
-    exchange.more(peerOfBoot(boot), { t: 'more', token, actor: key, taken: this.#taken, again })
+    exchange.more(peerOfBoot(boot), { kind: 'more', token, actor: key, taken: this.#taken, again })
   }
 
   #keepAlive(): void {
@@ -314,7 +314,7 @@ export class OutgoingStream implements Waiting, Listener {
       const { token, id, boot } = this.#opened
       this.#opened = undefined
       exchange.forget(token)
-      exchange.cancel(peerOfBoot(boot), { t: 'cancel', token, id, actor: this.#init.target.key }) // I3
+      exchange.cancel(peerOfBoot(boot), { kind: 'cancel', token, id, actor: this.#init.target.key }) // I3
     }
     this.#signal.raise()
   }

@@ -19,7 +19,7 @@ interface Released {
   readonly actor: ActorKey
   readonly epoch: number
   readonly index: number
-  readonly keepsPast?: true
+  readonly keepsHistory?: true
   readonly version?: number
 }
 
@@ -65,16 +65,16 @@ export class Releaser {
     const position = await actor.release(entry.status.kind !== 'stopping', this.#reason(entry))
     const journal = position?.journal ?? (await journals.current(entry.options.class)).key
     const backoff = new Backoff(100, 2000)
-    const keepsPast = actor.info?.history !== undefined
+    const keepsHistory = actor.info?.history !== undefined
     while (!this.#stopped && this.#isPending(entry)) {
       try {
-        if (!keepsPast || olderAreClosed(entry, journal, this.#init.mesh.registry!))
+        if (!keepsHistory || olderAreClosed(entry, journal, this.#init.mesh.registry!))
           // history-carrier C1
           await this.#batches.add(journal, {
             actor: entry.key,
             epoch: entry.epoch,
             index: position?.index ?? -1,
-            ...(keepsPast && { keepsPast }),
+            ...(keepsHistory && { keepsHistory }),
             ...(actor.log.now && { version: actor.log.now.version }),
           })
       } catch {

@@ -224,8 +224,8 @@ export class HistoryReader {
     if (boot === mesh.boot) return acknowledged(key) ?? 0
     const writer = peerOfBoot(boot)
     try {
-      const answer = await reader.ask(writer, { q: 'length', journal: key })
-      if (answer.a === 'length') return answer.length
+      const answer = await reader.ask(writer, { kind: 'length', journal: key })
+      if (answer.kind === 'length') return answer.length
       throw new Error('sent an unexpected answer')
     } catch (error) {
       const why = isError(error) ? error.message : String(error)
@@ -244,8 +244,8 @@ export class HistoryReader {
     const question = { actor, incarnation, length, before, limit }
     const own = () => historyOf(store, journal, question)
     return reader.fromCopy(journal, own, async (peer: PeerId) => {
-      const answer = await reader.ask(peer, { q: 'history', journal, ...question })
-      if (answer.a === 'history') return answer.lines
+      const answer = await reader.ask(peer, { kind: 'history', journal, ...question })
+      if (answer.kind === 'history') return answer.lines
       throw new Error('sent an unexpected answer')
     })
   }

@@ -93,7 +93,7 @@ export class JournalReader {
       this.#heardAt.set(from, clock.now())
       const answer = readAnswer(body)
       if (answer !== undefined)
-        this.#questions.hear(answer.id, answer.a === 'no' ? new Error(answer.why) : answer)
+        this.#questions.hear(answer.id, answer.kind === 'no' ? new Error(answer.why) : answer)
     })
   }
 
@@ -120,8 +120,8 @@ export class JournalReader {
     }
     const indexes = Array.from({ length: Math.min(to - from, MOST_SCATTERED) }, (_, n) => from + n)
     return this.fromCopy(journal, own, async (peer) => {
-      const answer = await this.ask(peer, { q: 'blocks', journal, indexes })
-      if (answer.a === 'blocks') return answer.proofs
+      const answer = await this.ask(peer, { kind: 'blocks', journal, indexes })
+      if (answer.kind === 'blocks') return answer.proofs
       throw new Error('sent an unexpected answer')
     })
   }
@@ -282,8 +282,8 @@ export class JournalReader {
     journal: Pick<Source, 'journal' | 'length'>,
     wanted: readonly Wanted[],
   ): Promise<ReadonlyMap<Wanted, Found>> {
-    const answer = await this.ask(peer, { q: 'find', ...journal, wanted })
-    if (answer.a !== 'found') throw new Error('sent an unexpected answer')
+    const answer = await this.ask(peer, { kind: 'find', ...journal, wanted })
+    if (answer.kind !== 'found') throw new Error('sent an unexpected answer')
     return new Map(answer.found.slice(0, wanted.length).map((found, n) => [wanted[n]!, found]))
   }
 
@@ -319,9 +319,9 @@ export class JournalReader {
     indexes: readonly number[],
   ): Promise<ReadonlyMap<number, Uint8Array>> {
     const lacks = (index: number): boolean => !this.#cache.has(journal, index)
-    const answer = await this.ask(peer, { q: 'blocks', journal, indexes: nextBlocks(indexes, lacks) })
+    const answer = await this.ask(peer, { kind: 'blocks', journal, indexes: nextBlocks(indexes, lacks) })
     const brought = new Map<number, Uint8Array>()
-    const proofs = answer.a === 'blocks' ? answer.proofs : []
+    const proofs = answer.kind === 'blocks' ? answer.proofs : []
     for (const { index, block } of await this.#store.verify(journal, proofs))
       brought.set(index, this.#cache.set(journal, index, block))
     return brought

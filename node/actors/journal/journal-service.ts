@@ -38,7 +38,7 @@ export function serveRestores(mesh: MeshHandle, side: RestoreSide): void {
     const question = readQuestion(body)
     if (question === undefined) return
     answer(side, question)
-      .catch((error: unknown): RestoreAnswer => ({ a: 'no', id: question.id, why: String(error) }))
+      .catch((error: unknown): RestoreAnswer => ({ kind: 'no', id: question.id, why: String(error) }))
       .then((reply) => mesh.sendService(from, { service: RESTORED_SERVICE, body: reply }))
       .catch(() => {}) // the asker asks again
   })
@@ -46,7 +46,7 @@ export function serveRestores(mesh: MeshHandle, side: RestoreSide): void {
 
 function blocksFor(
   { store, indexes }: Pick<RestoreSide, 'store' | 'indexes'>,
-  { journal, length }: Pick<RestoreQuestion & { readonly q: 'find' }, 'journal' | 'length'>,
+  { journal, length }: Pick<RestoreQuestion & { readonly kind: 'find' }, 'journal' | 'length'>,
   wanted: Wanted,
 ): Promise<readonly number[] | undefined> {
   const { sequence, all } = wanted
@@ -60,18 +60,20 @@ async function answer(
   question: RestoreQuestion,
 ): Promise<RestoreAnswer> {
   const { id } = question
-  if (question.q === 'newest') {
+  if (question.kind === 'newest') {
     const { actor: key, incarnation, epoch } = question
     const found = await newest({ key, incarnation, epoch })
-    return found === undefined ? { a: 'no', id, why: 'has nothing of it' } : { a: 'newest', id, ...found }
+    return found === undefined
+      ? { kind: 'no', id, why: 'has nothing of it' }
+      : { kind: 'newest', id, ...found }
   }
   const { journal } = question
   const lacks = async (length: number): Promise<RestoreAnswer> => ({
-    a: 'no',
+    kind: 'no',
     id,
     why: `holds ${await store.length(journal)} of its ${length} blocks`,
   })
-  if (question.q === 'find') {
+  if (question.kind === 'find') {
     const found: Found[] = []
     for (const wanted of question.wanted) {
       // An unreadable block concerns only those who need it.
@@ -79,18 +81,20 @@ async function answer(
       if (blocks === undefined) return lacks(question.length)
       found.push(blocks)
     }
-    return { a: 'found', id, found }
+    return { kind: 'found', id, found }
   }
-  if (question.q === 'length') {
+  if (question.kind === 'length') {
     const length = acknowledged(journal)
-    return length === undefined ? { a: 'no', id, why: 'does not write it' } : { a: 'length', id, length }
+    return length === undefined
+      ? { kind: 'no', id, why: 'does not write it' }
+      : { kind: 'length', id, length }
   }
-  if (question.q === 'history') {
+  if (question.kind === 'history') {
     const lines = await historyOf(store, journal, {
       ...question,
       limit: Math.min(question.limit, MAX_LINES),
     })
-    return lines === undefined ? lacks(question.length) : { a: 'history', id, lines }
+    return lines === undefined ? lacks(question.length) : { kind: 'history', id, lines }
   }
   const proofs: Uint8Array[] = []
   let bytes = 0
@@ -102,5 +106,7 @@ async function answer(
     }
     if (run.length < to - from || bytes >= ANSWER_BYTES) break
   }
-  return proofs.length > 0 ? { a: 'blocks', id, proofs } : { a: 'no', id, why: 'does not hold these blocks' }
+  return proofs.length > 0
+    ? { kind: 'blocks', id, proofs }
+    : { kind: 'no', id, why: 'does not hold these blocks' }
 }

@@ -29,7 +29,7 @@ export interface AwaitedRun extends Edge {
 }
 
 export interface ProbeFrame {
-  readonly t: 'probe'
+  readonly kind: 'probe'
   readonly token: string
   readonly todo: readonly Edge[]
   readonly seen: readonly AwaitedRun[]
@@ -40,7 +40,7 @@ export interface ProbeFrame {
 
 /** Refuses a call that waits for that run (cycles Z3). */
 export interface RefuseFrame {
-  readonly t: 'refuse'
+  readonly kind: 'refuse'
   readonly token: string
   readonly actor: ActorKey
   readonly id: CallId

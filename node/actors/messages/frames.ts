@@ -32,7 +32,7 @@ export interface ActorVersion {
 }
 
 export interface CallFrame extends ActorVersion {
-  readonly t: 'call'
+  readonly kind: 'call'
   /** Identifies this attempt. The answer repeats it. */
   readonly token: string
   readonly id: CallId
@@ -45,7 +45,7 @@ export interface CallFrame extends ActorVersion {
    * The method is a generator, whose items the caller requests. The call is in no call table, and its ID belongs to
    * this attempt only.
    */
-  readonly series?: true
+  readonly stream?: true
   /** The method is a system call (system-calls.ts), which no app can name. */
   readonly system?: true | undefined
   /** How durable the call's change, or the state that it saw, must be before the answer, if that is more than the type asks for. */
@@ -89,14 +89,14 @@ export type Answer =
   | { readonly kind: 'waiting'; readonly why: string }
 
 export interface AnswerFrame {
-  readonly t: 'answer'
+  readonly kind: 'answer'
   readonly token: string
   readonly answer: Answer
 }
 
 /** The caller gives up one attempt. If somebody else waits for the call, it continues. Never answered. */
 export interface CancelFrame {
-  readonly t: 'cancel'
+  readonly kind: 'cancel'
   readonly token: string
   readonly id: CallId
   readonly actor: ActorKey
@@ -104,7 +104,7 @@ export interface CancelFrame {
 
 /** The caller of a generator is still there, and has taken this many items. `again`: some may be lost, so send the others again. */
 export interface MoreFrame {
-  readonly t: 'more'
+  readonly kind: 'more'
   readonly token: string
   readonly actor: ActorKey
   readonly taken: number
@@ -113,7 +113,7 @@ export interface MoreFrame {
 
 /** Asks a peer that has the class to create the actor. */
 export interface CreateFrame {
-  readonly t: 'create'
+  readonly kind: 'create'
   readonly token: string
   readonly type: string
   readonly name: string
@@ -122,7 +122,7 @@ export interface CreateFrame {
 
 /** `why` is empty if the actor exists now. */
 export interface CreatedFrame {
-  readonly t: 'created'
+  readonly kind: 'created'
   readonly token: string
   readonly why: string
 }
@@ -191,7 +191,7 @@ const answer = variants<Answer, 'kind'>('kind', {
 const edge = { actor, at: text<BootId>(), id, token: name, from: actor, by: name }
 const edges = list(object<Edge>(edge), MAX_LINKS)
 const links = list(object<AwaitedRun>({ ...edge, run: name, isQueued: flag, isStart: flag }), MAX_LINKS)
-const frame = variants<Frame, 't'>('t', {
+const frame = variants<Frame, 'kind'>('kind', {
   call: {
     token: name,
     id,
@@ -202,7 +202,7 @@ const frame = variants<Frame, 't'>('t', {
     epoch: count,
     method: name,
     args: bytes,
-    series: yes,
+    stream: yes,
     system: yes,
     durability: optional(durability),
     receipt: yes,

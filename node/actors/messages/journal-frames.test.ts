@@ -6,24 +6,24 @@ import { readAnswer, readQuestion } from './journal-frames.ts'
 
 const life = { actor: 'A/x', incarnation: 1, epoch: 1 }
 const questions = [
-  { q: 'find', id: 'i', journal: 'j', length: 3, wanted: [life, { ...life, all: true }] },
-  { q: 'find', id: 'i', journal: 'j', length: 3, wanted: [{ ...life, sequence: 2 }] },
-  { q: 'blocks', id: 'i', journal: 'j', indexes: [0, 2] },
-  { q: 'length', id: 'i', journal: 'j' },
-  { q: 'newest', id: 'i', ...life },
-  { q: 'history', id: 'i', journal: 'j', length: 3, before: 9, limit: 5, actor: 'A/x', incarnation: 1 },
+  { kind: 'find', id: 'i', journal: 'j', length: 3, wanted: [life, { ...life, all: true }] },
+  { kind: 'find', id: 'i', journal: 'j', length: 3, wanted: [{ ...life, sequence: 2 }] },
+  { kind: 'blocks', id: 'i', journal: 'j', indexes: [0, 2] },
+  { kind: 'length', id: 'i', journal: 'j' },
+  { kind: 'newest', id: 'i', ...life },
+  { kind: 'history', id: 'i', journal: 'j', length: 3, before: 9, limit: 5, actor: 'A/x', incarnation: 1 },
 ]
 const line = {
   ...{ sequence: 2, epoch: 1, kind: 'snapshot', at: 0, bytes: 9, method: 'm', caller: null },
   folded: [[2, 'm', 'b']],
 }
 const answers = [
-  { a: 'found', id: 'i', found: [[0], 'unreadable'] },
-  { a: 'blocks', id: 'i', proofs: [new Uint8Array(1)] },
-  { a: 'length', id: 'i', length: 3 },
-  { a: 'newest', id: 'i', sequence: 3, journal: 'j', index: 0 },
-  { a: 'history', id: 'i', lines: [line, { ...line, kind: 'delta', caller: 'b', folded: [] }] },
-  { a: 'no', id: 'i', why: 'because' },
+  { kind: 'found', id: 'i', found: [[0], 'unreadable'] },
+  { kind: 'blocks', id: 'i', proofs: [new Uint8Array(1)] },
+  { kind: 'length', id: 'i', length: 3 },
+  { kind: 'newest', id: 'i', sequence: 3, journal: 'j', index: 0 },
+  { kind: 'history', id: 'i', lines: [line, { ...line, kind: 'delta', caller: 'b', folded: [] }] },
+  { kind: 'no', id: 'i', why: 'because' },
 ]
 
 test('frames of this release are read', () => {
@@ -60,7 +60,7 @@ test('everything else is dropped, and nothing throws', () => {
     [{ ...line, folded: [[1]] }],
     [{ ...line, at: -1 }],
   ])
-    expect(readAnswer({ a: 'history', id: 'i', lines })).toBeUndefined()
+    expect(readAnswer({ kind: 'history', id: 'i', lines })).toBeUndefined()
   for (const found of [[0], [[-1]], [null], 'unreadable'])
-    expect(readAnswer({ a: 'found', id: 'i', found })).toBeUndefined()
+    expect(readAnswer({ kind: 'found', id: 'i', found })).toBeUndefined()
 })

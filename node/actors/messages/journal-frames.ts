@@ -36,19 +36,19 @@ export type Wanted = ActorLife & { readonly sequence?: number; readonly all?: tr
 export type RestoreQuestion =
   /** Which blocks below `length` have what each of these needs? */
   | {
-      readonly q: 'find'
+      readonly kind: 'find'
       readonly id: string
       readonly journal: LogKey
       readonly length: number
       readonly wanted: readonly Wanted[]
     }
   /** To the writer of an open journal: how much of it is acknowledged? */
-  | { readonly q: 'length'; readonly id: string; readonly journal: LogKey }
+  | { readonly kind: 'length'; readonly id: string; readonly journal: LogKey }
   /** To an actor's host, which then confirms that it was not replaced. */
-  | ({ readonly q: 'newest'; readonly id: string } & ActorLife)
-  | ({ readonly q: 'history'; readonly id: string; readonly journal: LogKey } & HistoryQuestion)
+  | ({ readonly kind: 'newest'; readonly id: string } & ActorLife)
+  | ({ readonly kind: 'history'; readonly id: string; readonly journal: LogKey } & HistoryQuestion)
   | {
-      readonly q: 'blocks'
+      readonly kind: 'blocks'
       readonly id: string
       readonly journal: LogKey
       readonly indexes: readonly number[]
@@ -59,20 +59,20 @@ export type Found = readonly number[] | string
 
 export type RestoreAnswer =
   /** In the order of the question. */
-  | { readonly a: 'found'; readonly id: string; readonly found: readonly Found[] }
+  | { readonly kind: 'found'; readonly id: string; readonly found: readonly Found[] }
   /** Proofs of the blocks in the requested order: as many as fit, but at least one. */
-  | { readonly a: 'blocks'; readonly id: string; readonly proofs: readonly Uint8Array[] }
-  | { readonly a: 'length'; readonly id: string; readonly length: number }
-  | ({ readonly a: 'newest'; readonly id: string } & Newest)
-  | { readonly a: 'history'; readonly id: string; readonly lines: readonly HistoryLine[] }
+  | { readonly kind: 'blocks'; readonly id: string; readonly proofs: readonly Uint8Array[] }
+  | { readonly kind: 'length'; readonly id: string; readonly length: number }
+  | ({ readonly kind: 'newest'; readonly id: string } & Newest)
+  | { readonly kind: 'history'; readonly id: string; readonly lines: readonly HistoryLine[] }
   /** The journal is not here, or not enough of it. */
-  | { readonly a: 'no'; readonly id: string; readonly why: string }
+  | { readonly kind: 'no'; readonly id: string; readonly why: string }
 
 const name = text()
 const journal = text<LogKey>()
 const life = { actor: text<ActorKey>(), incarnation: count, epoch: count }
 const wanted = object<Wanted>({ ...life, sequence: optional(count), all: optional(oneOf(true)) })
-const question = variants<RestoreQuestion, 'q'>('q', {
+const question = variants<RestoreQuestion, 'kind'>('kind', {
   find: { id: name, journal, length: count, wanted: list(wanted) },
   length: { id: name, journal },
   newest: { ...life, id: name },
@@ -105,7 +105,7 @@ const line = object<HistoryLine>({
 })
 const blocks = list(count)
 const found: Reader<Found> = (value) => (typeof value === 'string' ? value : blocks(value))
-const answer = variants<RestoreAnswer, 'a'>('a', {
+const answer = variants<RestoreAnswer, 'kind'>('kind', {
   found: { id: name, found: list(found) },
   blocks: { id: name, proofs: list(bytes) },
   length: { id: name, length: count },

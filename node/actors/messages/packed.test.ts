@@ -8,7 +8,7 @@ const count = fc.nat({ max: Number.MAX_SAFE_INTEGER })
 const text = fc.string({ unit: 'grapheme', maxLength: 300 })
 const bytes = fc.uint8Array({ maxLength: 300 }).map((each) => Buffer.from(each))
 const call: fc.Arbitrary<CallFrame> = fc.record({
-  t: fc.constant('call' as const),
+  kind: fc.constant('call' as const),
   token: text,
   id: fc.record({ caller: text.map((each) => each as CallerId), n: count, path: fc.constant('') }),
   floors: fc.record({ own: count, all: count }),
@@ -22,7 +22,7 @@ const call: fc.Arbitrary<CallFrame> = fc.record({
 })
 const again = fc.tuple(call, count).map(([frame, lost]): CallFrame => ({ ...frame, lost }))
 const result: fc.Arbitrary<Frame> = fc.record({
-  t: fc.constant('answer' as const),
+  kind: fc.constant('answer' as const),
   token: text,
   answer: fc.record({ kind: fc.constant('result' as const), result: bytes }),
 })
@@ -39,7 +39,7 @@ describe('packed frames', () => {
   test('all other frames stay plain data', () => {
     const [usual] = fc.sample(call, 1)
     for (const more of [
-      { series: true },
+      { stream: true },
       { system: true },
       { durability: 'synced' },
       { receipt: true },
@@ -49,7 +49,7 @@ describe('packed frames', () => {
       { args: new Uint8Array(1_000_000) },
     ])
       expect(pack({ ...usual, ...more })).toBeUndefined()
-    expect(pack({ t: 'answer', token: '', answer: { kind: 'retry', why: '' } })).toBeUndefined()
+    expect(pack({ kind: 'answer', token: '', answer: { kind: 'retry', why: '' } })).toBeUndefined()
   })
 
   test('incomplete bytes are not a frame', () => {

@@ -17,14 +17,14 @@ export const readBody = (body: unknown): Frame | undefined => (isBytes(body) ? u
 /** Undefined if the frame is not one of the usual ones. */
 export function pack(body: unknown): Uint8Array | undefined {
   const frame = body as Frame
-  if (frame.t === 'call') {
+  if (frame.kind === 'call') {
     if (!isUsual(frame)) return undefined
     const { token, id, floors, actor, incarnation, epoch, method, args, leftMs, lost } = frame
     const counts = [id.n, floors.own, floors.all, incarnation, epoch, Math.ceil(leftMs)]
     if (lost !== undefined) counts.push(lost)
     return packFields(lost === undefined ? CALL : CALL_AGAIN, [token, id.caller, actor, method], counts, args)
   }
-  if (frame.t !== 'answer' || frame.answer.kind !== 'result') return undefined
+  if (frame.kind !== 'answer' || frame.answer.kind !== 'result') return undefined
   const { result, receipt } = frame.answer
   return receipt === undefined ? packFields(RESULT, [frame.token], [], result) : undefined
 }
@@ -32,7 +32,7 @@ export function pack(body: unknown): Uint8Array | undefined {
 const isUsual = ({
   id,
   chain,
-  series,
+  stream,
   system,
   durability,
   receipt,
@@ -42,14 +42,14 @@ const isUsual = ({
 }: CallFrame): boolean =>
   id.path === '' &&
   chain.length === 0 &&
-  (series ?? system ?? durability ?? receipt ?? trace ?? failures ?? alarm) === undefined
+  (stream ?? system ?? durability ?? receipt ?? trace ?? failures ?? alarm) === undefined
 
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new FieldReader(bytes)
   const token = reader.text()
   if (bytes[0] === RESULT) {
     const answer = { kind: 'result', result: reader.rest() } as const
-    return reader.isWhole ? { t: 'answer', token, answer } : undefined
+    return reader.isWhole ? { kind: 'answer', token, answer } : undefined
   }
   const caller = reader.name() as CallerId
   const actor = reader.name() as ActorKey
@@ -63,7 +63,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const args = reader.rest()
   if ((bytes[0] !== CALL && lost === undefined) || !reader.isWhole) return undefined
   const call: CallFrame = {
-    t: 'call',
+    kind: 'call',
     token,
     id,
     floors,

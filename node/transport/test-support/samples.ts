@@ -130,7 +130,7 @@ export const commands = [
 ]
 export const samples = [
   {
-    kind: 'app',
+    kind: 'append',
     log,
     store: 's',
     class: 'registry',
@@ -201,6 +201,7 @@ export const samples = [
     term: -1,
     hearsHead: false,
     rescuing: true,
+    damaged: false,
     copies: [{ log, term: 2, length: 7 }],
   },
   {

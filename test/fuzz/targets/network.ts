@@ -102,11 +102,11 @@ const handshakes = [
 
 const actor = 'A/b'
 const token = 't'
-const args = Buffer.from(encode([1, { a: 'b' }]))
+const args = Buffer.from(encode([1, { kind: 'b' }]))
 const id = { caller: boot, n: 1, path: '' }
 const life = { actor, incarnation: 1, epoch: 2 }
 const call = {
-  t: 'call',
+  kind: 'call',
   token,
   id,
   floors: { own: 1, all: 1 },
@@ -134,25 +134,25 @@ const callFrames = [
   {
     ...call,
     chain: [actor],
-    series: true,
+    stream: true,
     system: true,
     durability: 'synced',
     receipt: true,
-    trace: { a: 'b' },
+    trace: { kind: 'b' },
   },
-  { t: 'cancel', token, id, actor },
-  { t: 'more', token, actor, taken: 1, again: false },
-  { t: 'create', token, type: 'A', name: 'b', init: args },
-  { t: 'created', token, why: '' },
+  { kind: 'cancel', token, id, actor },
+  { kind: 'more', token, actor, taken: 1, again: false },
+  { kind: 'create', token, type: 'A', name: 'b', init: args },
+  { kind: 'created', token, why: '' },
   {
-    t: 'probe',
+    kind: 'probe',
     token,
     found: '',
     todo: [edge],
     start: [],
     seen: [{ ...edge, run: 'r', isQueued: true, isStart: false }],
   },
-  { t: 'refuse', token, actor, id, run: 'r', cycle: [actor] },
+  { kind: 'refuse', token, actor, id, run: 'r', cycle: [actor] },
   ...[
     { kind: 'result', result: args },
     { kind: 'result', result: args, receipt },
@@ -163,7 +163,7 @@ const callFrames = [
     { kind: 'missed', boot: id.caller },
     { kind: 'expired', why: 'w', executed: 'no' },
     ...['retry', 'lost', 'waiting'].map((kind) => ({ kind, why: 'w' })),
-  ].map((answer) => ({ t: 'answer', token, answer })),
+  ].map((answer) => ({ kind: 'answer', token, answer })),
 ]
 
 const line = {
@@ -177,17 +177,17 @@ const line = {
   folded: [[1, 'm', boot]],
 }
 const journalFrames = [
-  { q: 'find', length: 3, wanted: [{ ...life, sequence: 1, all: true }] },
-  { q: 'length' },
-  { q: 'newest', ...life },
-  { q: 'history', ...life, length: 3, before: 9, limit: 5 },
-  { q: 'blocks', indexes: [1] },
-  { a: 'found', found: [[1], 'why'] },
-  { a: 'blocks', proofs: [args] },
-  { a: 'length', length: 1 },
-  { a: 'newest', sequence: 1, index: 1 },
-  { a: 'history', lines: [line] },
-  { a: 'no', why: 'w' },
+  { kind: 'find', length: 3, wanted: [{ ...life, sequence: 1, all: true }] },
+  { kind: 'length' },
+  { kind: 'newest', ...life },
+  { kind: 'history', ...life, length: 3, before: 9, limit: 5 },
+  { kind: 'blocks', indexes: [1] },
+  { kind: 'found', found: [[1], 'why'] },
+  { kind: 'blocks', proofs: [args] },
+  { kind: 'length', length: 1 },
+  { kind: 'newest', sequence: 1, index: 1 },
+  { kind: 'history', lines: [line] },
+  { kind: 'no', why: 'w' },
 ].map((frame) => ({ id: 'i', journal: log, ...frame }))
 
 const figures = {
@@ -317,7 +317,7 @@ export const network: Targets = {
   }),
   calls: passedOn(callFrames, (body) => {
     const frame = readBody(body)
-    if (frame?.t === 'answer' && 'error' in frame.answer && frame.answer.error !== undefined)
+    if (frame?.kind === 'answer' && 'error' in frame.answer && frame.answer.error !== undefined)
       fromFrame(frame.answer.error, () => undefined)
     return frame
   }),
