@@ -27,10 +27,16 @@ export const calls: Case = {
     const mesh = await startMesh(bench, 1)
     const names = named('echo', 1000)
     await mesh.client.run('once', { type: 'Echo', method: 'echo', names, inFlight: 64, bytes: 64 })
+    await mesh.client.run('once', { type: 'ReadCart', method: 'total', names, inFlight: 64, bytes: 64 })
     const rows: Row[] = []
     for (const { inFlight, actors, bytes } of SHAPES) {
       const plan = { inFlight, bytes, forMs: bench.forMs }
-      const target = { type: 'Echo', method: 'echo', names: names.slice(0, actors) }
+      const subject = (name: string, type: string, method: string) => ({
+        name,
+        measure: () => mesh.client.run('calls', { type, method, names: names.slice(0, actors), ...plan }),
+        floors: [LIBP2P],
+        watched: mesh.all,
+      })
       const size = bytes === KIB_64 ? '64 KiB' : `${bytes} B`
       rows.push(
         ...(await compare(
@@ -41,12 +47,9 @@ export const calls: Case = {
             subjects: orWithMetrics(bench, mesh, [
               tcp(plan),
               { ...libp2p(plan), floors: [TCP] },
-              {
-                name: 'call',
-                measure: () => mesh.client.run('calls', { ...target, ...plan }),
-                floors: [LIBP2P],
-                watched: mesh.all,
-              },
+              subject('call', 'Echo', 'echo'),
+              // A cart returns a number, so an echo of 64 KiB is no floor for it.
+              ...(bytes === KIB_64 ? [] : [subject('call, a cart', 'ReadCart', 'total')]),
             ]),
           },
           bench,

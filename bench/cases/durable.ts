@@ -12,6 +12,7 @@ const SHAPES = [
   { inFlight: 256, actors: 100 },
 ] as const
 const BYTES = 64
+const METHODS = { Cell: 'set', SyncedCell: 'set', Cart: 'add' } as const
 
 export const durable: Case = {
   name: 'durable',
@@ -21,15 +22,15 @@ export const durable: Case = {
     const disk = await startDisk(bench)
     const mesh = await startMesh(bench, 3)
     const names = named('cell', 100)
-    for (const type of ['Cell', 'SyncedCell'])
-      await mesh.client.run('once', { type, method: 'set', names, inFlight: 64, bytes: BYTES })
+    for (const [type, method] of Object.entries(METHODS))
+      await mesh.client.run('once', { type, method, names, inFlight: 64, bytes: BYTES })
     const rows: Row[] = []
     for (const { inFlight, actors } of SHAPES) {
       const plan = { inFlight, bytes: BYTES, forMs: bench.forMs }
-      const subject = (name: string, type: string, floors: readonly string[]) => ({
+      const subject = (name: string, type: keyof typeof METHODS, floors: readonly string[]) => ({
         name,
         measure: () =>
-          mesh.client.run('calls', { type, method: 'set', names: names.slice(0, actors), ...plan }),
+          mesh.client.run('calls', { type, method: METHODS[type], names: names.slice(0, actors), ...plan }),
         floors,
         watched: mesh.all,
       })
@@ -44,6 +45,7 @@ export const durable: Case = {
               disk.append(plan),
               disk.sync(plan),
               subject('replicated', 'Cell', [LIBP2P, APPEND]),
+              subject('replicated, a cart', 'Cart', [LIBP2P, APPEND]),
               subject('synced', 'SyncedCell', [LIBP2P, SYNC]),
             ]),
           },

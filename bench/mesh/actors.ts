@@ -32,6 +32,31 @@ export class SyncedCell extends Cell {
   static readonly options: ActorOptionsInput = { durability: 'synced' }
 }
 
+const CART_LINES = 20
+
+/** A nested state, as most apps have. A call changes one of its lines, and reads all of them for the total. */
+export class Cart extends Actor {
+  override state = {
+    customer: { name: 'Ada', address: { city: 'London', street: 'St James Square' } },
+    lines: Array.from({ length: CART_LINES }, (_, n) => ({ sku: `sku-${n}`, cents: 100 + n, quantity: 1 })),
+    totals: { added: 0, cents: 0 },
+  }
+  add(): number {
+    const { lines, totals } = this.state
+    lines[totals.added++ % CART_LINES]!.quantity += 1
+    totals.cents = lines.reduce((sum, { cents, quantity }) => sum + cents * quantity, 0)
+    return totals.cents
+  }
+}
+
+/** Reads the same state, and answers as `Echo` does. */
+export class ReadCart extends Cart {
+  static readonly options: ActorOptionsInput = { readOnly: ['total'], reads: 'local' }
+  total(): number {
+    return this.state.lines.reduce((sum, { cents, quantity }) => sum + cents * quantity, 0)
+  }
+}
+
 /** Is passivated soon after each call. */
 export class Sleeper extends Cell {
   static readonly options: ActorOptionsInput = { idleMs: 1000 }
