@@ -6,8 +6,7 @@
 // H2 blocks are only added at the end of their log, in one write together with the signature of the last one. So the
 //    tree is never longer than the blocks, which hypercore's applyProof would allow.
 // H3 no core here replicates: it downloads and uploads nothing, and never runs the code that prints conflicts.
-// H4 a log has every block below its length. So an append need not read from the disk which blocks there are, and
-//    writes each of its own notes once. A block that damage has taken still counts: only its readers notice.
+// H4 a log has every block below its length. A block that damage has taken still counts: only its readers notice.
 // H5 a log keeps its length when it is copied from a damaged corestore. Unreadable blocks are left out, because the
 //    others may be the only copy.
 
@@ -15,7 +14,7 @@ import { generateKeyPairSync } from 'node:crypto'
 import { readdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import Corestore from 'corestore'
-import Hypercore, { type Core, type KeyPair } from 'hypercore'
+import Hypercore, { type KeyPair } from 'hypercore'
 import Bitfield from 'hypercore/lib/bitfield.js'
 import { type Batch, MerkleTree, type TreeNode } from 'hypercore/lib/merkle-tree.js'
 import Verifier from 'hypercore/lib/verifier.js'
@@ -221,7 +220,6 @@ export class HypercoreLogs {
       ...(manifest ? { manifest } : { createIfMissing: false }),
     }) // H1, H3
     await core.ready()
-    spareTrips(core.core) // H4
     const hasRoots = core.length === 0 || core.core.state.roots.length > 0
     if (core.manifest === null || !hasRoots || core.contiguousLength !== core.length) {
       await core.close()
@@ -292,7 +290,7 @@ async function copyCore(source: Hypercore, target: Hypercore): Promise<number | 
   const writer = target.core.state.storage.write()
   for (const root of roots) writer.putTreeNode(root)
   for (let page = 0; page * Bitfield.BITS_PER_PAGE < length; page++)
-    writer.putBitfieldPage(page, storedPage(page, length))
+    writer.putBitfieldPage(page, storedPage(page, length)) // H4
   writer.setHints({ contiguousLength: length })
   writer.setHead({ fork: 0, length, rootHash: tree.hash(), signature })
   await writer.flush()
@@ -516,33 +514,6 @@ export class OpenLog {
 
 const windowFor = (blockBytes: number, most: number): number =>
   Math.max(1, Math.min(most, Math.floor(READ_WINDOW_BYTES / Math.max(1, blockBytes))))
-
-/**
- * Saves two trips to the disk per append. hypercore would read the bitfield page of an appended block, which is known
- * here. And it would write the number of contiguous blocks again, which was part of the append.
- */
-function spareTrips(core: Core): void {
-  const { state, header } = core
-  const { storage } = state
-  // A core that is opened again while it is still open is the same object.
-  if (Object.hasOwn(storage, 'read')) return
-  const flushHints = core.flushHints.bind(core)
-  core.flushHints = async () => {
-    const { contiguousLength, recovering } = header.hints
-    if (contiguousLength !== state.length || recovering !== 0) return flushHints()
-    core.hintsChanged = false
-  }
-  const read = storage.read.bind(storage)
-  storage.read = (fork) => {
-    const reader = read(fork)
-    reader.getBitfieldPage = (index) => {
-      // Callers that read pages read nothing else, so there is nothing to fetch.
-      reader.tryFlush = reader.destroy
-      return Promise.resolve(storedPage(index, state.length))
-    }
-    return reader
-  }
-}
 
 /** The bitfield page of a log with that length. */
 function storedPage(index: number, length: number): Buffer {

@@ -19,7 +19,7 @@ import { join, relative } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import type { LogKey } from '../mesh-types.ts'
 import { describeLogStore } from './conformance.ts'
-import { HypercoreLogs, newLog } from './hypercore-logs.ts'
+import { HypercoreLogs } from './hypercore-logs.ts'
 import { type HypercoreStoreOptions, openHypercoreStore } from './hypercore-store.ts'
 import type { LogStore } from './port.ts'
 import { RemoteDisk } from './test-support/remote-store.ts'
@@ -64,34 +64,6 @@ describe('hypercore store: keys and hypercore itself', () => {
     const secrets = await logs.storedKeyPairs()
     await logs.close()
     expect(secrets).toEqual([null])
-  })
-
-  it('hypercore-logs H4: knows which blocks it has, without reading that from the disk or writing it twice', async () => {
-    const directory = await temporaryDirectory()
-    const made = newLog()
-    let logs = await HypercoreLogs.open(directory, {})
-    let log = await logs.create(made)
-    const reader = log.core.core.state.storage.read()
-    reader.tryFlush()
-    const pages = vi.spyOn(Object.getPrototypeOf(reader) as typeof reader, 'getBitfieldPage')
-    const hints = vi.spyOn(Object.getPrototypeOf(log.core.core) as typeof log.core.core, 'flushHints')
-    const page = 32_768 // hypercore's
-    await log.core.append(
-      Array.from({ length: page - 3 }, () => bytes('x')),
-      { keyPair: made.keyPair },
-    )
-    for (const next of [1, 2]) {
-      for (let i = 0; i < 4; i += 1) await log.core.append(bytes('y'), { keyPair: made.keyPair })
-      await logs.close()
-      logs = await HypercoreLogs.open(directory, {})
-      log = (await logs.find(made.key))!
-      expect(log.length).toBe(page - 3 + 4 * next)
-      for (let i = 0; i < log.length; i += 1)
-        if (!(await log.core.has(i))) expect.fail(`block ${i} is missing`)
-      expect(await log.core.has(log.length)).toBe(false)
-    }
-    await logs.close()
-    expect([pages.mock.calls, hints.mock.calls]).toEqual([[], []])
   })
 
   it('prints nothing, not even when it refuses a block', async () => {

@@ -10,15 +10,12 @@ declare module 'hypercore' {
     getAuth(): Promise<unknown>
     getSessions(): Promise<unknown>
     getBlock(index: number): Promise<Buffer | null>
-    /** The stored blocks of that page, one bit each, lowest first. */
-    getBitfieldPage(index: number): Promise<Buffer | null>
     tryFlush(): void
-    /** Ends the reader. Rejects reads that have not finished. */
-    destroy(): void
   }
   interface CoreWriter {
     putBlock(index: number, block: Buffer): void
     putTreeNode(node: TreeNode): void
+    /** `page` has one bit for each stored block, lowest first. */
     putBitfieldPage(index: number, page: Buffer): void
     setHead(head: {
       readonly fork: number
@@ -40,8 +37,7 @@ declare module 'hypercore' {
   }
   interface CoreStorage {
     readonly core: CorePointer
-    /** For the fork with that number, by default the present one. */
-    read(fork?: number): CoreReader
+    read(): CoreReader
     write(): CoreWriter
   }
   interface SessionState {
@@ -80,16 +76,6 @@ declare module 'hypercore' {
   }
   interface Core {
     readonly state: SessionState
-    readonly header: {
-      readonly hints: {
-        /** Number of blocks before the first missing one. */
-        readonly contiguousLength: number
-        readonly recovering: number
-      }
-    }
-    /** The hints here differ from those on the disk. */
-    hintsChanged: boolean
-    flushHints(): Promise<void>
     close(): Promise<void>
   }
   class Hypercore {
@@ -108,12 +94,10 @@ declare module 'hypercore' {
       blocks: Buffer | readonly Buffer[],
       by: { readonly keyPair: KeyPair } | { readonly signature: Buffer },
     ): Promise<{ length: number }>
-    /** True if the block is stored, as far as the core has read. */
-    has(index: number): Promise<boolean>
     close(): Promise<void>
   }
 
-  export type { Core, KeyPair, Manifest, SessionState, StoreStorage }
+  export type { KeyPair, Manifest, SessionState, StoreStorage }
   // biome-ignore lint/style/noDefaultExport: what the package exports.
   export { Hypercore as default }
 }

@@ -22,7 +22,7 @@ function joining(stream: MessageStream): MessageStream {
 }
 
 /** Fields of a yamux 8 stream. They are not part of its interface, so their presence is checked. */
-export interface Windowed {
+interface Windowed {
   readonly state: number
   readonly recvWindow: number
   recvWindowCapacity: number
@@ -30,7 +30,7 @@ export interface Windowed {
 }
 
 /** `StreamState.Established`: in this state, an update only reports the window. */
-export const ESTABLISHED = 3
+const ESTABLISHED = 3
 
 /** Renews the window of a stream when half of it is used (V2). Returns false for a stream of another muxer, which stays as it is. */
 export function renewWindowLate(stream: Stream): boolean {

@@ -44,19 +44,16 @@ export class FrameQueue {
     return chunks.filter(({ isLast }, at) => isLast && chunks[at - 1]?.isLast).map(({ bytes }) => bytes)
   }
 
-  /**
-   * The next bytes to send: about `maxBytes`, but at least one chunk. Undefined when nothing waits. The result may be a view
-   * of `room`.
-   */
-  take(maxBytes: number, room?: Uint8Array): Uint8Array | undefined {
+  /** The next bytes to send: about `maxBytes`, but at least one chunk. Undefined when nothing waits. */
+  take(maxBytes: number): Uint8Array | undefined {
     const large = this.#large
-    if (large === undefined) return this.#batch(maxBytes, room)
+    if (large === undefined) return this.#batch(maxBytes)
     this.#large = undefined
     this.#bytes -= large.length
     return large
   }
 
-  #batch(maxBytes: number, room: Uint8Array | undefined): Uint8Array | undefined {
+  #batch(maxBytes: number): Uint8Array | undefined {
     const chunks: Chunk[] = []
     let size = 0
     while (size < maxBytes && this.#large === undefined) {
@@ -70,7 +67,7 @@ export class FrameQueue {
       else size += chunk.bytes.length
     }
     if (size === 0) return undefined
-    const batch = room && size <= room.length ? room.subarray(0, size) : Buffer.allocUnsafe(size)
+    const batch = Buffer.allocUnsafe(size)
     let at = 0
     for (const { lane, bytes, isLast } of chunks) {
       writeHeader(batch, at, lane, bytes.length, isLast)

@@ -7,7 +7,7 @@
 //    right after its `open`. If it sends more before the handshake has ended, the stream is closed.
 // F3 `closed` is called once, and no frame is delivered after it.
 
-import type { Connection, Stream } from '@libp2p/interface'
+import type { Stream } from '@libp2p/interface'
 import { ChunkReader, Lane, lengthOf } from '../chunks.ts'
 import { messageOf } from '../errors.ts'
 import {
@@ -20,8 +20,6 @@ import {
 } from '../limits.ts'
 import { renewWindowLate } from './fewer-writes.ts'
 import { FrameQueue } from './frame-queue.ts'
-import { MOST_PACKET_BYTES } from './noise.ts'
-import { Shortcut } from './shortcut.ts'
 
 export type FrameHandler = (lane: Lane, payload: Uint8Array) => void
 
@@ -31,14 +29,10 @@ export interface StreamEnd {
   readonly detail: string
 }
 
-/** All streams assemble their small batches here. libp2p gets a copy, because it may keep the bytes for later. */
-const scratch = Buffer.allocUnsafeSlow(MOST_PACKET_BYTES)
-
 export class FramedStream {
   readonly #stream: Stream
   readonly #queue = new FrameQueue()
   readonly #reader: ChunkReader
-  #shortcut: Shortcut | undefined
   #onHandshake: ((payload: Uint8Array) => void) | undefined
   #onFrame: FrameHandler | undefined
   #handshakes: Uint8Array[] = []
@@ -97,11 +91,6 @@ export class FramedStream {
     const held = this.#held
     this.#held = []
     for (const { lane, payload } of held) this.#frame(lane, payload)
-  }
-
-  /** From now on, ordinary packets skip libp2p's buffers. Call it only when the peer has proven the secret. */
-  takeShortcut(connection: Connection): void {
-    this.#shortcut = new Shortcut(connection, this.#stream, (bytes) => this.#bytes(bytes))
   }
 
   /** Sends the pieces as one frame. False if the stream has ended or the queue is full. Then nothing was queued. */
@@ -192,13 +181,10 @@ export class FramedStream {
           this.#schedule()
           return
         }
-        const batch = this.#queue.take(BATCH_BYTES, scratch)
+        const batch = this.#queue.take(BATCH_BYTES)
         if (batch === undefined) return
         written += batch.length
-        const taken = this.#shortcut?.write(batch) ?? 0
-        if (taken === batch.length) continue
-        const rest = batch.subarray(taken)
-        if (!this.#stream.send(rest.buffer === scratch.buffer ? Buffer.from(rest) : rest)) return
+        if (!this.#stream.send(batch)) return
       }
     } catch (error) {
       this.close({ kind: 'remote', detail: messageOf(error) })

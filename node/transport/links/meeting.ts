@@ -213,7 +213,6 @@ export class Meeting {
     this.#shaking.delete(framed)
     const current = !this.#stopped && this.#init.boot() === localBoot
     if (verdict.kind === 'open' && current) {
-      framed.takeShortcut(connection)
       links.activate(
         new Link({
           peer,

@@ -96,10 +96,3 @@ it('E2 a length can arrive byte by byte', async () => {
   near.send(Uint8Array.of(1, 2, 3))
   expect([...(await received)]).toEqual([1, 2, 3])
 })
-
-it('E4 the packets of a write are one buffer', async () => {
-  const { raw, near } = await secure(ends, 'cheaper', 'cheaper')
-  const send = vi.spyOn(raw, 'send')
-  near.send(randomBytes(200_000))
-  expect(send.mock.calls.map(([data]) => data instanceof Uint8Array)).toEqual([true])
-})
