@@ -1,4 +1,4 @@
-// The part of CBOR (RFC 8949) that records/writer.ts writes and cbor-reader.ts reads. docs/protocol/wire.md has the
+// The part of CBOR (RFC 8949) that records/writer.ts writes and cbor-reader.ts reads. docs/internals/protocol/wire.md has the
 // layout. These numbers are on disk and on the wire, so they never change.
 
 /** The major types: the upper three bits of an item's first byte. */

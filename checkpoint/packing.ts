@@ -1,5 +1,5 @@
 // The fields of packed frames and messages: a byte for the kind, then texts and counts, and at last bytes that take the
-// rest. docs/protocol/wire.md has the layout.
+// rest. docs/internals/protocol/wire.md has the layout.
 
 import { Buffer } from 'node:buffer'
 import { asBuffer } from './cbor-reader.ts'

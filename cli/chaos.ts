@@ -76,7 +76,7 @@ export const chaosCommand: CommandSpec = {
       .option('--times <n>', 'number of runs, each with the next seed', counted('--times', 1, 1000), 1)
       .option('--seed <n>', 'decides which faults happen when', counted('--seed', 0, 2 ** 31), 1)
       .option('--workload <names>', 'what the clients do; mistakes has actors that end their peers', BUILT_IN)
-      .option('--workload-module <file>', 'your own workloads (docs/chaos.md); needs --actors')
+      .option('--workload-module <file>', 'your own workloads (docs/operating/chaos.md); needs --actors')
       .option('--actors <file>', 'the actors of your own workloads')
       .option('--clients <n>', 'per peer', counted('--clients', 1, 1000), 4)
       .option('--pace <duration>', 'between two operations of a client, on average', timed('--pace'), 50)

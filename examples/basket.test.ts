@@ -1,4 +1,4 @@
-// How an app can test the loss of machines: with real processes and kill -9, or in its own process (docs/testing.md).
+// How an app can test the loss of machines: with real processes and kill -9, or in its own process (docs/guide/testing.md).
 
 import { expect, onTestFinished, test } from 'vitest'
 // In an app: from 'actor-mesh/test' and 'actor-mesh/testnet'

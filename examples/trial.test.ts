@@ -1,4 +1,4 @@
-// How an app tests its actors in milliseconds: an alarm in 24 hours, a failover and an upgrade (docs/testing.md).
+// How an app tests its actors in milliseconds: an alarm in 24 hours, a failover and an upgrade (docs/guide/testing.md).
 
 import { expect, test } from 'vitest'
 // In an app: from 'actor-mesh' and 'actor-mesh/test'

@@ -1,4 +1,4 @@
-// Founding a mesh: explicit, by one peer, in an empty store (docs/protocol/registry.md).
+// Founding a mesh: explicit, by one peer, in an empty store (docs/internals/protocol/registry.md).
 
 import type { Env } from './env.ts'
 import type { ChosenLog } from './log-types.ts'

@@ -1,4 +1,4 @@
-// Branded identifiers of the protocol. Each has one meaning (docs/glossary.md) and is made only here, so that nobody
+// Branded identifiers of the protocol. Each has one meaning (docs/internals/glossary.md) and is made only here, so that nobody
 // can pass a store ID where a peer ID is expected.
 
 declare const brand: unique symbol

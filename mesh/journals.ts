@@ -1,6 +1,6 @@
 // The journals that this boot writes. Each is opened in the registry before its first record, one per class in use. It
 // is rolled when a keeper is lost or most of it is history, and closed when everything in it is acknowledged
-// (docs/protocol/recovery.md).
+// (docs/internals/protocol/recovery.md).
 //
 // J1 nothing is appended to a journal before its `open` is committed and applied here.
 // J2 if a keeper of one of them answers `logSealed`, or the registry ends this boot, the whole boot is fenced.

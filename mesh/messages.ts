@@ -1,4 +1,4 @@
-// Every message that two peers exchange about logs and the registry (docs/protocol.md), as one union. Calls between
+// Every message that two peers exchange about logs and the registry (docs/internals/protocol.md), as one union. Calls between
 // actors are not here: they travel beside the protocol and never change it.
 
 import type { ActorKey, BootId, LogKey, PeerId, StoreId } from './ids.ts'

@@ -1,4 +1,4 @@
-// Checks the invariants of docs/protocol.md and the rules of docs/guarantees.md, as far as they are visible from
+// Checks the invariants of docs/internals/protocol.md and the rules of docs/guarantees.md, as far as they are visible from
 // outside. Every message is checked when it is sent, against the present content of the disks.
 //
 //   here: protocol I2 to I7, I9, I11, I12; guarantees R1, R2, R3, R5, R7, R9; leaks

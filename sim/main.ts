@@ -1,4 +1,4 @@
-// `npm run sim`: runs many seeds in several processes, and prints one report. docs/simulator.md explains it.
+// `npm run sim`: runs many seeds in several processes, and prints one report. docs/internals/simulator.md explains it.
 
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander'
 import { SeedPool } from './swarm/pool.ts'

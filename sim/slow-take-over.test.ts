@@ -180,7 +180,7 @@ test('candidate C9: a lossy peer returns: terms are rare, and journals keep thei
 })
 
 test('round trips of 1.4 s need longer time-outs', async () => {
-  // As in docs/embedding.md.
+  // As in docs/reference/options-and-errors.md.
   const on = await stage(1, 5, replicated, {
     membership: {
       ...defaultMeshSettings.membership,

@@ -1,4 +1,4 @@
-// Checks that docs/api.md matches the declarations.
+// Checks that docs/reference/api.md matches the declarations.
 
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

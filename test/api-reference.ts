@@ -1,4 +1,4 @@
-// Makes docs/api.md from the declarations that the compiler emits: every export of two entries with its docstring and
+// Makes docs/reference/api.md from the declarations that the compiler emits: every export of two entries with its docstring and
 // type, and the types that these use. `npm run docs:api` writes the file, and api-reference.test.ts reports when it is
 // out of date.
 
@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url'
 import { wrap } from '../cli/helpers/output.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
-export const API_PATH = 'docs/api.md'
+export const API_PATH = 'docs/reference/api.md'
 
 /** Modules in the order of the document, with the headings for readers. */
 const GROUPS: readonly (readonly [title: string, modules: RegExp])[] = [
@@ -95,7 +95,7 @@ export function apiText({ exported, parts }: Api): string {
     [`### ${name}`, ...(docstring === '' ? [] : [docstring]), `\`\`\`ts\n${code}\n\`\`\``].join('\n\n')
   return `${[
     '# API',
-    'Everything that `actor-mesh` and, under Tests, `actor-mesh/test` export, from their docstrings.\nWritten by `npm run docs:api`: change those, not this.\nThe guide is [actors.md](actors.md), tables of options, events and errors are in [embedding.md](embedding.md).',
+    'Everything that `actor-mesh` and, under Tests, `actor-mesh/test` export, from their docstrings.\nWritten by `npm run docs:api`: change those, not this.\nThe guide is [actors.md](../guide/actors.md), tables of options, events and errors are in [options-and-errors.md](options-and-errors.md).',
     ...groups.map(({ title, all }) =>
       wrap(
         all.map(({ name }) => `[${name}](#${name.toLowerCase()})`).join(' · '),
@@ -113,7 +113,7 @@ export function apiText({ exported, parts }: Api): string {
     .replace('\n- Node', '\n\n- Node')}\n`
 }
 
-/** The correct content of docs/api.md. */
+/** The correct content of docs/reference/api.md. */
 export function currentApi(): Api {
   const folder = mkdtempSync(join(tmpdir(), 'declarations-'))
   try {

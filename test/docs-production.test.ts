@@ -1,4 +1,4 @@
-// Keeps docs/production.md and the files in examples/deploy/ in step with the command line.
+// Keeps docs/operating/production.md and the files in examples/deploy/ in step with the command line.
 
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
@@ -26,7 +26,9 @@ test.each([
 })
 
 test('the commands in production.md exist, with their flags', async () => {
-  const lines = [...read('docs/production.md').matchAll(/(?:^|`|-- |mesh-\d )mesh ([a-z]+)([^`&|#\n]*)/gm)]
+  const lines = [
+    ...read('docs/operating/production.md').matchAll(/(?:^|`|-- |mesh-\d )mesh ([a-z]+)([^`&|#\n]*)/gm),
+  ]
   expect(lines.length).toBeGreaterThan(10)
   for (const [line, command, rest] of lines) expect(await unknownFlags(command!, rest!), line).toEqual([])
 })

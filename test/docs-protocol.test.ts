@@ -1,4 +1,4 @@
-// Checks that docs/protocol.md and its chapters match the code: each message, command and frame with its fields, and
+// Checks that docs/internals/protocol.md and its chapters match the code: each message, command and frame with its fields, and
 // each rule. So they can be used to write a second implementation.
 
 import { readdirSync, readFileSync } from 'node:fs'
@@ -15,7 +15,7 @@ const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
 const filesIn = (folder: string): string[] =>
   readdirSync(join(ROOT, folder), { recursive: true, encoding: 'utf8' }).map((name) => `${folder}/${name}`)
 
-const documents = ['docs/protocol.md', ...filesIn('docs/protocol')].map((path) => ({
+const documents = ['docs/internals/protocol.md', ...filesIn('docs/internals/protocol')].map((path) => ({
   path,
   text: read(path),
 }))

@@ -14,7 +14,18 @@ const markdownIn = (folder: string): string[] =>
     .filter((name) => name.endsWith('.md'))
     .map((name) => (folder === '.' ? name : `${folder}/${name}`))
 
-const documents = [...markdownIn('.'), ...['docs', 'docs/adr', 'docs/protocol'].flatMap(markdownIn)]
+const documents = [
+  ...markdownIn('.'),
+  ...[
+    'docs',
+    'docs/adr',
+    'docs/guide',
+    'docs/operating',
+    'docs/reference',
+    'docs/internals',
+    'docs/internals/protocol',
+  ].flatMap(markdownIn),
+]
 
 test.each(documents)('%s links to what exists', (path) => {
   const links = [...read(path).matchAll(/\]\(([^)#\s]+)(?:#[^)]*)?\)/g)]
@@ -59,7 +70,7 @@ const CITED = /`([\w./-]+\.test\.ts)` ((?:“[^”]+”[,\s]*)+)/g
 test.each([
   ['docs/guarantees.md', 20],
   ['docs/found-bugs.md', 15],
-  ['docs/from-ray.md', 50],
+  ['docs/guide/from-ray.md', 50],
 ])('%s cites tests by the titles they have', (path, least) => {
   const cited = [...read(path).matchAll(CITED)]
   const missing = cited.flatMap(([, file, titles]) => {
@@ -74,7 +85,7 @@ test.each([
 })
 
 test('from-ray.md has no empty cell, and a test in every row', () => {
-  const rows = read('docs/from-ray.md')
+  const rows = read('docs/guide/from-ray.md')
     .split('\n')
     .filter((line) => line.startsWith('| ') && !line.startsWith('| ---') && !line.endsWith(' shown by |'))
   const wrong = rows.filter((row) => {
@@ -85,7 +96,7 @@ test('from-ray.md has no empty cell, and a test in every row', () => {
 })
 
 test('cli.md has every command and every exit code', async () => {
-  const text = read('docs/cli.md')
+  const text = read('docs/reference/cli.md')
   for (const { usage } of await loadCommands()) expect(text).toContain(`\n### \`mesh ${usage.split(' ')[0]}`)
   for (const [code] of EXIT_CODE_TABLE) expect(text).toContain(`\n| ${code} |`)
 })

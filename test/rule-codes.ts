@@ -21,7 +21,7 @@ const CITATIONS = new RegExp(
 )
 const PRODUCT = /^(mesh|checkpoint|node|testnet|sim|cli)\/.*\.(ts|txt)$/
 /** The protocol's chapters have headings that name their files, and the reference is made from docstrings. */
-const DOCUMENT = /^(README|ARCHITECTURE|docs\/(adr\/)?(?!api|protocol)[\w-]+)\.md$/
+const DOCUMENT = /^(README|ARCHITECTURE|docs\/(\w+\/)?(?!api|protocol)[\w-]+)\.md$/
 const CITED_IN_FILE = new RegExp(
   String.raw`(${CODE}(?:(?:,| and| or| to)?${GAP}${CODE})*)${GAP}in${GAP}\`([\w/-]+)\.ts\``,
   'g',
@@ -68,7 +68,8 @@ export function checkRuleCodes(files: readonly SourceFile[]): Violation[] {
   const declared = new Map(
     files
       .filter(
-        ({ path }) => (PRODUCT.test(path) && !path.endsWith('.test.ts')) || /^docs\/[\w-]+\.md$/.test(path),
+        ({ path }) =>
+          (PRODUCT.test(path) && !path.endsWith('.test.ts')) || /^docs\/(internals\/)?[\w-]+\.md$/.test(path),
       )
       .map(({ path, text }) => [path, path.endsWith('.md') ? rulesInDocument(text) : rulesIn(text)]),
   )

@@ -1,4 +1,4 @@
-// A peer that was written only from docs/protocol.md and its chapters, and uses nothing of the project. It shows that
+// A peer that was written only from docs/internals/protocol.md and its chapters, and uses nothing of the project. It shows that
 // they are enough to join a mesh, read its registry and call an actor.
 
 import { createHash, createHmac, randomBytes } from 'node:crypto'

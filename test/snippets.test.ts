@@ -10,10 +10,10 @@ import { snippetsOf } from './snippets.ts'
 
 /** In these documents, every block of TypeScript must belong to a program. */
 const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[] = [
-  { path: 'docs/actors.md', complete: true },
+  { path: 'docs/guide/actors.md', complete: true },
   { path: 'README.md', complete: false },
-  { path: 'docs/testing.md', complete: false },
-  { path: 'docs/observing.md', complete: true },
+  { path: 'docs/guide/testing.md', complete: false },
+  { path: 'docs/operating/observing.md', complete: true },
 ]
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))

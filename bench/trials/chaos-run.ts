@@ -17,7 +17,7 @@ export interface ChaosTask {
   readonly paceMs: number
 }
 
-/** The figures for one kind of fault in one run, with times in milliseconds, as in docs/chaos.md. */
+/** The figures for one kind of fault in one run, with times in milliseconds, as in docs/operating/chaos.md. */
 export interface KindFigures {
   readonly kind: FaultKind
   readonly happened: number

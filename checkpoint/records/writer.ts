@@ -1,4 +1,4 @@
-// Writes plain data as CBOR, in one pass, with the special forms of exact.ts. docs/protocol/wire.md has the layout.
+// Writes plain data as CBOR, in one pass, with the special forms of exact.ts. docs/internals/protocol/wire.md has the layout.
 // cbor-x would write the same bytes, but much more slowly (docs/adr/0030).
 
 import { Buffer } from 'node:buffer'

@@ -1,4 +1,4 @@
-# Three peers on one machine (docs/production.md). Found the mesh once, before the first "up":
+# Three peers on one machine (docs/operating/production.md). Found the mesh once, before the first "up":
 #   docker compose run --rm mesh-1 init --secret-file=/run/secrets/mesh
 x-peer: &peer
   image: my-mesh

@@ -1,4 +1,4 @@
-# Founds the mesh on the volume of the first pod (docs/production.md). Create it once, by hand, before kubernetes.yaml.
+# Founds the mesh on the volume of the first pod (docs/operating/production.md). Create it once, by hand, before kubernetes.yaml.
 # Keep it out of automatic deployments: after the loss of that volume, it would found a second mesh.
 apiVersion: v1
 kind: PersistentVolumeClaim

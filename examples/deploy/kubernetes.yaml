@@ -1,4 +1,4 @@
-# Three peers (docs/production.md). They only join: kubernetes-init.yaml founds the mesh.
+# Three peers (docs/operating/production.md). They only join: kubernetes-init.yaml founds the mesh.
 apiVersion: v1
 kind: Service
 metadata:

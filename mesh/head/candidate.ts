@@ -1,5 +1,5 @@
 // Taking over the registry: the keepers K(t) of the present log choose its one successor with single-decree Paxos
-// (docs/protocol/registry.md). The states follow each other:
+// (docs/internals/protocol/registry.md). The states follow each other:
 //
 //     idle → sealing → reading → writing → accepting → idle        (a nack or a time-out leads back to idle)
 //                  └────────── adopting ──────┘

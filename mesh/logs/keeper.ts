@@ -1,4 +1,4 @@
-// A keeper: one store's copies of logs, and its answers about them (docs/protocol/logs.md). promises.ts has its
+// A keeper: one store's copies of logs, and its answers about them (docs/internals/protocol/logs.md). promises.ts has its
 // promises, repairs.ts gets missing blocks, and kept-logs.ts knows which logs there are.
 //
 // K1 (guarantees R1) no record of a sealed log is acknowledged: the flag is tested after the write, and a seal drains

@@ -1,5 +1,5 @@
 // A keeper's promises about a log: it seals the log for a ballot, and accepts a successor of a registry log. These are
-// the two halves of Paxos at an acceptor (docs/protocol/logs.md).
+// the two halves of Paxos at an acceptor (docs/internals/protocol/logs.md).
 //
 // K2 (guarantees R2) promises, seals and acceptances are synced before they are answered.
 // K4 a seal's answer never changes: length and hash are stored with it. Blocks that a repair has added to a journal

@@ -104,7 +104,7 @@ test.each<[string, HostActor, HostCandidate[], string]>([
     'a newer state',
     { ...one('Trainer'), version: 2 },
     [host('atlas'), host('borea', { abilities: { Trainer: { version: 1, methods: [] } } })],
-    'its state has version 2 of Trainer, but the connected peers have version 1. Start a peer with the newer class, or see docs/upgrades.md for the way back',
+    'its state has version 2 of Trainer, but the connected peers have version 1. Start a peer with the newer class, or see docs/operating/upgrades.md for the way back',
   ],
   ['no room', gpu, [full], 'needs gpu=1: atlas has 0 of 2 left'],
   ['no room anywhere', gpu, [full, host('borea')], 'needs gpu=1: atlas has 0 of 2 left, borea offers none'],

@@ -1,5 +1,5 @@
 // Random peers and actors for tests of where actors live, and the rules of placement once more: written from the words of
-// docs/embedding.md, slow, and without anything that is kept up to date.
+// docs/reference/options-and-errors.md, slow, and without anything that is kept up to date.
 
 import fc from 'fast-check'
 import { type ActorKey, actorKey, type BootId, bootId, peerId } from '../ids.ts'

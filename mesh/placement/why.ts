@@ -30,7 +30,7 @@ export function whyNoHome(
   const able = running.filter((candidate) => versionAt(candidate, type) >= version)
   if (able.length === 0) {
     const newest = Math.max(...running.map((candidate) => versionAt(candidate, type)))
-    return `its state has version ${version} of ${type}, but the connected peers have version ${newest}. Start a peer with the newer class, or see docs/upgrades.md for the way back`
+    return `its state has version ${version} of ${type}, but the connected peers have version ${newest}. Start a peer with the newer class, or see docs/operating/upgrades.md for the way back`
   }
   const keyed = able.filter((candidate) => hasKey(candidate, actor.keyId))
   if (keyed.length === 0)

@@ -30,7 +30,7 @@ export interface NodeOptions {
   readonly dataDir: string
   /**
    * The directory is a copy, and its original will never run again. Only needed if the peer cannot find that out itself
-   * (`DATA_DIR_COPIED`, docs/backup.md). Default false.
+   * (`DATA_DIR_COPIED`, docs/operating/backup.md). Default false.
    */
   readonly moved?: boolean
   /** A name for people, which need not be unique. Default: the host name and the end of the peer ID. */
@@ -97,7 +97,7 @@ export interface NodeOptions {
   /** Serve the local control socket that the `mesh` commands use. Default false. */
   readonly control?: boolean
   /**
-   * Serve a web page about the mesh on this machine (docs/observing.md), at the address {@link MeshNode.dashboard}. Also
+   * Serve a web page about the mesh on this machine (docs/operating/observing.md), at the address {@link MeshNode.dashboard}. Also
    * serves the control socket. Default false.
    */
   readonly dashboard?: boolean
@@ -214,7 +214,7 @@ export interface MemberStatus {
   readonly sinceMs: number
 }
 
-/** The result of a backup (docs/backup.md). */
+/** The result of a backup (docs/operating/backup.md). */
 export interface BackupOutcome {
   readonly file: string
   /** The moment that it shows, in wall-clock milliseconds. */

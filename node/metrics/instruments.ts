@@ -1,4 +1,4 @@
-// All metrics of the mesh, with their names and units (docs/observing.md lists them). They follow OpenTelemetry's
+// All metrics of the mesh, with their names and units (docs/operating/observing.md lists them). They follow OpenTelemetry's
 // conventions. An actor's name is never an attribute, because there may be millions.
 
 import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'

@@ -97,7 +97,7 @@ test('a node serves what it measures, and never the names of its actors', async 
   expect(text).not.toContain('of-somebody')
   for (const file of ['grafana.json', 'alerts.yml'])
     expect(namesIn(text)).toEqual(
-      expect.arrayContaining(namesIn(readFileSync(`docs/metrics/${file}`, 'utf8'))),
+      expect.arrayContaining(namesIn(readFileSync(`docs/operating/metrics/${file}`, 'utf8'))),
     )
 
   const { error, status, stdout, stderr } = spawnSync('promtool', ['check', 'metrics'], { input: text })

@@ -1,5 +1,5 @@
 // A compact form for the two messages that each block of a log causes: the usual `append`, and its `ack`.
-// docs/protocol/wire.md has the layout.
+// docs/internals/protocol/wire.md has the layout.
 
 import { FieldReader, packFields } from '../../checkpoint/packing.ts'
 import type { LogKey, StoreId } from '../../mesh/ids.ts'

@@ -81,7 +81,7 @@ test('a test mesh works under fake timers', async () => {
   await mesh.close()
 }, 60_000)`
 
-/** As docs/compatibility.md shows it. */
+/** As docs/reference/compatibility.md shows it. */
 export const NEXT = {
   'mesh.js': `${IMPORT}
 export ${PLAIN.replace('{\n', "{\n  static actorName = 'Counter'\n")}

@@ -1,5 +1,5 @@
 // `npm run test:package [parts of names…]`: packs the package, tries the tarball in the setups of setups.ts, and writes
-// their rows in docs/compatibility.md. It downloads the tools, so it is not part of `npm test`.
+// their rows in docs/reference/compatibility.md. It downloads the tools, so it is not part of `npm test`.
 
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -10,7 +10,7 @@ import { SETUPS } from './setups.ts'
 import { rowOf, withRows } from './table.ts'
 import { attempt } from './trial.ts'
 
-const DOCUMENT = join(ROOT, 'docs/compatibility.md')
+const DOCUMENT = join(ROOT, 'docs/reference/compatibility.md')
 
 const parts = process.argv.slice(2)
 const waiting = SETUPS.filter(({ name }) => parts.length === 0 || parts.some((part) => name.includes(part)))

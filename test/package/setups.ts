@@ -1,4 +1,4 @@
-// The rows of the table in docs/compatibility.md.
+// The rows of the table in docs/reference/compatibility.md.
 
 import * as apps from './apps.ts'
 import type { Setup } from './trial.ts'

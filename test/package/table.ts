@@ -1,4 +1,4 @@
-// The table in docs/compatibility.md.
+// The table in docs/reference/compatibility.md.
 
 import type { Setup } from './trial.ts'
 

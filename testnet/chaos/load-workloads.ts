@@ -8,7 +8,7 @@ export async function loadWorkloads(url: string, names: readonly string[]): Prom
   const all = [exported['workloads'] ?? exported['workload']].flat().filter(isWorkload)
   if (all.length === 0)
     throw new Error(
-      `${url} has no workload: export const workload = { name, next, final, check } (docs/chaos.md)`,
+      `${url} has no workload: export const workload = { name, next, final, check } (docs/operating/chaos.md)`,
     )
   const missing = names.find((name) => !all.some((each) => each.name === name))
   if (missing !== undefined)

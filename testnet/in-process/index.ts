@@ -1,4 +1,4 @@
-// actor-mesh/test: a whole mesh in the process of a test, with a clock that the test moves (docs/testing.md).
+// actor-mesh/test: a whole mesh in the process of a test, with a clock that the test moves (docs/guide/testing.md).
 //
 //   await using mesh = await createTestMesh({ actors: { Trial } })
 //   const trial = mesh.actor(Trial, 'ada')
