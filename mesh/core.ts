@@ -162,9 +162,6 @@ export class MeshCore {
   get apart(): ReadonlyMap<PeerId, string> {
     return this.#apart.peers
   }
-  journalHolders(journal: LogKey, index: number): readonly PeerId[] | undefined {
-    return this.#journals.holders(journal, index)
-  }
   /** The logs in this store. */
   get heldLogs(): readonly LogKey[] {
     return this.#parts.logs.held().map(({ facts }) => facts.key)

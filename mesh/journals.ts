@@ -98,13 +98,6 @@ export class Journals {
     this.#written.get(key)?.writer.sync(index + 1, () => this.#env.emit({ type: 'journalSynced', token }))
   }
 
-  /** Peers that acknowledged the block; undefined if this boot does not write the journal (any more). */
-  holders(key: LogKey, index: number): readonly PeerId[] | undefined {
-    const journal = this.#written.get(key)
-    if (journal?.state !== 'current') return undefined
-    return journal.writer.holders(index + 1).map(({ peer }) => peer)
-  }
-
   /** Continues in a new journal. The old one is closed once everything in it is acknowledged. */
   roll(key: LogKey): void {
     const journal = this.#written.get(key)

@@ -26,7 +26,6 @@ export type {
   AnySendRef,
   DeactivateReason,
   OwnState,
-  ReceiptRef,
   SendRef,
 } from './api/actor.ts'
 export { Actor } from './api/actor.ts'
@@ -37,7 +36,7 @@ export type {
   InstanceOptions,
   RetryOptions,
 } from './api/actor-options.ts'
-export type { CallOptions, Durability, Receipt, Receipted } from './api/call-options.ts'
+export type { CallOptions, Durability } from './api/call-options.ts'
 export type {
   ActorActivated,
   BlockAppended,

@@ -144,16 +144,16 @@ describe.each([
     expect(await failure(actor.badPlan())).toMatchObject({ code: 'BAD_INPUT' })
   })
 
-  test('receipts, checkpoint(), the key-value store and the history of others', async () => {
+  test('a synced call, checkpoint(), the key-value store and the history of others', async () => {
     const actor = here('reach')
     const name = `reached ${type.name}`
     const refused = { ok: false, current: { key: name, value: { value: 7 }, version: 1 } }
-    expect(await actor.reach(name)).toEqual([7, 'replicated', refused, [name], true])
+    expect(await actor.reach(name)).toEqual([7, refused, [name], true])
     expect(await actor.restoreTo(name, 1)).toBe(0)
     expect(await failure(actor.forkIt(name))).toMatchObject({ code: 'BAD_INPUT' })
   })
 
-  test('its own history and copies; bounded reads run in its own thread', async () => {
+  test('its own history and copies', async () => {
     const actor = here('history')
     for (const by of [1, 2, 3]) await actor.add(by)
     const { records } = await actor.history()
@@ -163,7 +163,6 @@ describe.each([
     expect(await actor.add(10)).toBe(13)
     await actor.fork(`copy of ${type.name}`)
     expect(await here(`copy of ${type.name}`).add(1)).toBe(14)
-    expect(await actor.with({ reads: { maxLagMs: 60_000 } }).thread()).toBe(isMainThread)
   })
 })
 

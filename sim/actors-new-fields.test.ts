@@ -90,21 +90,3 @@ test('a field that a method has deleted or emptied stays so after a start, a res
   await at.mesh.await(ref.fork('b'))
   expect(await at.call(from, 'b', 'all')).toStrictEqual({ title: undefined })
 })
-
-test.each([
-  { what: 'a new field', type: LikedPost, read: { title: 'old', likes: 0 } },
-  { what: 'a new version, which leaves the read to the host', type: MigratedPost, read: { title: 'old' } },
-])('a read of a copy, on a peer whose class has $what', async ({ type, read }) => {
-  const types: ActorClass[] = [Post, SyncedLedger]
-  const at = await meshOf(3, { types: () => types })
-  await at.call(at.ids[0]!, 'a', 'set', 'title', 'old')
-  const reader = at.others(at.home('a'))[0]!
-  types[0] = type
-  at.mesh.kill(reader)
-  await at.mesh.start(reader)
-  await at.mesh.until('it knows the post', () => at.mesh.peers.get(reader)!.driver.admitted)
-  const reads = { maxLagMs: 1000 }
-  expect(await at.mesh.await(at.runtimes.get(reader)!.call('Ledger', 'a', 'all', [], { reads }))).toEqual(
-    read,
-  )
-})

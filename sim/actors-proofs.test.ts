@@ -1,32 +1,45 @@
-// Directed scenarios of calls that ask for more than their type: a sync at a majority, or a receipt.
+// Directed scenarios of calls that ask for more than their type: a sync at a majority.
 
 import { expect, test } from 'vitest'
 import type { LogKey, PeerId } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
-import type { Receipted } from '../node/api/call-options.ts'
-import type { ActorMesh } from './actor-mesh.ts'
+import type { Durability } from '../node/api/call-options.ts'
+import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
-import type { Seen } from './ledger.ts'
+import { type Seen, SyncedLedger } from './ledger.ts'
 
-type Proven = Receipted<Seen>
-
-const proven = (at: ActorMesh, from: PeerId, token: string, durability?: 'synced'): Promise<Proven> => {
-  const options = { timeoutMs: 60_000, receipt: true, ...(durability && { durability }) }
-  const call = at.runtimes.get(from)!.call('Ledger', 'a', 'add', [token], options)
-  call.catch(() => {})
-  return call as Promise<Proven>
+/** A call's result, and the end of the actor's journal at the moment of the answer. */
+interface Proven {
+  readonly value: Seen
+  readonly journal: LogKey
+  readonly length: number
 }
-/** Keepers with the block on their disks. */
-const onDisk = (at: ActorMesh, { receipt: { journal, block } }: Proven): PeerId[] =>
-  at.keepers('a').filter((peer) => at.mesh.disks.get(peer)!.durableLength(journal as LogKey) > block)
+
+function proven(at: ActorMesh, from: PeerId, token: string, durability?: Durability): Promise<Proven> {
+  const options = { timeoutMs: 60_000, ...(durability && { durability }) }
+  const added = at.runtimes.get(from)!.call('Ledger', 'a', 'add', [token], options)
+  const call = added.then((value) => {
+    const { key: journal } = at.journals('a').at(-1)!
+    const { length } = at.mesh.disks.get(at.home('a'))!.writtenLogs.get(journal) ?? []
+    return { value: value as Seen, journal, length }
+  })
+  call.catch(() => {})
+  return call
+}
+/** Keepers with all of that on their disks. */
+const onDisk = (at: ActorMesh, { journal, length }: Proven): PeerId[] =>
+  at.keepers('a').filter((peer) => at.mesh.disks.get(peer)!.durableLength(journal) >= length)
 
 /** Delays the reports that the newest block is on the keeper's disk. Reports that it was written arrive earlier. */
 const isAckOfSync = (message: MeshMessage): boolean =>
   message.kind === 'ack' && message.synced > 0 && message.synced === message.length
 
-async function stage(seed: number): Promise<{ at: ActorMesh; one: PeerId; caller: PeerId }> {
-  const at = await meshOf(5, { seed })
+async function stage(
+  seed: number,
+  options: ActorMeshOptions = {},
+): Promise<{ at: ActorMesh; one: PeerId; caller: PeerId }> {
+  const at = await meshOf(5, { seed, ...options })
   const one = at.ids[1]!
   await at.place('a', one, 'a1')
   const [caller] = at.others(one, ...at.keepers('a'))
@@ -36,13 +49,22 @@ async function stage(seed: number): Promise<{ at: ActorMesh; one: PeerId; caller
 test('writer W5: a synced call is on the disks of a majority when it is answered, and an ordinary one is not', async () => {
   const { at, caller } = await stage(3)
   const plain = await at.mesh.await(proven(at, caller, 'plain'))
-  expect(plain.receipt.durability).toBe('replicated')
   expect(onDisk(at, plain).length).toBeLessThan(2)
   const synced = await at.mesh.await(proven(at, caller, 'synced', 'synced'))
-  expect(synced.receipt.durability).toBe('synced')
   expect(onDisk(at, synced).length).toBeGreaterThanOrEqual(2)
-  expect(synced.receipt.record).toBe(plain.receipt.record + 1)
+  expect(synced.length).toBeGreaterThan(plain.length)
 })
+
+test.each(['replicated', 'synced'] as const)(
+  'a synced type stays synced if a call asks for %s',
+  async (level) => {
+    class Synced extends SyncedLedger {
+      static readonly actorName = 'Ledger'
+    }
+    const { at, caller } = await stage(3, { types: [Synced, SyncedLedger] })
+    expect(onDisk(at, await at.mesh.await(proven(at, caller, 'a2', level))).length).toBeGreaterThanOrEqual(2)
+  },
+)
 
 test('writer W5: an error is answered when the state that the call saw is on the disks of a majority', async () => {
   const { at, caller } = await stage(10)
@@ -79,7 +101,7 @@ async function unsynced(seed: number) {
 
 test('writer W5: after a power failure, the unsynced writes of a keeper do not count, and the call waits for others', async () => {
   const { at, caller, plain, answering, silent } = await unsynced(9)
-  const { journal } = plain.receipt
+  const { journal } = plain
   at.mesh.kill(answering, true)
   await at.mesh.start(answering)
   let said = 0
@@ -106,7 +128,7 @@ test('the host asks again for a lost answer of a keeper', async () => {
   expect(lost).toBeGreaterThanOrEqual(2)
 })
 
-test('the host dies while its keepers sync: the next one syncs the record at its own keepers, and the receipt says so', async () => {
+test('the host dies while its keepers sync: the next one syncs the record at its own keepers', async () => {
   const { at, one, caller } = await stage(6)
   let held = true
   at.mesh.network.fate = (from, to, message) =>
@@ -117,10 +139,9 @@ test('the host dies while its keepers sync: the next one syncs the record at its
   at.mesh.kill(one)
   held = false
   await at.recovered(boot)
-  const { value, receipt } = await at.mesh.await(call, 60_000)
-  expect(value.size).toBe(2)
-  expect(at.journals('a').map(({ key }) => key as string)).toContain(receipt.journal)
-  expect(onDisk(at, { value, receipt }).length).toBeGreaterThanOrEqual(2)
+  const seen = await at.mesh.await(call, 60_000)
+  expect(seen.value.size).toBe(2)
+  expect(onDisk(at, seen).length).toBeGreaterThanOrEqual(2)
   expect(await at.tokens(caller, 'a')).toEqual(['a1', 'a2'])
 })
 

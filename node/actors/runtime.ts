@@ -35,14 +35,14 @@ import { Client } from './call/client.ts'
 import { Creation, createAgain, optionsFor } from './call/creation.ts'
 import { Cycles } from './call/cycles.ts'
 import { Exchange } from './call/exchange.ts'
-import { type Invoke, makeRef } from './call/ref.ts'
+import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
 import { Repeats } from './call/repeats.ts'
 import type { Target } from './call/target.ts'
 import { makeTarget } from './call/target.ts'
 import { Daemons, daemonsIn } from './daemons.ts'
 import { DeadLetters, deadLetterStoreOn } from './dead-letters.ts'
 import { Ending } from './ending.ts'
-import type { Executor, OpenExecutor, WatchRun } from './execute/executor.ts'
+import type { Executor, OpenExecutor } from './execute/executor.ts'
 import type { LocalExecutorInit } from './execute/local-executor.ts'
 import { watchStrayErrors } from './execute/stray-errors.ts'
 import { headStart } from './host/head-start.ts'
@@ -65,8 +65,6 @@ import { type StartThread, startWorkers } from './worker/thread.ts'
 export interface Harness {
   /** Makes the executor of every object, also of a type with isolation. */
   readonly executor: (init: LocalExecutorInit) => Executor
-  /** For reads of a copy. */
-  readonly watchRun: WatchRun
   /** Wraps the operations behind every reference. */
   readonly invoke: (invoke: Invoke) => Invoke
   /** The type of a class that only other peers have. */
@@ -157,9 +155,6 @@ export class Runtime {
       home: () => this.#home,
       client: () => this.#client,
       checkOpen: () => this.#checkOpen(),
-      watchRun: init.harness?.watchRun,
-      strayed: (actor, err) =>
-        this.#logger.warn({ actor, err }, 'code of an actor failed outside of its calls'),
     })
     const exchange = new Exchange(mesh, {
       receive: (frame, reply) => this.#home.host.receive(frame, reply),
@@ -187,14 +182,13 @@ export class Runtime {
         makeRef: this.#makeRef,
         closed: () => this.#closed,
         checkOpen: () => this.#checkOpen(),
-        ended: (actor) => this.#refs.bounded.answered(actor),
         sendFailed: (...send) => this.deadLetters.keepSend(...send),
       },
       this.#limits,
     )
     this.kv = new KeyValue({
       call: (shard, method, args, options) =>
-        this.#call(this.#target(KV_TYPE, shard, []), method, args, options),
+        this.#client.call(this.#target(KV_TYPE, shard, []), method, args, options),
       makeRef: this.#makeRef,
       clock,
       closed: () => this.#closed,
@@ -206,7 +200,7 @@ export class Runtime {
       events: this.#events,
       closed: () => this.#closed,
       call: (method, args, timeoutMs) =>
-        this.#call(
+        this.#client.call(
           this.#target(typeOfActor(DEAD_LETTERS), nameOfActor(DEAD_LETTERS), []),
           method,
           args,
@@ -300,15 +294,10 @@ export class Runtime {
     options?: CallOptions,
   ): Promise<unknown> {
     try {
-      return this.#call(this.#appTarget(type, name, []), method, args, options)
+      return this.#client.call(this.#appTarget(type, name, []), method, args, checkedOptions(options))
     } catch (error) {
       return Promise.reject(error)
     }
-  }
-
-  #call(target: Target, method: string, args: readonly unknown[], options?: CallOptions): Promise<unknown> {
-    const ask = (): Promise<unknown> => this.#client.call(target, method, args, options)
-    return options?.reads === undefined ? ask() : this.#refs.bounded.read(target, method, args, options, ask)
   }
 
   iterate(
@@ -318,7 +307,7 @@ export class Runtime {
     args: readonly unknown[],
     options?: CallOptions,
   ): AsyncIterable<unknown> {
-    return this.#client.iterate(this.#appTarget(type, name, []), method, args, options)
+    return this.#client.iterate(this.#appTarget(type, name, []), method, args, checkedOptions(options))
   }
 
   /** IDs of the peers that have a daemon of the type. They are the daemons' names. */
@@ -446,7 +435,7 @@ export class Runtime {
       call: (method, args, options) =>
         target.info?.generators.has(method) === true
           ? this.#client.iterate(target, method, args, options)
-          : this.#call(target, method, args, options),
+          : this.#client.call(target, method, args, options),
       send: async (method, args, options) => {
         this.#checkOpen()
         await this.#client.send(target, method, args, options)
@@ -513,7 +502,7 @@ export class Runtime {
     this.#mesh.onSuggestedMove((actor) => this.#home.host.mayMove(actor))
     this.#mesh.onWay((peer, way) => this.#client.wayChanged(peer, way))
     this.#mesh.onRolled((from) => {
-      this.#home.journals.rolled(from)
+      this.#home.journals.rolled()
       this.#home.host.rolled(from)
     })
     this.#mesh.onFenced((old) => {

@@ -1,7 +1,6 @@
 import { describe, expectTypeOf, test } from 'vitest'
-import type { ActorRef, DeactivateReason, ReceiptRef } from './actor.ts'
+import type { ActorRef, DeactivateReason } from './actor.ts'
 import { Actor } from './actor.ts'
-import type { Receipted } from './call-options.ts'
 import type { MeshNode } from './node.ts'
 import type { ActorStatus } from './status.ts'
 
@@ -33,18 +32,7 @@ describe('references', () => {
     expectTypeOf<Ref['deposit']>().toEqualTypeOf<(cents: number, note?: string) => Promise<number>>()
     expectTypeOf<Ref['entries']>().toEqualTypeOf<() => Promise<readonly string[]>>()
     expectTypeOf<ReturnType<Ref['status']>>().toEqualTypeOf<ActorStatus | undefined>()
-    const options = (account: Ref) => ({
-      later: account.with({ timeoutMs: 5, durability: 'synced' }),
-      proven: account.with({ receipt: true }),
-      still: account.with({ receipt: true }).with({ timeoutMs: 5 }),
-      plain: account.with({ receipt: true }).with({ receipt: false }),
-    })
-    type Options = ReturnType<typeof options>
-    expectTypeOf<Options['later']>().toEqualTypeOf<ActorRef<Account>>()
-    expectTypeOf<Options['proven']>().toEqualTypeOf<ReceiptRef<Account>>()
-    expectTypeOf<Options['still']>().toEqualTypeOf<ReceiptRef<Account>>()
-    expectTypeOf<Options['plain']>().toEqualTypeOf<ActorRef<Account>>()
-    expectTypeOf<ReturnType<Options['proven']['deposit']>>().toEqualTypeOf<Promise<Receipted<number>>>()
+    expectTypeOf<ReturnType<Ref['with']>>().toEqualTypeOf<ActorRef<Account>>()
   })
 
   test('wrong arguments, missing methods and private methods are compile errors', () => {

@@ -5,7 +5,7 @@
 import { fileURLToPath } from 'node:url'
 import { PACKAGE_ROOT } from '../entries.ts'
 import type { ActorOptionsInput } from './actor-options.ts'
-import type { CallOptions, Receipted } from './call-options.ts'
+import type { CallOptions } from './call-options.ts'
 import { StateError } from './errors.ts'
 import type { ActorHistory, ForkOptions, HistoryOptions, RestoreOptions } from './history.ts'
 import type { KeyValueStore } from './kv.ts'
@@ -121,7 +121,7 @@ export interface ActorContext {
   /**
    * ID of the running call, 32 hex digits, for example as the idempotency key of a payment. It stays the same if the
    * mesh runs the method again: on the next host, or for an alarm that failed. If the app repeats a call, that is a new
-   * call with a new ID. Throws StateError outside of a running method, and in generators, hooks and reads with `maxLagMs`.
+   * call with a new ID. Throws StateError outside of a running method, and in generators and hooks.
    */
   readonly callId: string
   /**
@@ -213,17 +213,7 @@ type Answered<Result> = [Result] extends [never]
  */
 export type ActorRef<A extends AnyActor> = {
   readonly [K in keyof A as MethodName<A, K>]: Method<A[K]>
-} & RefMembers<ActorRef<A>, ReceiptRef<A>> &
-  WithSend<SendRef<A>>
-
-type WithReceipt<F> = F extends (...args: infer Args) => Promise<infer Value>
-  ? (...args: Args) => Promise<Receipted<Value>>
-  : never
-
-/** A reference with the option `receipt`: every call resolves with the result as `value`, and the `receipt`. */
-export type ReceiptRef<A extends AnyActor> = {
-  readonly [K in keyof A as MethodName<A, K>]: WithReceipt<Method<A[K]>>
-} & RefMembers<ActorRef<A>, ReceiptRef<A>, ReceiptRef<A>> &
+} & RefMembers<ActorRef<A>> &
   WithSend<SendRef<A>>
 
 /** Generators cannot be one-way calls. */
@@ -256,17 +246,13 @@ export interface WithSend<Methods> {
 /** A reference to an actor whose class the caller does not have. */
 export type AnyRef = {
   readonly [method: string]: (...args: unknown[]) => Promise<unknown>
-} & RefMembers<AnyRef, AnyRef> &
+} & RefMembers<AnyRef> &
   WithSend<AnySendRef>
 
-/** `Same`: the present type of the reference. */
-export interface RefMembers<Plain, WithReceipts, Same = Plain> {
+/** What every reference has besides the actor's methods. `Ref` is its type. */
+export interface RefMembers<Ref> {
   /** The same actor with other call options. */
-  readonly with: {
-    (options: CallOptions & { readonly receipt: true }): WithReceipts
-    (options: CallOptions & { readonly receipt: false }): Plain
-    (options: Omit<CallOptions, 'receipt'>): Same
-  }
+  readonly with: (options: CallOptions) => Ref
   /** The actor's status in this peer's copy of the registry, at once; undefined if it does not know the actor. */
   readonly status: () => ActorStatus | undefined
   /**

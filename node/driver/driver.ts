@@ -481,7 +481,6 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         this.#inJournal(key, (token) => ({ type: 'appendJournal', token, journal: key, block })),
       confirm: () => this.#inJournal(key, (token) => ({ type: 'confirmJournal', token, journal: key })),
       sync: (index) => this.#inJournal(key, (token) => ({ type: 'syncJournal', token, journal: key, index })),
-      holders: (index) => this.#core?.journalHolders(key, index),
     }
     this.#journals.set(key, journal)
     return journal

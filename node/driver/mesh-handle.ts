@@ -38,8 +38,6 @@ export interface OpenJournal {
    * class. Never settles if the journal was rolled and closed first.
    */
   sync(index: number): Promise<void>
-  /** Peers that have acknowledged the block so far; undefined if the journal was rolled. */
-  holders(index: number): readonly PeerId[] | undefined
   /** True once the journal was rolled: then append to `journal(class)` again instead. */
   readonly rolled: boolean
 }

@@ -9,9 +9,6 @@ import type { ActorHistory } from '../../node/api/history.ts'
 import type { LedgerHistory } from '../history.ts'
 import type { Listed } from '../ledger.ts'
 
-/** Some faults last longer, and many reads are answered from the copy of an earlier one. */
-const MAX_LAG_MS = 800
-
 export interface Looker {
   readonly runtime: Runtime
   readonly alive: () => boolean
@@ -43,19 +40,6 @@ export class LookingBack {
       else if (known !== told)
         this.#history.wrong.push(`${key}: guarantees R10 record ${record} was ${known}, and is ${told}`)
     }
-  }
-
-  /** A bounded read counts as a read that began `maxLagMs` earlier. Answers of a loose ledger may be lost later. */
-  async bounded(
-    { runtime, alive, now, timeoutMs }: Looker,
-    { type, name, key }: Named,
-    loose: boolean,
-  ): Promise<void> {
-    const start = now()
-    const ref = runtime.ref(type, name).with({ timeoutMs, reads: { maxLagMs: MAX_LAG_MS } })
-    const seen = (await quietly(ref['all']!())) as Listed | undefined
-    // Times are floating-point numbers.
-    if (seen && alive() && !loose) this.#history.read(key, 'bounded', seen, start - MAX_LAG_MS - 1, now())
   }
 
   async copy(

@@ -130,15 +130,13 @@ export class Workload {
       }
     }
     // Draws only in these seeds, so that all others still draw the same.
-    if (this.#profile.looksBack && this.#random() < 0.4) {
+    if (this.#profile.looksBack && this.#random() < 0.16) {
       // A copy takes several calls, one after the other. After the end of all work, nobody would use it.
       const timeoutMs = this.#profile.callTimeoutMs / 4
       const isWorking = (): boolean => alive() && this.running
       const client = { runtime, alive: isWorking, now, timeoutMs, registry: () => peer.driver.registry }
-      const kind = this.#random()
-      if (kind < 0.6) await this.#looking.bounded(client, actor, this.#isLoose(actor))
       // Copies stay if their client dies, and would take the room of other actors.
-      else if (kind < 0.85 || this.#profile.placing !== undefined) await this.#looking.list(client, actor)
+      if (this.#random() < 0.6 || this.#profile.placing !== undefined) await this.#looking.list(client, actor)
       else await this.#looking.copy(client, actor, token)
       return
     }

@@ -87,8 +87,7 @@ async function forkFromRecord(node: MeshNode, name: string, copy: string, tries 
  * answer is wrong.
  */
 export async function exercise(node: MeshNode, name: string, copy: string): Promise<void> {
-  const put = await node.call('Box', name, 'put', [VALUE], { receipt: true, durability: 'synced' })
-  assert.equal((put as Present.Receipted<void>).receipt.durability, 'synced')
+  await node.call('Box', name, 'put', [VALUE], { durability: 'synced' })
   await assert.rejects(node.call('Box', name, 'fail', []), { name: 'RangeError', message: 'too much' })
   const items: unknown[] = []
   for await (const item of node.iterate('Box', name, 'count', [3])) items.push(item)

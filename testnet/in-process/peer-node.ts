@@ -18,7 +18,7 @@ import type { LogLine } from '../../node/printable.ts'
 import { beginDates } from './actor-date.ts'
 import { driven, type Wait } from './driven.ts'
 import type { SimPeer } from './mesh.ts'
-import { executorFor, watchRun } from './runs.ts'
+import { executorFor } from './runs.ts'
 import type { MeshTime } from './time.ts'
 
 export interface PeerNodeInit {
@@ -69,7 +69,6 @@ export class PeerNode extends BaseNode implements MeshNode {
       statusOf,
       harness: {
         executor: (init) => executorFor(init, time),
-        watchRun: (work, returned) => watchRun(time, work, returned),
         invoke: (invoke) => driven(wait, invoke),
         nameOf,
         holdAlarm: (at) => time.holdAlarm(at),

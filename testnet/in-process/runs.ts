@@ -28,12 +28,6 @@ export function waitsOutside({ work }: Run): boolean {
   return waits === undefined || (waits.calls !== undefined && waits.actors.length === 0)
 }
 
-export function watchRun(runs: Runs, work: Run['work'], returned: unknown): Promise<unknown> {
-  const run = { work, since: realMs() }
-  runs.running.add(run)
-  return Promise.resolve(returned).finally(() => runs.running.delete(run))
-}
-
 /** The mesh's own actors wait for nothing but its clock. */
 export const executorFor = (init: LocalExecutorInit, runs: Runs): LocalExecutor =>
   isReserved(init.info.name) ? new LocalExecutor(init) : new ReportingExecutor(init, runs)

@@ -258,20 +258,6 @@ test('time V2: a method keeps its real time after its call has timed out, so the
   expect(mesh.now - before.mesh).toBeLessThan(performance.now() - before.real + 100)
 })
 
-test('time V2: a read of a copy may await real timers, too', async () => {
-  class Slow extends Actor {
-    static readonly options = { readOnly: ['peek'] }
-    async peek() {
-      await sleep(30)
-    }
-  }
-  await using mesh = await createTestMesh({ actors: { Slow } })
-  const slow = mesh.actor(Slow, 'a').with({ reads: { maxLagMs: HOUR } })
-  const before = { mesh: mesh.now, real: performance.now() }
-  for (let n = 0; n < 3; n++) await slow.peek()
-  expect(mesh.now - before.mesh).toBeLessThan(performance.now() - before.real + 100)
-})
-
 test('a method that never returns: its call times out in real time, or by advance, which says what it leaves behind', async () => {
   const log: string[] = []
   await using mesh = await createTestMesh({ actors, patienceMs: 20, log: (line) => log.push(line) })

@@ -13,10 +13,9 @@ import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { Backoff, sleep } from '../../timing.ts'
 import { SourceUnreachable } from '../journal/journal-reader.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
-import { newestOf, type Passive } from '../journal/passive.ts'
+import type { Passive } from '../journal/passive.ts'
 import { type RestoredFrom, readBack, restore } from '../journal/restore.ts'
 import { cipherFor } from '../messages/encryption.ts'
-import type { Newest } from '../messages/journal-frames.ts'
 import type { HomeServices } from './services.ts'
 import type { WaitingCalls } from './waiting-calls.ts'
 
@@ -59,12 +58,6 @@ export class ActivationLog {
   }
   get position(): Position | undefined {
     return this.#log?.position ?? this.#init.passive
-  }
-  /** The newest acknowledged record here. */
-  get newest(): Newest | undefined {
-    const log = this.#log
-    if (log === undefined) return newestOf(this.#init.passive)
-    return log.position && { sequence: log.durable, ...log.position }
   }
   /** Undefined if it is not in memory. */
   get saved(): Saved | undefined {

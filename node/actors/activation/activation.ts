@@ -20,7 +20,6 @@ import { type Executor, ExecutorLost } from '../execute/executor.ts'
 import { downgradeState } from '../execute/migration.ts'
 import { type Passive, passiveOf } from '../journal/passive.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
-import type { Newest } from '../messages/journal-frames.ts'
 import { RESTORE, SYSTEM_CALLS } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ActivationLog } from './activation-log.ts'
@@ -106,10 +105,6 @@ export class Activation implements ActivatorOwner {
   /** Undefined if this peer lacks the class. */
   get info(): TypeInfo | undefined {
     return this.#init.info
-  }
-  /** Its newest acknowledged record. Undefined if there is none here, or the actor is about to leave (H3). */
-  get newest(): Newest | undefined {
-    return this.isStaying ? this.log.newest : undefined
   }
 
   /** Calls that wait for the object count as one, unless a problem keeps the actor from starting. */

@@ -7,7 +7,6 @@ import type { Relaxed } from '../type/checkpoint-policy.ts'
 import { isSend } from './callers.ts'
 import { Checkpoints } from './checkpoints.ts'
 import type { ActorParts } from './live-actor-init.ts'
-import { receiptFor, wantsReceipt } from './receipts.ts'
 
 /** Calls `open` when the answer may leave, at once or later. Never if the actor ends here first: its calls are ended then. */
 export type Gate = (open: () => void) => void
@@ -92,15 +91,31 @@ export class OutputGate {
     return { base, gate: once(passed), leave: () => this.confirmed(base.sequence) }
   }
 
-  /** Replies when the gate opens, with a receipt for the record if the call asks for one. */
+  /** Replies when the gate opens, and the record is as durable as the call asks for. */
   answer(frame: CallFrame, answer: Answer, record: number, gate: Gate, reply: Reply): void {
-    const isAsked = wantsReceipt(frame, answer.kind)
+    const needsSync = frame.durability === 'synced'
     gate(() => {
-      if (!isAsked) return reply(answer)
-      receiptFor(this.#init, record, frame).then(
-        (receipt) => reply(answer.kind === 'result' && receipt ? { ...answer, receipt } : answer),
+      if (!needsSync) return reply(answer)
+      this.#sync(record).then(
+        (isSynced) => isSynced && reply(answer),
         () => {}, // the actor has ended here, and its calls with it
       )
     })
+  }
+
+  /**
+   * Resolves with true when the record is on the disks of a majority, and with false if the actor has moved. Only the
+   * present journal can be synced, so a record in an older one is written again, as a snapshot.
+   */
+  async #sync(record: number): Promise<boolean> {
+    const { log, journal } = this.#init
+    for (;;) {
+      await log.whenDurable(record)
+      const { position } = log
+      if (position !== undefined && (await journal.sync(position))) return true
+      if (log.position !== position) continue
+      await log.writeSnapshot()
+      if (log.position === position) return false
+    }
   }
 }

@@ -1,7 +1,6 @@
 // Everything that outgoing calls need from their runtime.
 
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import type { ActorKey } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import type { CallNumbers } from './call-numbers.ts'
@@ -22,8 +21,6 @@ export interface CallServices {
   readonly closed: () => boolean
   /** Throws if the node is closed. */
   readonly checkOpen: () => void
-  /** A call from here to that actor has ended, with or without a result. */
-  readonly ended: (actor: ActorKey) => void
   /** A send of the app has failed. `args` are encoded. */
   readonly sendFailed: (target: Target, method: string, args: Uint8Array, error: unknown) => void
 }

@@ -110,18 +110,23 @@ export class Client {
     try {
       // The caller's own code makes this promise, so an unhandled rejection belongs to the caller
       // (execute/stray-errors.ts).
-      return this.#begin(target, method, args, options, how).then(({ result, receipt }) => {
-        const value = decodeUser(result, this.#services.makeRef)
-        return options.receipt === true ? { value, receipt } : value
-      }, throwHere)
+      return this.#begin(target, method, args, options, how).then(
+        ({ result }) => decodeUser(result, this.#services.makeRef),
+        throwHere,
+      )
     } catch (error) {
       return Promise.reject(error)
     }
   }
 
   /** Same as `call`, with an encoded result. */
-  async callBytes(target: Target, method: string, args: Uint8Array, options: CallOptions): Promise<Result> {
-    return this.#begin(target, method, args, options, 'call')
+  async callBytes(
+    target: Target,
+    method: string,
+    args: Uint8Array,
+    options: CallOptions,
+  ): Promise<Uint8Array> {
+    return (await this.#begin(target, method, args, options, 'call')).result
   }
 
   /** Throws if the call has no chance, before it is sent. */
@@ -188,7 +193,7 @@ export class Client {
   ): AsyncGenerator<Item, void, undefined> {
     let stream: OutgoingStream | undefined
     try {
-      refuseReceipt(options, `${target.key}.${method} is a generator`)
+      refuseDurability(options, `${target.key}.${method} is a generator`)
       const common = this.#prepare(scope, 'stream', target, method, args, options)
       if (scope !== undefined) await pass(scope, common)
       const wait = (call: Waiting): (() => void) => waitFor(call, scope, target)
@@ -236,7 +241,6 @@ export class Client {
       ...(this.#isShut && scope === undefined && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
       ...(options.durability && { durability: options.durability }),
-      ...(options.receipt && { receipt: true as const }),
     }
   }
 
@@ -246,7 +250,7 @@ export class Client {
    */
   async send(target: Target, method: string, args: Arguments, options: CallOptions = {}): Promise<void> {
     const scope = currentScope()
-    refuseReceipt(options, `${target.key}.${method} was called by send, which returns nothing`)
+    refuseDurability(options, `${target.key}.${method} was called by send, which returns nothing`)
     if (scope !== undefined) {
       this.#checkMethod(target, method, 'call')
       return scope.changing('send').send(target, method, this.#encode(target, method, args))
@@ -317,7 +321,6 @@ export class Client {
     this.#send(call, this.#calls, scope === undefined && !init.isTooLate, (result, error) => {
       waited()
       this.#unanswered.ended(init, call.givenUpAt)
-      this.#services.ended(init.target.key)
       if (result === undefined) failed(error)
       else done(result)
     })
@@ -394,9 +397,8 @@ function checkDurability({ durability }: CallOptions): void {
   )
 }
 
-function refuseReceipt({ durability, receipt }: CallOptions, why: string): void {
-  if (durability === undefined && receipt !== true) return
-  throw new BadInputError(`${why}: call it without ${receipt === true ? 'receipt' : 'durability'}`)
+function refuseDurability({ durability }: CallOptions, why: string): void {
+  if (durability !== undefined) throw new BadInputError(`${why}: call it without durability`)
 }
 
 function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): number {

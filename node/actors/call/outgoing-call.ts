@@ -71,7 +71,6 @@ export interface OutgoingCallInit extends Outgoing {
   readonly signal: AbortSignal | undefined
   readonly system?: true | undefined
   readonly durability?: Durability | undefined
-  readonly receipt?: true | undefined
   readonly trace?: TraceHeaders | undefined
   /** As in {@link CallFrame}. */
   readonly failures?: number | undefined
@@ -390,7 +389,7 @@ export class OutgoingCall implements Waiting, Listener {
 
   #send(entry: LifeNumbers & Pick<ActorEntry, 'restarts'>, home: BootId, isNew: boolean): boolean {
     const { exchange, clock, numbers } = this.#services
-    const { target, method, args, chain, system, durability, receipt, trace, failures, alarm } = this.#init
+    const { target, method, args, chain, system, durability, trace, failures, alarm } = this.#init
     this.#identity ??= this.#init.identity ?? numbers.take(target.key)
     const { epoch, incarnation } = entry
     const now = clock.now()
@@ -428,7 +427,6 @@ export class OutgoingCall implements Waiting, Listener {
       leftMs: Math.max(0, this.#deadline - now),
       ...(system && { system }),
       ...(durability && { durability }),
-      ...(receipt && { receipt }),
       ...(trace && { trace }),
       ...(failures ? { failures } : {}),
       ...(alarm && { alarm }),

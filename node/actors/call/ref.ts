@@ -36,7 +36,7 @@ export const NOT_METHODS: ReadonlySet<string> = new Set([
 export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions = {}): AnyRef {
   const key = actorKey(referent.type, referent.name)
   const methods = new Map<string, unknown>([
-    ['with', (more: CallOptions = {}) => makeRef(referent, invoke, { ...options, ...checked(more) })],
+    ['with', (more?: CallOptions) => makeRef(referent, invoke, { ...options, ...checkedOptions(more) })],
     ['status', () => invoke.status()],
     ['history', (more?: HistoryOptions) => invoke.history(more)],
     ['restore', (from: RestoreOptions) => invoke.restore(from, options)],
@@ -67,13 +67,11 @@ const CALL_OPTIONS: Readonly<Record<keyof CallOptions, true>> = {
   timeoutMs: true,
   retries: true,
   signal: true,
-  reads: true,
   durability: true,
-  receipt: true,
 }
 
 /** Finds options that would otherwise be ignored, or fail with an unclear error. Throws BadInputError. */
-function checked(options: CallOptions): CallOptions {
+export function checkedOptions(options: CallOptions = {}): CallOptions {
   checkNames(options, CALL_OPTIONS, 'options')
   const { signal } = options
   if (signal !== undefined && typeof signal?.addEventListener !== 'function')

@@ -39,9 +39,6 @@ export interface Invocation {
   readonly scope: WorkScope
 }
 
-/** Gets a run that has no executor, with what its method returned. Resolves like that. */
-export type WatchRun = (work: Omit<Invocation, 'args' | 'base'>, returned: unknown) => Promise<unknown>
-
 /** The result of a method, and its change of the state. `left`: it called other actors, or asked for a checkpoint. */
 export interface Done {
   readonly result: Uint8Array

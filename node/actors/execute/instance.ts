@@ -59,7 +59,7 @@ export function callIdOf(context: ActorContext, meshId: string): string {
     return createHash('sha256').update(parts).digest('hex').slice(0, 32)
   }
   throw new StateError(
-    `${context.key} used callId in a generator, a hook or a read with maxLagMs, which have none. Use it in a method that returns`,
+    `${context.key} used callId in a generator or a hook, which have none. Use it in a method that returns`,
   )
 }
 

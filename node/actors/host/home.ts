@@ -59,8 +59,6 @@ export interface Home {
   readonly host: Host
   readonly journals: JournalWriter
   readonly wakeUps: WakeUps
-  /** For an object that only reads a copy of the state. */
-  readonly context: (entry: ActorEntry) => ActorContext
 }
 
 export function makeHome(init: HomeInit): Home {
@@ -118,7 +116,7 @@ export function makeHome(init: HomeInit): Home {
       events.recovered?.({ actor: key, epoch, sequence, journal: source.journal })
     },
   })
-  return { host, journals, wakeUps, context: (entry) => context(entry, true) }
+  return { host, journals, wakeUps }
 }
 
 function agendaServices(

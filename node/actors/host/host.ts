@@ -19,11 +19,10 @@ import type { WakeUps } from '../agenda/alarm-clock.ts'
 import { ALARM_LATE_MS } from '../agenda/limits.ts'
 import { callerGone, diedError, inCycle } from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
-import { newestOf, type Passive } from '../journal/passive.ts'
+import type { Passive } from '../journal/passive.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
-import type { Newest } from '../messages/journal-frames.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { isReserved } from '../type/reserved.ts'
 import { Copier } from './copier.ts'
@@ -93,14 +92,6 @@ export class Host {
   /** Number of passivated actors here. */
   get passive(): number {
     return this.#passive.size
-  }
-
-  /** The newest acknowledged record of that life. Undefined if it has none, or is not at home here. */
-  newest({ key, incarnation, epoch }: Pick<ActorEntry, 'key' | 'incarnation' | 'epoch'>): Newest | undefined {
-    const activation = this.#activations.get(key)
-    const life = activation?.entry ?? this.#passive.get(key)
-    if (this.#over || life === undefined || !isSameLife(life, { incarnation, epoch })) return undefined
-    return activation === undefined ? newestOf(this.#passive.get(key)) : activation.newest
   }
 
   /** Until {@link goOn}, accepts only calls that other calls make. */

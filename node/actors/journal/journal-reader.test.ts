@@ -108,7 +108,7 @@ async function readerBeside(blocks: readonly Uint8Array[]) {
   }
   const reader = readerOf(await open(), mesh)
   const side = { store: keeper, indexes: new JournalIndexes(keeper), acknowledged: () => undefined }
-  serveRestores(mesh as MeshHandle, { ...side, newest: async () => undefined })
+  serveRestores(mesh as MeshHandle, side)
   const read = (name: string, length: number) =>
     reader.read({ journal, length, epoch: 1, order: 1 }, lifeOf(name))
   return { read, asked }

@@ -4,11 +4,9 @@ import { blocksUpTo, historyOf } from '../../../checkpoint/records/history.ts'
 import type { JournalIndexes } from '../../../checkpoint/records/journal-index.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import {
   type Found,
-  type Newest,
   RESTORE_SERVICE,
   RESTORED_SERVICE,
   type RestoreAnswer,
@@ -29,8 +27,6 @@ export interface RestoreSide {
   readonly indexes: JournalIndexes
   /** The acknowledged length of a journal that this boot writes; undefined for any other journal. */
   readonly acknowledged: (journal: LogKey) => number | undefined
-  /** For an actor of this host, which first confirms that it was not replaced (bounded-reads D1). */
-  readonly newest: (life: Pick<ActorEntry, 'key' | 'incarnation' | 'epoch'>) => Promise<Newest | undefined>
 }
 
 export function serveRestores(mesh: MeshHandle, side: RestoreSide): void {
@@ -56,18 +52,10 @@ function blocksFor(
 }
 
 async function answer(
-  { store, indexes, acknowledged, newest }: RestoreSide,
+  { store, indexes, acknowledged }: RestoreSide,
   question: RestoreQuestion,
 ): Promise<RestoreAnswer> {
-  const { id } = question
-  if (question.kind === 'newest') {
-    const { actor: key, incarnation, epoch } = question
-    const found = await newest({ key, incarnation, epoch })
-    return found === undefined
-      ? { kind: 'no', id, why: 'has nothing of it' }
-      : { kind: 'newest', id, ...found }
-  }
-  const { journal } = question
+  const { id, journal } = question
   const lacks = async (length: number): Promise<RestoreAnswer> => ({
     kind: 'no',
     id,

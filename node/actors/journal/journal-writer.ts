@@ -3,7 +3,7 @@
 import type { Position } from '../../../checkpoint/records/actor-log.ts'
 import { Batcher, type BlockLog, type RecordSource } from '../../../checkpoint/records/batcher.ts'
 import type { EncodedRecord } from '../../../checkpoint/records/records.ts'
-import type { LogKey, PeerId } from '../../../mesh/ids.ts'
+import type { LogKey } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
 import { classKey } from '../../../mesh/registry/class.ts'
 import { blockAppended } from '../../api/channels.ts'
@@ -31,8 +31,6 @@ export interface JournalSide {
   readonly congested: () => boolean
   /** Resolves when a round that started after the call has shown that this boot's journal is not sealed. */
   readonly confirm: () => Promise<void>
-  /** The peers that have acknowledged that block; undefined if it is not in the present journal. */
-  readonly holders: (position: Position) => readonly PeerId[] | undefined
   /** Resolves with true once that block is on the disks of a majority, or with false if it is not in the present journal. */
   readonly sync: (position: Position) => Promise<boolean>
   /** The source has something to write. */
@@ -55,8 +53,6 @@ export class JournalWriter {
   readonly #confirming = new Map<string, Promise<void>>()
   readonly #rolled = new Set<() => void>()
   readonly #written = new Map<LogKey, Written>()
-  /** The last journal of each class. */
-  readonly #open = new Map<LogKey, OpenJournal>()
   readonly #pause = new Pause()
   #stopped = false
 
@@ -103,7 +99,6 @@ export class JournalWriter {
       side = {
         congested: () => batcher.backlogBytes > MAX_BACKLOG_BYTES,
         confirm: () => this.confirm(wanted),
-        holders: ({ journal, index }) => this.#open.get(journal)?.holders(index),
         sync: (position) => this.#sync(wanted, position),
         mark: (source) => batcher.mark(source),
         carry: (journal, records) => this.#carry(wanted, batcher, journal, records),
@@ -163,10 +158,7 @@ export class JournalWriter {
       if (this.#stopped) throw new Fenced(this.#init.mesh.boot)
       try {
         const journal = await this.#init.mesh.journal(wanted)
-        if (!journal.rolled) {
-          this.#open.set(journal.key, journal)
-          return journal
-        }
+        if (!journal.rolled) return journal
       } catch (error) {
         if (error instanceof Fenced) throw error
       }
@@ -192,8 +184,7 @@ export class JournalWriter {
   }
 
   /** A journal was rolled. A round with it would prove nothing, because a recovery does not seal closed journals. */
-  rolled(from: LogKey): void {
-    this.#open.delete(from)
+  rolled(): void {
     for (const batcher of this.#batchers) batcher.rolled()
     for (const wake of [...this.#rolled]) wake()
   }

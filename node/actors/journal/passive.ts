@@ -9,7 +9,6 @@
 
 import type { WrittenSnapshot } from '../../../checkpoint/records/actor-log.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
-import type { Newest } from '../messages/journal-frames.ts'
 
 export interface Passive extends WrittenSnapshot {
   readonly incarnation: number
@@ -24,6 +23,3 @@ export const passiveOf = (
   sequence: number,
   { journal, index, bytes }: WrittenSnapshot,
 ): Passive => ({ incarnation, epoch, sequence, journal, index, bytes })
-
-export const newestOf = (passive: Passive | undefined): Newest | undefined =>
-  passive && { sequence: passive.sequence, journal: passive.journal, index: passive.index }

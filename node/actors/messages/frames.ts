@@ -6,7 +6,6 @@ import {
   bytes,
   count,
   flag,
-  integer,
   list,
   object,
   oneOf,
@@ -19,7 +18,7 @@ import {
   where,
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, CallerId } from '../../../mesh/ids.ts'
-import type { Durability, Receipt } from '../../api/call-options.ts'
+import type { Durability } from '../../api/call-options.ts'
 import type { Executed } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../tracing.ts'
 import { type AwaitedRun, type Edge, MAX_LINKS, type ProbeFrame, type RefuseFrame } from './cycle-frames.ts'
@@ -50,8 +49,6 @@ export interface CallFrame extends ActorVersion {
   readonly system?: true | undefined
   /** How durable the call's change, or the state that it saw, must be before the answer, if that is more than the type asks for. */
   readonly durability?: Durability | undefined
-  /** The caller wants a receipt. */
-  readonly receipt?: true | undefined
   /** How many hosts or threads were lost with the call; missing if none. */
   readonly lost?: number | undefined
   /** How many earlier attempts of this send have thrown; missing if none (outbox S7). */
@@ -65,7 +62,7 @@ export interface CallFrame extends ActorVersion {
 }
 
 export type Answer =
-  | { readonly kind: 'result'; readonly result: Uint8Array; readonly receipt?: Receipt | undefined }
+  | { readonly kind: 'result'; readonly result: Uint8Array }
   /** `isRefusal`: the call was not executed here, and no copy of this attempt will be. */
   | { readonly kind: 'error'; readonly error: ErrorFrame; readonly isRefusal?: true }
   /** Items of a generator. `first`: number of the first one. */
@@ -147,13 +144,6 @@ const yes = optional(oneOf(true))
 const actor = text<ActorKey>()
 const id = object<CallId>({ caller: text<CallerId>(), n: count, path: name })
 const durability = oneOf('replicated', 'synced')
-const receipt = object<Receipt>({
-  record: count,
-  journal: name,
-  block: integer(-1),
-  keepers: list(name),
-  durability: oneOf('replicated', 'synced', 'unsaved'),
-})
 
 /** The causes and inner errors of an error have some, too. */
 function errorAt(depth: number): Reader<ErrorFrame> {
@@ -177,7 +167,7 @@ const executed = oneOf('no', 'unknown')
 const error = errorAt(0)
 
 const answer = variants<Answer, 'kind'>('kind', {
-  result: { result: bytes, receipt: optional(receipt) },
+  result: { result: bytes },
   error: { error, isRefusal: yes },
   items: { first: count, items: list(bytes) },
   end: { count, error: optional(error) },
@@ -205,7 +195,6 @@ const frame = variants<Frame, 'kind'>('kind', {
     stream: yes,
     system: yes,
     durability: optional(durability),
-    receipt: yes,
     failures: optional(count),
     alarm: yes,
     lost: optional(count),

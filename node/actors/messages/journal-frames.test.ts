@@ -10,7 +10,6 @@ const questions = [
   { kind: 'find', id: 'i', journal: 'j', length: 3, wanted: [{ ...life, sequence: 2 }] },
   { kind: 'blocks', id: 'i', journal: 'j', indexes: [0, 2] },
   { kind: 'length', id: 'i', journal: 'j' },
-  { kind: 'newest', id: 'i', ...life },
   { kind: 'history', id: 'i', journal: 'j', length: 3, before: 9, limit: 5, actor: 'A/x', incarnation: 1 },
 ]
 const line = {
@@ -21,7 +20,6 @@ const answers = [
   { kind: 'found', id: 'i', found: [[0], 'unreadable'] },
   { kind: 'blocks', id: 'i', proofs: [new Uint8Array(1)] },
   { kind: 'length', id: 'i', length: 3 },
-  { kind: 'newest', id: 'i', sequence: 3, journal: 'j', index: 0 },
   { kind: 'history', id: 'i', lines: [line, { ...line, kind: 'delta', caller: 'b', folded: [] }] },
   { kind: 'no', id: 'i', why: 'because' },
 ]

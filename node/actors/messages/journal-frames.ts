@@ -23,13 +23,6 @@ import type { ActorKey, CallerId, LogKey } from '../../../mesh/ids.ts'
 export const RESTORE_SERVICE = 'restore'
 export const RESTORED_SERVICE = 'restored'
 
-/** The newest acknowledged record of an actor, and the block with its last part. */
-export interface Newest {
-  readonly sequence: number
-  readonly journal: LogKey
-  readonly index: number
-}
-
 /** The records that a state needs; with `sequence`, that state as of this record; with `all`, any record of the actor. */
 export type Wanted = ActorLife & { readonly sequence?: number; readonly all?: true }
 
@@ -44,8 +37,6 @@ export type RestoreQuestion =
     }
   /** To the writer of an open journal: how much of it is acknowledged? */
   | { readonly kind: 'length'; readonly id: string; readonly journal: LogKey }
-  /** To an actor's host, which then confirms that it was not replaced. */
-  | ({ readonly kind: 'newest'; readonly id: string } & ActorLife)
   | ({ readonly kind: 'history'; readonly id: string; readonly journal: LogKey } & HistoryQuestion)
   | {
       readonly kind: 'blocks'
@@ -63,7 +54,6 @@ export type RestoreAnswer =
   /** Proofs of the blocks in the requested order: as many as fit, but at least one. */
   | { readonly kind: 'blocks'; readonly id: string; readonly proofs: readonly Uint8Array[] }
   | { readonly kind: 'length'; readonly id: string; readonly length: number }
-  | ({ readonly kind: 'newest'; readonly id: string } & Newest)
   | { readonly kind: 'history'; readonly id: string; readonly lines: readonly HistoryLine[] }
   /** The journal is not here, or not enough of it. */
   | { readonly kind: 'no'; readonly id: string; readonly why: string }
@@ -75,7 +65,6 @@ const wanted = object<Wanted>({ ...life, sequence: optional(count), all: optiona
 const question = variants<RestoreQuestion, 'kind'>('kind', {
   find: { id: name, journal, length: count, wanted: list(wanted) },
   length: { id: name, journal },
-  newest: { ...life, id: name },
   history: {
     id: name,
     journal,
@@ -109,7 +98,6 @@ const answer = variants<RestoreAnswer, 'kind'>('kind', {
   found: { id: name, found: list(found) },
   blocks: { id: name, proofs: list(bytes) },
   length: { id: name, length: count },
-  newest: { id: name, sequence: count, journal, index: count },
   history: { id: name, lines: list(line) },
   no: { id: name, why: name },
 })

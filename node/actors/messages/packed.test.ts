@@ -42,7 +42,6 @@ describe('packed frames', () => {
       { stream: true },
       { system: true },
       { durability: 'synced' },
-      { receipt: true },
       { chain: ['A/a'] },
       { id: { ...usual!.id, path: 'a.0' } },
       { actor: 'x'.repeat(3000) },

@@ -25,24 +25,13 @@ export function pack(body: unknown): Uint8Array | undefined {
     return packFields(lost === undefined ? CALL : CALL_AGAIN, [token, id.caller, actor, method], counts, args)
   }
   if (frame.kind !== 'answer' || frame.answer.kind !== 'result') return undefined
-  const { result, receipt } = frame.answer
-  return receipt === undefined ? packFields(RESULT, [frame.token], [], result) : undefined
+  return packFields(RESULT, [frame.token], [], frame.answer.result)
 }
 
-const isUsual = ({
-  id,
-  chain,
-  stream,
-  system,
-  durability,
-  receipt,
-  trace,
-  failures,
-  alarm,
-}: CallFrame): boolean =>
+const isUsual = ({ id, chain, stream, system, durability, trace, failures, alarm }: CallFrame): boolean =>
   id.path === '' &&
   chain.length === 0 &&
-  (stream ?? system ?? durability ?? receipt ?? trace ?? failures ?? alarm) === undefined
+  (stream ?? system ?? durability ?? trace ?? failures ?? alarm) === undefined
 
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new FieldReader(bytes)

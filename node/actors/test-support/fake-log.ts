@@ -101,10 +101,6 @@ export class FakeLog implements OpenJournal {
       for (const keeper of this.keepers) this.#askSync(keeper, index, round)
     })
   }
-  holders(index: number): readonly PeerId[] | undefined {
-    if (this.rolled) return undefined
-    return this.keepers.flatMap(({ peer }) => ((this.#held.get(peer) ?? 0) > index ? [peer] : []))
-  }
 
   /** Seals a keeper's copy, as a recovery does. It then refuses all later blocks. */
   async seal(keeper: FakeKeeper): Promise<number> {

@@ -144,15 +144,15 @@ export class Isolated extends Actor<Kept> {
     yield 1
   }
 
-  /** Uses a receipt, the key-value store and a history from inside an actor. */
+  /** Uses a synced call, the key-value store and a history from inside an actor. */
   async reach(name: string): Promise<readonly unknown[]> {
     const { kv } = this.context
-    const { value, receipt } = await this.context.actor(Plain, name).with({ receipt: true }).add(7)
+    const value = await this.context.actor(Plain, name).with({ durability: 'synced' }).add(7)
     await this.checkpoint()
     await kv.put(name, { value })
     const swapped = await kv.compareAndSet(name, 99, 'late')
     const { records } = await this.context.actor(Plain, name).history()
-    return [value, receipt.durability, swapped, await kv.keys(name), records.at(0)?.record === receipt.record]
+    return [value, swapped, await kv.keys(name), records.some(({ method }) => method === 'add')]
   }
   async restoreTo(name: string, record: number): Promise<number> {
     await this.context.actor(Plain, name).restore({ record })

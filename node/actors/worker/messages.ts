@@ -5,7 +5,7 @@ import type { MessagePort } from 'node:worker_threads'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import type { Referent } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { CallOptions, Receipt } from '../../api/call-options.ts'
+import type { CallOptions } from '../../api/call-options.ts'
 import type { AlarmTime } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Invoke } from '../call/ref.ts'
@@ -66,12 +66,7 @@ export type ToWorker =
       readonly patches: Uint8Array
     }
   /** For a call or send: its result. For a generator: the next item, or undefined at the end. */
-  | {
-      readonly t: 'answer'
-      readonly call: number
-      readonly value: Uint8Array | undefined
-      readonly receipt?: Receipt | undefined
-    }
+  | { readonly t: 'answer'; readonly call: number; readonly value: Uint8Array | undefined }
   | { readonly t: 'failed'; readonly call: number; readonly error: ErrorFrame }
 
 export interface Calling {
@@ -85,7 +80,7 @@ export interface Calling {
 }
 
 /** The options that can be sent. The worker side handles the signal itself. */
-export type PlainOptions = Pick<CallOptions, 'timeoutMs' | 'retries' | 'durability' | 'receipt'>
+export type PlainOptions = Pick<CallOptions, 'timeoutMs' | 'retries' | 'durability'>
 
 /** Methods of a reference that are no calls of the actor's class. */
 export type RefMember = keyof Pick<Invoke, 'history' | 'restore' | 'fork'>

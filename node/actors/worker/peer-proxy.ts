@@ -5,7 +5,7 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef, Referent } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ActorClass, AnyRef } from '../../api/actor.ts'
-import type { CallOptions, Receipt } from '../../api/call-options.ts'
+import type { CallOptions } from '../../api/call-options.ts'
 import { CallCancelledError } from '../../api/errors.ts'
 import type { ActorHistory } from '../../api/history.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
@@ -48,10 +48,8 @@ export interface PeerProxyInit extends Line {
   readonly info: TypeInfo
 }
 
-interface Answered {
-  readonly value: Uint8Array | undefined
-  readonly receipt?: Receipt | undefined
-}
+/** A result, or an item. Undefined for a send, and at the end of a generator. */
+type Answered = Uint8Array | undefined
 
 interface Waiting {
   readonly resolve: (answered: Answered) => void
@@ -87,7 +85,7 @@ export class PeerProxy {
     if (message.t !== 'answer' && message.t !== 'failed') return
     const waiting = this.#waiting.get(message.call)
     this.#waiting.delete(message.call)
-    if (message.t === 'answer') waiting?.resolve(message)
+    if (message.t === 'answer') waiting?.resolve(message.value)
     else waiting?.reject(fromFrame(message.error, this.makeRef))
   }
 
@@ -151,9 +149,8 @@ export class PeerProxy {
     args: readonly unknown[],
     options: CallOptions,
   ): Promise<unknown> {
-    const { value: bytes, receipt } = await this.#await('call', target, method, args, options)
-    const value = decodeUser(bytes!, this.makeRef)
-    return options.receipt === true ? { value, receipt } : value
+    const value = await this.#await('call', target, method, args, options)
+    return decodeUser(value!, this.makeRef)
   }
 
   async #member(
@@ -162,7 +159,7 @@ export class PeerProxy {
     args: readonly unknown[],
     options: CallOptions = {},
   ): Promise<unknown> {
-    const { value } = await this.#await('member', target, member, args, options)
+    const value = await this.#await('member', target, member, args, options)
     return decodeUser(value!, this.makeRef)
   }
 
@@ -211,7 +208,7 @@ export class PeerProxy {
       for (;;) {
         const answer = this.#answerOf(call)
         this.#init.post({ t: 'pull', call }, [])
-        const { value: item } = await answer
+        const item = await answer
         if (item === undefined) return
         yield decodeUser(item, this.makeRef)
       }
@@ -222,7 +219,7 @@ export class PeerProxy {
   }
 
   #calling(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Calling {
-    const { timeoutMs, retries, durability, receipt } = options
+    const { timeoutMs, retries, durability } = options
     return {
       call: this.#next++,
       run: this.#runOfNow(),
@@ -233,7 +230,6 @@ export class PeerProxy {
         ...(timeoutMs === undefined ? {} : { timeoutMs }),
         ...(retries === undefined ? {} : { retries }),
         ...(durability === undefined ? {} : { durability }),
-        ...(receipt === undefined ? {} : { receipt }),
       },
     }
   }

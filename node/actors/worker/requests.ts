@@ -3,11 +3,10 @@
 
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { type MakeRef, Reference, type Referent } from '../../../checkpoint/records/reference.ts'
-import type { CallOptions, Receipt } from '../../api/call-options.ts'
+import type { CallOptions } from '../../api/call-options.ts'
 import { StateError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
-import type { Result } from '../call/outgoing-call.ts'
 import type { Invoke } from '../call/ref.ts'
 import type { AgendaView, CallScope } from '../call/scope.ts'
 import { toFrame } from '../messages/remote-error.ts'
@@ -24,7 +23,7 @@ import {
 
 /** Makes calls from this peer, with encoded arguments and results, in the present scope. */
 export interface PeerCalls {
-  call(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<Result>
+  call(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<Uint8Array>
   send(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<void>
   items(
     target: Referent,
@@ -115,12 +114,12 @@ export class WorkerRequests {
   #member(calling: Calling & { readonly method: RefMember }): void {
     const { target, method, args } = calling
     const options = this.#options(calling)
-    const work = async (): Promise<Pick<Result, 'result'>> => {
+    const work = async (): Promise<Uint8Array> => {
       const values = decodeUser(args, asReference) as readonly unknown[]
       const members = this.#init.calls.members(target) as Readonly<Record<RefMember, AnyMember>>
       // The options come last.
       const result = await members[method](...values, ...(method === 'history' ? [] : [options]))
-      return { result: encodeUser(result, 'result') }
+      return encodeUser(result, 'result')
     }
     this.#settle(calling.call, this.#inScope(calling.run, work))
   }
@@ -151,18 +150,18 @@ export class WorkerRequests {
     }
   }
 
-  #settle(call: number, work: Promise<Pick<Result, 'result' | 'receipt'> | undefined>): void {
+  #settle(call: number, work: Promise<Uint8Array | undefined>): void {
     work
       .then(
-        (done) => this.#give(call, done?.result, done?.receipt),
+        (result) => this.#give(call, result),
         (error: unknown) => this.#init.post({ t: 'failed', call, error: toFrame(error) }),
       )
       .finally(() => this.#aborts.delete(call))
   }
 
-  #give(call: number, bytes: Uint8Array | undefined, receipt?: Receipt): void {
+  #give(call: number, bytes: Uint8Array | undefined): void {
     const value = bytes && own(bytes)
-    this.#init.post({ t: 'answer', call, value, receipt }, moved(value))
+    this.#init.post({ t: 'answer', call, value }, moved(value))
   }
 
   #options({ call, options }: Calling): CallOptions {

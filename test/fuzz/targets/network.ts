@@ -127,7 +127,6 @@ const errors = [
   ),
   bare(new UnserialisableStateError('m', 'state.a')),
 ].map(toFrame)
-const receipt = { record: 1, journal: log, block: 0, keepers: [peer], durability: 'synced' }
 const callFrames = [
   call,
   { ...call, lost: 1 },
@@ -137,7 +136,6 @@ const callFrames = [
     stream: true,
     system: true,
     durability: 'synced',
-    receipt: true,
     trace: { kind: 'b' },
   },
   { kind: 'cancel', token, id, actor },
@@ -155,7 +153,6 @@ const callFrames = [
   { kind: 'refuse', token, actor, id, run: 'r', cycle: [actor] },
   ...[
     { kind: 'result', result: args },
-    { kind: 'result', result: args, receipt },
     ...errors.map((error) => ({ kind: 'error', error })),
     { kind: 'items', first: 0, items: [args] },
     { kind: 'end', count: 1, error: errors[1] },
@@ -179,13 +176,11 @@ const line = {
 const journalFrames = [
   { kind: 'find', length: 3, wanted: [{ ...life, sequence: 1, all: true }] },
   { kind: 'length' },
-  { kind: 'newest', ...life },
   { kind: 'history', ...life, length: 3, before: 9, limit: 5 },
   { kind: 'blocks', indexes: [1] },
   { kind: 'found', found: [[1], 'why'] },
   { kind: 'blocks', proofs: [args] },
   { kind: 'length', length: 1 },
-  { kind: 'newest', sequence: 1, index: 1 },
   { kind: 'history', lines: [line] },
   { kind: 'no', why: 'w' },
 ].map((frame) => ({ id: 'i', journal: log, ...frame }))

@@ -1,0 +1,95 @@
+import { afterEach, expect, test } from 'vitest'
+import { Actor, type ActorRef } from '../../api/actor.ts'
+import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import { FakeMesh, hostOf } from '../test-support/fake-mesh.ts'
+import { Counter } from '../test-support/types.ts'
+
+class Loose extends Actor<{ count: number }> {
+  static readonly options: ActorOptionsInput = { checkpoint: 'manual', readOnly: ['get'] }
+  override state = { count: 0 }
+  add(by: number): number {
+    this.state.count += by
+    return this.state.count
+  }
+  get(): number {
+    return this.state.count
+  }
+  async *items(): AsyncGenerator<number> {}
+}
+class Teller extends Actor {
+  async tell(): Promise<void> {
+    await this.context.actor(Counter, 'x').with({ durability: 'synced' }).send.increment(1)
+  }
+}
+
+const opened: FakeMesh[] = []
+afterEach(() => {
+  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
+})
+async function peers(names = 'abcd'): Promise<FakeMesh> {
+  const mesh = new FakeMesh(1)
+  opened.push(mesh)
+  for (const name of names) await mesh.start(name, [Counter, Loose, Teller])
+  return mesh
+}
+async function crash(mesh: FakeMesh, key: string): Promise<string> {
+  const old = hostOf(mesh, key)
+  mesh.crash(old)
+  await mesh.clock.untilTrue(() => hostOf(mesh, key) !== old && hostOf(mesh, key) !== '')
+  return [...mesh.nodes.keys()][0]!
+}
+
+test('guarantees G3: the host dies during a synced call, which takes effect once', async () => {
+  for (let delayMs = 0; delayMs < 24; delayMs += 2) {
+    const mesh = await peers()
+    await mesh.clock.until(mesh.node('a').runtime.ref(Counter, 'x').increment(1))
+    const host = hostOf(mesh, 'Counter/x')
+    const other = [...mesh.nodes.keys()].find((name) => name !== host)!
+    const counter = mesh.node(other).runtime.ref(Counter, 'x')
+    const call = counter.with({ durability: 'synced' }).increment(1)
+    await mesh.clock.run(delayMs)
+    mesh.crash(host)
+    expect(await mesh.clock.until(call)).toBe(2)
+    expect(await mesh.clock.until(counter.get())).toBe(2)
+  }
+})
+
+test.each([
+  ['its change', (ref: ActorRef<Loose>) => ref.add(1), 3],
+  ['what it saw', (ref: ActorRef<Loose>) => ref.get(), 2],
+])(
+  'under a relaxed policy, a call with durability is answered when %s is written',
+  async (_, call, count) => {
+    const mesh = await peers()
+    const loose = mesh.node('a').runtime.ref(Loose, 'x')
+    for (const by of [1, 1]) await mesh.clock.until(loose.add(by))
+    expect(await mesh.clock.until(call(loose.with({ durability: 'replicated' })))).toBe(count)
+    const there = await crash(mesh, 'Loose/x')
+    expect(await mesh.clock.until(mesh.node(there).runtime.ref(Loose, 'x').get())).toBe(count)
+  },
+)
+
+test('sends and generators take no durability, and other values are refused', async () => {
+  const mesh = await peers()
+  const { runtime } = mesh.node('a')
+  const refused = { code: 'BAD_INPUT' }
+  await expect(
+    runtime.ref(Counter, 'x').with({ durability: 'synced' }).send.increment(1),
+  ).rejects.toMatchObject(refused)
+  await expect(mesh.clock.until(runtime.ref(Teller, 't').tell())).rejects.toMatchObject(refused)
+  const items = runtime.ref(Loose, 'x').with({ durability: 'synced' }).items()[Symbol.asyncIterator]()
+  await expect(mesh.clock.until(items.next())).rejects.toMatchObject(refused)
+  const wrong = { durability: 'gold' as 'synced' }
+  await expect(mesh.clock.until(runtime.ref(Counter, 'x').with(wrong).increment(1))).rejects.toMatchObject(
+    refused,
+  )
+})
+
+test('an unknown option is refused, however the call is made', async () => {
+  const { runtime } = (await peers('a')).node('a')
+  const options = { durable: true } as object
+  const refusal = 'options.durable does not exist. The options are durability, retries, signal, timeoutMs'
+  expect(() => runtime.ref(Counter, 'x').with(options)).toThrow(refusal)
+  expect(() => runtime.iterate('Loose', 'x', 'items', [], options)).toThrow(refusal)
+  await expect(runtime.call('Counter', 'x', 'get', [], options)).rejects.toThrow(refusal)
+})
