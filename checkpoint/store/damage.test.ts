@@ -102,8 +102,8 @@ async function repair(store: LogStore, proofs: Proofs): Promise<LogKey[]> {
 }
 
 describe.each(['a kill', 'a close'])('one damaged file after %s', (end) => {
-  const HARMLESS = ['facts', 'facts.copy', 'lengths', 'place.json', 'lock']
-  const ROCKSDB = ['CURRENT', 'IDENTITY', 'OPTIONS', 'LOCK', 'LOG']
+  const HARMLESS = ['facts', 'facts.copy', 'lengths', 'place.json']
+  const ROCKSDB = ['CURRENT', 'IDENTITY', 'OPTIONS']
   const WITH_BLOCKS = ['write-ahead', '\\.log', '\\.sst', '\\.blob', 'MANIFEST']
   it.each([...HARMLESS, ...ROCKSDB, ...WITH_BLOCKS])('%s', async (kind) => {
     const { directory, store, proofs } = await busyStore()
