@@ -33,12 +33,9 @@ import {
   UNDEFINED,
   WHOLE,
 } from './cbor.ts'
-import { nameAt, textAt } from './names.ts'
 
 /** Far more than the 500 levels of a user's value take, with their special forms. A tag and its list count as one. */
 const MAX_DEPTH = 2100
-/** Texts up to this length are mostly keys, or one of a few words. */
-const NAME_BYTES = 10
 /**
  * V8 makes an object that gets this many keys one by one a hash table, with several times the memory. It does not if
  * there is an object with these keys that was made at once.
@@ -67,6 +64,21 @@ export const asBuffer = (bytes: Uint8Array, from = 0): Buffer =>
   from === 0 && Buffer.isBuffer(bytes)
     ? bytes
     : Buffer.from(bytes.buffer, bytes.byteOffset + from, bytes.byteLength - from)
+
+/** A list of character codes for each length up to which a loop reads a text faster than a call of Node.js. */
+const CODES = Array.from({ length: 21 }, (_, length) => [...new Uint8Array(length)])
+
+/** Same as `bytes.toString('utf8', from, to)`, for a range within the bytes. */
+export function textAt(bytes: Buffer, from: number, to: number): string {
+  const length = to - from
+  if (length < CODES.length) {
+    const codes = CODES[length]!
+    let at = 0
+    for (; at < length && bytes[from + at]! < 0x80; at++) codes[at] = bytes[from + at]!
+    if (at === length) return String.fromCharCode.apply(undefined, codes)
+  }
+  return bytes.toString(undefined, from, to)
+}
 
 export function refuse(why: string): never {
   throw new Error(`bytes that hold no value: ${why}`)
@@ -119,7 +131,7 @@ class Reader {
     }
     const count = this.#count(first)
     if (major === WHOLE) return count
-    if (major === TEXT) return this.#text(count)
+    if (major === TEXT) return textAt(this.#bytes, this.#take(count), this.#at)
     if (major === NEGATIVE) return -1 - count
     if (major === BYTES) return this.#untagged(count)
     if (++this.#depth > MAX_DEPTH) refuse('it has too many levels')
@@ -164,12 +176,6 @@ class Reader {
     if (first === FLOAT_32) return this.#bytes.readFloatBE(this.#take(4))
     if (first === FLOAT_16) return halfOf(this.#bytes.readUInt16BE(this.#take(2)))
     return refuse(`it has the byte ${first}`)
-  }
-
-  #text(length: number): string {
-    const from = this.#take(length)
-    if (length <= NAME_BYTES) return nameAt(this.#bytes, from, this.#at)
-    return textAt(this.#bytes, from, this.#at)
   }
 
   #untagged(length: number): Uint8Array {

@@ -1,9 +1,8 @@
-// The fields of packed frames and messages: a byte for the kind, then texts and counts, and at last bytes that take the
-// rest. docs/internals/protocol/wire.md has the layout.
+// The fields of packed call frames: a byte for the kind, then texts and counts, and at last bytes that take the
+// rest. docs/internals/protocol/calls.md has the layout.
 
 import { Buffer } from 'node:buffer'
-import { asBuffer } from './cbor-reader.ts'
-import { nameAt } from './names.ts'
+import { asBuffer, textAt } from './cbor-reader.ts'
 
 /** The limit for all texts of a frame together. */
 const MOST_CHARACTERS = 2000
@@ -55,23 +54,11 @@ export class FieldReader {
   }
 
   text(): string {
-    const from = this.#passText()
-    return this.isWhole ? this.#bytes.toString(undefined, from, this.#at) : ''
-  }
-
-  /** A text that is likely to come again. */
-  name(): string {
-    const from = this.#passText()
-    return this.isWhole ? nameAt(this.#bytes, from, this.#at) : ''
-  }
-
-  /** Returns where the text begins. */
-  #passText(): number {
     const bytes = this.#bytes
     const from = this.#at + 2
     this.#at = from + (((bytes[from - 2] ?? 0) << 8) | (bytes[from - 1] ?? 0))
     if (this.#at > bytes.length) this.isWhole = false
-    return from
+    return this.isWhole ? textAt(bytes, from, this.#at) : ''
   }
 
   count(): number {

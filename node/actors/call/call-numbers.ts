@@ -3,7 +3,6 @@
 
 import type { CallFloors, CallId } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
-import { BusyMap } from './busy-map.ts'
 
 /** Identifies a call, wherever it is sent. */
 export interface CallIdentity {
@@ -19,7 +18,7 @@ export class CallNumbers {
   #next = 1
   readonly #all = new Ascending()
   /** Only actors with unanswered calls. */
-  readonly #perActor = new BusyMap<ActorKey, Ascending>()
+  readonly #perActor = new Map<ActorKey, Ascending>()
 
   constructor(mesh: { readonly boot: BootId }) {
     this.#mesh = mesh

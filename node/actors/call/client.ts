@@ -14,7 +14,6 @@ import { MAX_TIMEOUT_MS, NO_LIMIT_MS, Sweep } from '../../timing.ts'
 import { tracing } from '../../tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
-import { BusyMap } from './busy-map.ts'
 import { about, cancelled, tooDeep } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
@@ -41,9 +40,9 @@ export class Client {
   readonly #services: CallServices
   readonly #limits: RuntimeLimits
   /** The value is true for those that {@link ofApp} lists. */
-  readonly #calls = new BusyMap<OutgoingCall | OutgoingStream, boolean>()
+  readonly #calls = new Map<OutgoingCall | OutgoingStream, boolean>()
   /** Calls of agendas. Their actors wait for them; nobody else here does. */
-  readonly #deliveries = new BusyMap<OutgoingCall, boolean>()
+  readonly #deliveries = new Map<OutgoingCall, boolean>()
   readonly #unanswered: Unanswered
   readonly #sweep: Sweep
   /** One timer for all open calls, because most are answered long before it fires. */
@@ -328,7 +327,7 @@ export class Client {
 
   #send(
     call: OutgoingCall,
-    among: BusyMap<OutgoingCall | OutgoingStream, boolean>,
+    among: Map<OutgoingCall | OutgoingStream, boolean>,
     isOfApp: boolean,
     done: OnCallEnd,
   ): void {

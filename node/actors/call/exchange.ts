@@ -15,7 +15,6 @@ import {
 import { pack, readBody } from '../messages/packed.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { RequestIds } from '../messages/request-ids.ts'
-import { BusyMap } from './busy-map.ts'
 import { Recent } from './cancellation.ts'
 
 export interface CallServer {
@@ -44,7 +43,7 @@ export interface Listener {
 export class Exchange {
   readonly #mesh: MeshHandle
   readonly #server: CallServer
-  readonly #waiting = new BusyMap<string, Listener>()
+  readonly #waiting = new Map<string, Listener>()
   readonly #creating = new Map<string, (why: string) => void>()
   readonly #requestIds: RequestIds
   /** Attempts with a large answer. */

@@ -359,3 +359,29 @@ test('a result may hold parts of the state anywhere, and is refused if it has no
   circle.self = circle
   expect(() => draft.encodeResult(circle)).toThrow('a reference to an object that contains it')
 })
+
+test('a member that ends as it began causes no record', () => {
+  const base = { count: 1 }
+  const draft = new Draft(base)
+  const state = draft.state as typeof base
+  state.count += 1
+  state.count -= 1
+  expect(draft.finish(base)).toBeUndefined()
+})
+
+test.each(['finish', 'discard'] as const)('a state cannot be used after %s', (end) => {
+  const base = { count: 1 }
+  const [used, unused] = [new Draft(base), new Draft(base)]
+  const state = used.state as typeof base
+  state.count = 2
+  for (const draft of [used, unused]) draft[end](base)
+  expect(() => state.count).toThrow('revoked')
+  expect(() => Object.assign(state, { count: 3 })).toThrow('revoked')
+  expect(() => Object.assign(unused.state as object, { count: 3 })).toThrow('revoked')
+  expect(base.count).toBe(1)
+})
+
+test('a value that cannot be stored is refused with its path', () => {
+  const put = (state: Box) => Object.assign(state, { a: new DataView(new ArrayBuffer(1)) })
+  expect(() => after({ a: 0 }, put)).toThrow('state.a is an instance of DataView')
+})

@@ -9,19 +9,16 @@ import { isPlain } from '../../../checkpoint/records/exact.ts'
 import { applyPatches } from '../../../checkpoint/records/replay.ts'
 import { StateError } from '../../api/errors.ts'
 import type { CallState } from '../call/scope.ts'
-import { Assignments } from './assignments.ts'
 import { MOST_FORGOTTEN } from './circles.ts'
 import { moves } from './key-order.ts'
-import { type LateDraft, unviewed, Views } from './views.ts'
+import { unviewed, Views } from './views.ts'
 
 type Made = readonly [draft: object, finalize: () => readonly [object, Patches, Patches]]
 
-export class Draft implements CallState, LateDraft {
-  assignments: Assignments | undefined
+export class Draft implements CallState {
   readonly #base: object
   readonly #views = new Views()
-  /** The view of a state that began without a draft. Made when the method first uses its state. */
-  #view: object | undefined
+  /** Made when the method first uses its state. */
   #made: Made | undefined
   /** Set if the method has assigned another value to `this.state`. */
   #replaced: { readonly by: unknown } | undefined
@@ -29,40 +26,32 @@ export class Draft implements CallState, LateDraft {
 
   constructor(base: object) {
     this.#base = base
-    if (Object.getPrototypeOf(base) === Object.prototype) this.assignments = new Assignments(base)
   }
 
-  get draft(): object {
+  get #draft(): object {
     if (this.#made !== undefined) return this.#made[0]
     this.#made = create(this.#base, { enablePatches: true }) as Made
-    const [draft] = this.#made
-    for (const { path, value } of this.assignments?.patches() ?? []) Reflect.set(draft, path[0]!, value)
-    this.assignments = undefined
-    if (this.#view !== undefined) this.#views.remember(draft, this.#view)
     if (this.#isOver) this.discard()
-    return draft
+    return this.#made[0]
   }
 
   get state(): unknown {
-    if (this.#replaced !== undefined) return this.#views.of(this.#replaced.by)
-    if (this.assignments !== undefined) this.#view ??= this.#views.ofState(this)
-    return this.#view ?? this.#views.of(this.draft)
+    return this.#views.of(this.#replaced === undefined ? this.#draft : this.#replaced.by)
   }
   set state(value: unknown) {
     const by = unviewed(value)
-    this.#replaced = by === this.draft ? undefined : { by }
+    this.#replaced = by === this.#draft ? undefined : { by }
   }
 
   /** Whether anything was assigned so far. */
   isChanged(base: object): boolean {
-    return this.#replaced !== undefined || current(this.draft) !== base
+    return this.#replaced !== undefined || current(this.#draft) !== base
   }
 
   /** Encodes the method's result, with the real values in place of drafts. Call it before {@link finish}. */
   encodeResult(result: unknown): Uint8Array {
     this.#views.refuseCircles()
-    const isUntouched = this.#view === undefined && this.#made === undefined
-    return encodeUser(isUntouched ? result : undraft(result), 'result')
+    return encodeUser(this.#made === undefined ? result : undraft(result), 'result')
   }
 
   /**
@@ -77,9 +66,8 @@ export class Draft implements CallState, LateDraft {
       return wholeState(whole)
     }
     if (this.#made === undefined) {
-      const assigned = this.assignments?.patches() ?? []
       this.discard()
-      return assigned.length === 0 ? undefined : encode(assigned, checkedBytes(assigned))
+      return undefined
     }
     const [next, patches] = this.#made[1]()
     if (this.#views.areBeyondPatches) return wholeState(next)
@@ -104,7 +92,6 @@ export class Draft implements CallState, LateDraft {
   /** Ends the draft. Later uses of any part of it throw. */
   discard(): void {
     this.#isOver = true
-    this.assignments = undefined
     try {
       this.#made?.[1]()
     } catch {

@@ -12,7 +12,6 @@ import { isIndex } from '../../../checkpoint/records/checked.ts'
 import { memberPath, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { isPlain, MAX_HOLES } from '../../../checkpoint/records/exact.ts'
 import { StateError } from '../../api/errors.ts'
-import { type Assignments, NEEDS_DRAFT } from './assignments.ts'
 import { CircleSearch } from './circles.ts'
 
 /** The property through which a view returns the object behind it. */
@@ -41,13 +40,6 @@ function printed(this: object): unknown {
 // The target of all proxies. With a real target, the engine would check every property again.
 const NOTHING = { [inspect.custom]: printed }
 const NO_LIST: unknown[] = Object.assign([], NOTHING)
-
-/** A state whose draft is made when somebody needs it. */
-export interface LateDraft {
-  /** Undefined once there is a draft. */
-  readonly assignments: Assignments | undefined
-  readonly draft: object
-}
 
 /** The views of one draft. Each object has exactly one, so views can be compared. */
 export class Views {
@@ -87,18 +79,9 @@ export class Views {
     if (known !== undefined) return known
     const view = unviewed(value) === value ? this.#make(value, above, step) : undefined
     if (view === undefined) return value
-    this.remember(value, view)
-    return view
-  }
-
-  remember(value: object, view: object): void {
     this.#views ??= new Map()
     this.#views.set(value, view)
-  }
-
-  /** The view of a state that is a plain object, and has no draft yet. */
-  ofState(state: LateDraft): object {
-    return new Proxy(NOTHING, new StateView(state, this))
+    return view
   }
 
   #make(value: object, above: ViewHandler | undefined, step: unknown): object | undefined {
@@ -113,7 +96,7 @@ type Key = string | symbol
 
 /** The proxy handler of one view, with the object's path for errors. */
 class ViewHandler<Value extends object = object> implements ProxyHandler<object> {
-  readonly #value: Value
+  protected readonly value: Value
   protected readonly views: Views
   readonly #above: ViewHandler | undefined
   readonly #step: unknown
@@ -121,14 +104,10 @@ class ViewHandler<Value extends object = object> implements ProxyHandler<object>
   #deleted: Set<unknown> | undefined
 
   constructor(value: Value, views: Views, above: ViewHandler | undefined, step: unknown) {
-    this.#value = value
+    this.value = value
     this.views = views
     this.#above = above
     this.#step = step
-  }
-
-  protected get value(): Value {
-    return this.#value
   }
 
   get path(): string {
@@ -227,27 +206,6 @@ class RecordView extends ViewHandler {
   override deleteProperty(target: object, key: Key): boolean {
     this.deleting(key)
     return super.deleteProperty(target, key)
-  }
-}
-
-class StateView extends RecordView {
-  readonly #state: LateDraft
-
-  constructor(state: LateDraft, views: Views) {
-    super(NOTHING, views, undefined, 'state')
-    this.#state = state
-  }
-
-  protected override get value(): object {
-    return this.#state.draft
-  }
-  override get(target: object, key: Key): unknown {
-    const { assignments } = this.#state
-    const value = assignments === undefined ? NEEDS_DRAFT : assignments.get(key)
-    return value === NEEDS_DRAFT ? super.get(target, key) : value
-  }
-  override set(target: object, key: Key, value: unknown): boolean {
-    return this.#state.assignments?.set(key, value) === true || super.set(target, key, value)
   }
 }
 

@@ -40,9 +40,9 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     const answer = { kind: 'result', result: reader.rest() } as const
     return reader.isWhole ? { kind: 'answer', token, answer } : undefined
   }
-  const caller = reader.name() as CallerId
-  const actor = reader.name() as ActorKey
-  const method = reader.name()
+  const caller = reader.text() as CallerId
+  const actor = reader.text() as ActorKey
+  const method = reader.text()
   const id = { caller, n: reader.count(), path: '' }
   const floors = { own: reader.count(), all: reader.count() }
   const incarnation = reader.count()

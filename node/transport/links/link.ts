@@ -18,7 +18,6 @@ import {
 } from '../codec.ts'
 import type { Introduction } from '../handshake.ts'
 import { LINK_DEAD_MS, LINK_IDLE_MS, MAX_FRAME_BYTES, MAX_QUEUED_RELAYED_BYTES } from '../limits.ts'
-import { isPacked, packMessage, unpackMessage } from '../packed-messages.ts'
 import type { FramedStream, StreamEnd } from './framed-stream.ts'
 
 export interface LinkEvents {
@@ -73,7 +72,7 @@ export class Link {
   }
 
   send(message: MeshMessage): boolean {
-    const bytes = packMessage(message) ?? encodeMessage(message)
+    const bytes = encodeMessage(message)
     if (bytes === undefined || bytes.length > MAX_FRAME_BYTES) {
       this.#events.unknown(this, `a message "${message.kind}" of ours that cannot be sent`)
       return false
@@ -137,7 +136,6 @@ export class Link {
       else this.#answer(true)
       return
     }
-    if (lane === Lane.protocol && isPacked(payload)) return this.#packed(payload)
     const bytes = lane === Lane.service ? readBytesFrame(payload) : undefined
     if (bytes !== undefined) return this.#events.service(this, bytes)
     const decoded = decodePlain(payload)
@@ -147,12 +145,6 @@ export class Link {
       if (frame === undefined) this.#events.unknown(this, 'a service frame without a service')
       else this.#events.service(this, frame)
     } else this.#message(decoded.value)
-  }
-
-  #packed(bytes: Uint8Array): void {
-    const message = unpackMessage(bytes)
-    if (message === undefined) this.#events.unknown(this, 'a packed message that cannot be read')
-    else this.#events.message(this, message)
   }
 
   #message(value: unknown): void {

@@ -30,7 +30,6 @@ import {
 } from '../../../node/transport/codec.ts'
 import { decodeHandshake, encodeHandshake, type HandshakeMessage } from '../../../node/transport/handshake.ts'
 import { FrameQueue } from '../../../node/transport/links/frame-queue.ts'
-import { packMessage, unpackMessage } from '../../../node/transport/packed-messages.ts'
 import { connect, encrypter, secure } from '../../../node/transport/test-support/noise-pair.ts'
 import { boot, commands, fact, log, peer, samples } from '../../../node/transport/test-support/samples.ts'
 import { json } from '../envelopes.ts'
@@ -277,14 +276,6 @@ export const network: Targets = {
     check: (message) => message === undefined || same(decodeHandshake(encodeHandshake(message)), message),
   }),
   messages: passedOn(samples, decodeMeshMessage),
-  'packed-messages': target({
-    seeds: samples.flatMap((message) => {
-      const usual = { ...message, pointer: undefined, sync: undefined, copied: undefined, proofs: [args] }
-      return packMessage(usual as MeshMessage) ?? []
-    }),
-    read: unpackMessage,
-    check: (message) => message === undefined || same(decodeMeshMessage(message), message),
-  }),
   gossip: passedOn([[fact], [fact, { ...fact, liveness: 'suspect', unreached: [peer] }]], decodeFacts),
   addresses: target({
     seeds: [
