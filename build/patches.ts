@@ -43,14 +43,6 @@ const PATCHES: readonly Patch[] = [
   // libp2p's debug log would open stderr to choose its colours, even while it is off. DEBUG_COLORS still switches them on.
   ['weald/dist/src/node.js', /^import (tty|supportsColor) .*/gm, 'const $1 = false;'],
   ['weald/dist/src/node.js', /tty\.isatty\(process\.stderr\.fd\)/g, 'false'],
-  // cbor-x only writes (docs/adr/0032). Its encoder inherits nothing from the decoder but its options.
-  ['cbor-x/index.js', /.+/gs, "export { Encoder } from './encode.js'"],
-  [
-    'cbor-x/encode.js',
-    /^import \{ Decoder.*/gm,
-    'class Decoder { constructor(options) { Object.assign(this, options) } }; class Tag {}',
-  ],
-  ['cbor-x/encode.js', /^(import|export) \{ FLOAT32_OPTIONS.*|^export const .*FLOAT32_OPTIONS/gm],
   // Blocks travel in our messages, not in hypercore's own streams.
   ['hypercore/index.js', /^const (NoiseSecretStream|Protomux) = .*/gm],
   ['hypercore/lib/replicator.js', /^class Peer \{.*?^\}$|^ {2}static Peer = [^\n]*/gms],

@@ -6,18 +6,19 @@ import { Decoder, Encoder } from 'cbor-x'
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { readPlain } from './cbor-reader.ts'
+import { writePlain } from './cbor-writer.ts'
 import { decode, decodeUser, encode } from './records/codec.ts'
 
 const plain = new Encoder({ useRecords: false, mapsAsObjects: true, tagUint8Array: true })
 
 test('values and messages are read as cbor-x reads them', () => {
   const library = new Decoder({ useRecords: true, mapsAsObjects: false, copyBuffers: true })
-  const key = fc.string({ unit: 'grapheme' }).filter((text) => text !== '__keys__')
+  const key = fc.string({ unit: 'grapheme' })
   const value = fc.anything({
     key,
     values: [
       fc.string({ unit: 'grapheme', size: 'medium' }),
-      fc.double().filter((number) => !Object.is(number, -0)),
+      fc.double(),
       fc.maxSafeInteger(),
       fc.uint8Array({ size: 'medium' }).map((bytes) => Buffer.from(bytes)),
       fc.constantFrom(true, false, null, undefined),
@@ -32,8 +33,8 @@ test('values and messages are read as cbor-x reads them', () => {
     fc.property(value, (original) => {
       const written = encode(original)
       expect(decode(written)).toEqual(library.decode(written))
-      const message = plain.encode(original)
-      expect(readPlain(message)).toEqual(plain.decode(message))
+      for (const message of [writePlain(original), plain.encode(original)])
+        expect(readPlain(message)).toEqual(plain.decode(message))
     }),
     { numRuns: 500 },
   )
@@ -43,7 +44,8 @@ test('a value comes back from the greatest allowed depth', () => {
   let deep: unknown = new Set([1])
   for (let level = 0; level < 499; level++) deep = level % 2 === 0 ? new Map([[1, deep]]) : { deep }
   expect(decodeUser(encode(deep), undefined)).toEqual(deep)
-  for (let level = 0; level < 500; level++) deep = { __keys__: level === 0 ? -0 : deep }
+  for (let level = 0; level < 500; level++)
+    deep = Object.assign(new Array(2), [level === 0 ? '\ud800' : deep])
   expect(decodeUser(encode(deep), undefined)).toEqual(deep)
 })
 
@@ -94,7 +96,7 @@ test('objects with many keys take little more memory than their values', () => {
 
 test('an object with a high number as its key takes no room for the lower ones', () => {
   const list = new Array(5000).fill({ 1000: 0, name: 1, [2 ** 32 - 2]: 2 }).fill({ 1000: 0 }, 1)
-  const [value, message] = [encode(list), plain.encode(list)]
+  const [value, message] = [encode(list), writePlain(list)]
   for (const read of [() => decode(value), () => readPlain(message)]) {
     expect(memoryOfEach(read)).toBeLessThan(500)
     expect((read() as unknown[]).slice(0, 2)).toEqual(list.slice(0, 2))
@@ -103,7 +105,7 @@ test('an object with a high number as its key takes no room for the lower ones',
 
 test('a key __proto__ does not replace the prototype of its object', () => {
   const object: unknown = JSON.parse('{"__proto__":{"polluted":1}}')
-  for (const read of [readPlain(plain.encode(object)), decode(encode(object))]) {
+  for (const read of [readPlain(writePlain(object)), decode(encode(object))]) {
     expect(Object.getPrototypeOf(read)).toBe(Object.prototype)
     expect(read).toEqual({ __proto_: { polluted: 1 } })
   }
@@ -160,23 +162,30 @@ test("plain data has none of the forms that only users' values have", () => {
     expect(() => readPlain(encode(value))).toThrow('it has the tag')
 })
 
-const special = (note: unknown, value: unknown): Uint8Array =>
-  Uint8Array.from([0xd8, 51, ...encode([[note], [], [], value])])
+test('plain data is written without those forms', () => {
+  const odd = { '\ud800': ['\ud800', new Array(1)], map: new Map([[1, { a: 1 }]]) }
+  expect(readPlain(writePlain(odd))).toStrictEqual({ '\ufffd': ['\ufffd', [undefined]], map: odd.map })
+})
 
-test('the special forms of lists and objects cannot express impossible ones', () => {
-  const read = (note: unknown, value: unknown): unknown => decodeUser(special(note, value), undefined)
-  expect(read(['holes', 0, 2, 2 ** 32 - 2], [1, 'x', 1])).toStrictEqual(new Array(3).fill('x', 1, 2))
-  expect(read(['keys', '__keys__'], { a: 1 })).toEqual({ __keys__: 1 })
-  for (const [note, value] of [
-    [['holes', 'length'], [1]],
-    [['holes', 0], { 0: 1 }],
-    [['keys', '__proto__'], { a: { polluted: 1 } }],
-    [['keys', ['__proto__']], { a: 1 }],
-    [['class', 'Money'], {}],
-    ['list', -1],
-    [Object.assign(new Array(10_000), { 0: '-0' }), 0],
+test('plain data has the bytes that cbor-x gives it', () => {
+  const library = new Encoder({ useRecords: false, variableMapSize: true, tagUint8Array: true })
+  const wide = Object.fromEntries(Array.from({ length: 300 }, (_, n) => [`key ${n}`, { n }]))
+  const bytes = [Buffer.alloc(70_000, 1), new Uint8Array(70_000).fill(2)]
+  const message = { kind: 'größe', n: 2 ** 40, none: undefined, wide, bytes, map: new Map([['a', {}]]) }
+  expect(Buffer.compare(writePlain(message), library.encode(message))).toBe(0)
+})
+
+test('the special forms cannot express impossible values', () => {
+  const read = (...content: unknown[]): unknown => decode(Uint8Array.of(0xd9, 0xa8, 0x72, ...encode(content)))
+  expect(read('holes', [1, 'x', 1], 0, 2, 2 ** 32 - 2)).toStrictEqual(new Array(3).fill('x', 1, 2))
+  for (const content of [
+    ['holes', [1], 'length'],
+    ['holes', { 0: 1 }, 0],
+    ['text', 9],
+    ['class', 'Money'],
+    [],
   ])
-    expect(() => read(note, value)).toThrow()
+    expect(() => read(...content)).toThrow('no kind that is known')
 })
 
 test('bytes never decode to more items than there are bytes', () => {

@@ -1,7 +1,6 @@
-// Reads CBOR in one pass: the values of records/writer.ts, and plain data such as messages (docs/adr/0032). The bytes may come
-// from another peer, so it reads only what this project writes. Reading then takes memory and time in proportion to the
-// bytes. CBOR itself does not promise that: a list can refer to another one twice, so 150 bytes can make millions of
-// items.
+// Reads CBOR in one pass: users' values, and plain data such as messages. The bytes may come from another peer, so it
+// reads only the forms that we write. Reading then takes memory and time in proportion to the bytes. CBOR itself does
+// not promise that: a list can refer to another one twice, so 150 bytes can make millions of items.
 
 import { Buffer } from 'node:buffer'
 import {
@@ -48,7 +47,7 @@ export const INLINE_BYTES = 64
 export type OwnTag = (tag: number, content: readonly unknown[]) => unknown
 
 /**
- * Reads a value of records/writer.ts. Binary data is copied, so that a small value keeps no whole block in memory.
+ * Reads a value of `writeValue`. Binary data is copied, so that a small value keeps no whole block in memory.
  * Throws for other bytes.
  */
 export const readValue = (bytes: Uint8Array, ownTag: OwnTag): unknown => new Reader(bytes, ownTag).whole()
@@ -271,7 +270,7 @@ const SIZED = Array.from({ length: 11 }, () => {
 const objectFor = (fields: number): Record<string, unknown> =>
   fields > LITERAL_FIELDS && fields < SIZED.length ? new SIZED[fields]!() : {}
 
-/** A key `__proto__` would replace the prototype of its object, so it gets the name that cbor-x gives it. */
+/** A key `__proto__` would replace the prototype of its object, so it gets another name. */
 function keyOf(key: unknown): string {
   if (typeof key === 'object' && key !== null) refuse('a key is an object')
   return key === '__proto__' ? '__proto_' : String(key)

@@ -1,4 +1,4 @@
-// The part of CBOR (RFC 8949) that records/writer.ts writes and cbor-reader.ts reads. docs/internals/protocol/wire.md has the
+// The part of CBOR (RFC 8949) that cbor-writer.ts writes and cbor-reader.ts reads. docs/internals/protocol/wire.md has the
 // layout. These numbers are on disk and on the wire, so they never change.
 
 /** The major types: the upper three bits of an item's first byte. */
@@ -28,13 +28,13 @@ export const DATE_TAG = 1
 /** Integers beyond 64 bits, as bytes. */
 export const LONG_TAG = 2
 export const LONG_NEGATIVE_TAG = 3
-/** A table of packed CBOR, which carries the special forms of records/exact.ts. */
-export const SPECIAL_TAG = 51
 export const BYTE_ARRAY_TAG = 64
 export const SET_TAG = 258
 /** A Map where other maps are objects. */
 export const MAP_TAG = 259
 export const REFERENCE_TAG = 43_121
+/** The special forms of records/exact.ts. */
+export const SPECIAL_TAG = 43_122
 
 /** The tag of an object that defines its keys: `[tag, keys, ...values]`. Later objects have that tag, and only values. */
 export const DEFINITION = 0xdfff

@@ -63,7 +63,6 @@ async function printedBy(program: string): Promise<unknown> {
 }
 
 test('an actor outlives kill -9 of its host, and another one runs in a worker', async () => {
-  // Without its addon, cbor-x would drop the first character of the last text.
   const texts = ['', 'short', 'größer als sechzehn Bytes 🙂', `\ufeff${'x'.repeat(100)}`]
   const printed = await printedBy(`import { createTestnet, isWhole } from 'actor-mesh/testnet'
     const net = await createTestnet(3, { actors: import.meta.resolve('./actors.js') })
@@ -255,7 +254,7 @@ test('the types of all exports are complete', async () => {
 test('it has every entry, and the licences of the bundled packages', () => {
   expect(Object.keys(ENTRIES).filter((name) => !existsSync(join(installed, `dist/${name}.js`)))).toEqual([])
   const licences = readFileSync(join(installed, 'dist/THIRD-PARTY-LICENCES.txt'), 'utf8')
-  for (const name of ['libp2p', 'hypercore', 'cbor-x', 'uplot'])
+  for (const name of ['libp2p', 'hypercore', 'uplot'])
     expect(licences).toContain(`\n${name}@${manifestOf(join(ROOT, 'node_modules', name)).version}, `)
   expect(licences).toContain('TERMS AND CONDITIONS FOR USE, REPRODUCTION, AND DISTRIBUTION')
 })

@@ -23,7 +23,7 @@ import {
   tuple,
   where,
 } from '../shapes.ts'
-import { kept } from './encode-with.ts'
+import { kept } from './kept.ts'
 
 /** Names the trace of whoever wanted a call, for an app that makes traces: headers, as HTTP has them. */
 type Trace = Readonly<Record<string, string>>

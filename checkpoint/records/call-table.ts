@@ -13,7 +13,7 @@
 
 import type { CallerId } from '../mesh-types.ts'
 import { bytes, list, number, text, tuple } from '../shapes.ts'
-import { kept } from './encode-with.ts'
+import { kept } from './kept.ts'
 
 export interface CallId {
   /** The boot that made the root call, or the actor whose agenda contained it; and the number of the call there. */

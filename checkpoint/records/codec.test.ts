@@ -99,6 +99,13 @@ describe('codec', () => {
     ['half an emoji', '\ud83d'],
     ['a list with a hole', new Array(3).fill('x', 1, 2)],
     ['an object with the key __keys__', [{ __keys__: 1 }, { sku: 2 }]],
+    [
+      'an object with half an emoji as its key',
+      [
+        { '\ud83d': 1, '\ufffd': 2 },
+        { '\ud83d': 3, '\ufffd': 4 },
+      ],
+    ],
     ['a number beyond 64 bits', -(2n ** 64n)],
   ])('%s comes back as it was, wherever it is', (_name, odd) => {
     for (const original of [odd, [odd], { odd }, new Map([[1, odd]]), new Map([[odd, 1]]), new Set([odd])])

@@ -4,10 +4,10 @@
 
 import { REFERENCE_TAG, SPECIAL_TAG } from '../cbor.ts'
 import { asBuffer, readValue, refuse } from '../cbor-reader.ts'
+import { type OwnForm, writeValue } from '../cbor-writer.ts'
 import { checkUser } from './checked.ts'
-import { ofSpecial } from './exact.ts'
-import { type MakeRef, referentOf } from './reference.ts'
-import { write } from './writer.ts'
+import { ofSpecial, specialOf } from './exact.ts'
+import { contentOf, type MakeRef, Reference, referentOf } from './reference.ts'
 
 export { checkUser, memberPath, UnserialisableValue } from './checked.ts'
 
@@ -15,7 +15,7 @@ export { checkUser, memberPath, UnserialisableValue } from './checked.ts'
  * Encodes a value that is known to be plain data: the mesh's own structures, or data that was checked or read before.
  * `bytes` is the length of the result, as far as known.
  */
-export const encode = (value: unknown, bytes = 0): Uint8Array => write(value, bytes)
+export const encode = (value: unknown, bytes = 0): Uint8Array => writeValue(value, bytes, ownForm)
 
 /** Decodes bytes of {@link encode}. Throws on other bytes, which may come from another peer. */
 export const decode = (bytes: Uint8Array): unknown => readValue(bytes, ofOwnTag)
@@ -27,6 +27,12 @@ export const decode = (bytes: Uint8Array): unknown => readValue(bytes, ofOwnTag)
 export const decodeUser = (bytes: Uint8Array, makeRef: MakeRef | undefined): unknown =>
   readValue(asBuffer(bytes), (tag, content) => ofOwnTag(tag, content, makeRef))
 
+const ownForm: OwnForm = (value) => {
+  if (value instanceof Reference) return [REFERENCE_TAG, contentOf(value)]
+  const special = specialOf(value)
+  return special && [SPECIAL_TAG, special]
+}
+
 function ofOwnTag(tag: number, content: readonly unknown[], makeRef?: MakeRef): unknown {
   if (tag === SPECIAL_TAG) return ofSpecial(content)
   if (tag !== REFERENCE_TAG) refuse(`it has the tag ${tag}`)
@@ -37,7 +43,7 @@ function ofOwnTag(tag: number, content: readonly unknown[], makeRef?: MakeRef): 
 
 /** Encodes a user's value; `root` names it in the error. Throws {@link UnserialisableValue}. */
 export function encodeUser(value: unknown, root: string): Uint8Array {
-  return write(value, checkUser(value, root))
+  return encode(value, checkUser(value, root))
 }
 
 /** Dates and binary data: a draft cannot notice changes inside them. */

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { CallTable } from './call-table.ts'
+import { encode } from './codec.ts'
 import { decodeLarge, encodeLarge, isLarge } from './large-snapshot.ts'
 import { Builder, encodePieces, weigh } from './pieces.ts'
 import { Reference } from './reference.ts'
@@ -98,6 +99,15 @@ describe('large snapshots', () => {
     }))
     expect(weigh(items, 500)).toBeGreaterThan(500)
     expect(looked).toBeLessThan(30)
+  })
+
+  test.each([['__proto__'], [['__proto__']]])('pieces cannot give an object the key %j', (key) => {
+    const [ITEMS, OPEN] = [0, 1]
+    const builder = new Builder(undefined)
+    builder.add(encode([OPEN, 'object']))
+    expect(() => builder.add(encode([ITEMS, [key, { polluted: 1 }]]))).toThrow(
+      'a key that no object may have',
+    )
   })
 
   test('an incomplete snapshot is an error, and an unwanted one is abandoned', async () => {

@@ -8,7 +8,7 @@
 
 import { anything, count, list } from '../shapes.ts'
 import { decodeUser, encode } from './codec.ts'
-import { asKey, holesIn, isPlain } from './exact.ts'
+import { holesIn, isPlain } from './exact.ts'
 import type { MakeRef } from './reference.ts'
 
 const ITEMS = 0
@@ -159,7 +159,8 @@ function containerOf(kind: Kind): Container {
   return {
     value,
     put: inPairs((key, child) => {
-      value[asKey(key)] = child
+      if (typeof key !== 'string' || key === '__proto__') throw new Error('a key that no object may have')
+      value[key] = child
     }),
   }
 }

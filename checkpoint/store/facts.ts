@@ -1,7 +1,7 @@
 // The facts of an open store. Patches are merged into them; snapshots of them go to the journal.
 
-import { Encoder } from 'cbor-x/encode'
 import { readPlain } from '../cbor-reader.ts'
+import { writePlain } from '../cbor-writer.ts'
 import type { FactsPatch, LogFacts, LogKey, StoreFacts } from '../mesh-types.ts'
 
 export class FactsTable {
@@ -75,11 +75,7 @@ export type FactsEntry =
   | { readonly kind: 'snapshot'; readonly facts: StoreFacts }
   | { readonly kind: 'patches'; readonly patches: readonly FactsPatch[] }
 
-const codec = new Encoder({ useRecords: false, mapsAsObjects: true })
-
-export function encodeFactsEntry(entry: FactsEntry): Buffer {
-  return codec.encode(entry)
-}
+export const encodeFactsEntry = (entry: FactsEntry): Uint8Array => writePlain(entry)
 
 /** Undefined for any other bytes; never throws. Call it only on bytes with a correct checksum. */
 export function decodeFactsEntry(bytes: Uint8Array): FactsEntry | undefined {

@@ -42,7 +42,7 @@ test(`${CALLS} calls of one tick leave in one write of their link, and their cha
   expect(journal!.acknowledged - before).toBeLessThanOrEqual(CALLS / 20)
 
   const queue = new FrameQueue()
-  for (const frame of frames) queue.push(Lane.service, ...encodeService(frame)!)
+  for (const frame of frames) queue.push(Lane.service, encodeService(frame)!)
   const write = queue.take(BATCH_BYTES)!
   expect(queue.bytes).toBe(0)
   let arrived = 0

@@ -41,15 +41,15 @@ describe('chunks', () => {
     )
   })
 
-  it('carry frames that are given in pieces, also if others come between two writes', () => {
+  it('carry frames of any length, also if others come between two writes', () => {
     const lengths = [0, 1, COPIED_BYTES, COPIED_BYTES + 1, CHUNK_BYTES, CHUNK_BYTES + 1, 2 * CHUNK_BYTES]
     const noise = randomBytes(3 * CHUNK_BYTES)
-    const piece = fc
+    const bytes = fc
       .tuple(fc.nat(1000), fc.constantFrom(...lengths))
       .map(([from, length]) => noise.subarray(from, from + length))
     const frame = fc.record({
       lane: fc.constantFrom(Lane.membership, Lane.service),
-      pieces: fc.array(piece, { minLength: 1, maxLength: 3 }),
+      bytes,
     })
     fc.assert(
       fc.property(fc.array(frame, { maxLength: 5 }), (frames) => {
@@ -60,10 +60,10 @@ describe('chunks', () => {
             left.findIndex((each) => each.lane === lane),
             1,
           )
-          expect(Buffer.concat(first!.pieces).equals(payload)).toBe(true)
+          expect(first!.bytes.equals(payload)).toBe(true)
         })
-        for (const { lane, pieces } of frames) {
-          queue.push(lane, ...pieces)
+        for (const { lane, bytes } of frames) {
+          queue.push(lane, bytes)
           reader.push(queue.take(BATCH_BYTES)!)
         }
         for (const batch of drain(queue)) reader.push(batch)

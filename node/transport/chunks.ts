@@ -42,10 +42,6 @@ export const writeHeader = (
   target[at + 3] = length & 0xff
 }
 
-/** Length of a frame that is given in pieces. */
-export const lengthOf = (pieces: readonly Uint8Array[]): number =>
-  pieces.reduce((sum, { length }) => sum + length, 0)
-
 /** No Buffer, because the byte arrays of a message get the class of its frame. */
 const plainView = (bytes: Uint8Array, from: number, to: number): Uint8Array =>
   new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from)

@@ -17,7 +17,6 @@ import {
   encodeService,
   laneOf,
 } from './codec.ts'
-import { COPIED_BYTES } from './limits.ts'
 import * as schemas from './schemas.ts'
 import { boot, commands, fact, log, peer, samples } from './test-support/samples.ts'
 
@@ -126,23 +125,14 @@ describe('service frames', () => {
       list: [null, true],
       bytes: Uint8Array.of(7),
     }
-    const decoded = decodePlain(Buffer.concat(encodeService({ service: 's', body })!))
+    const decoded = decodePlain(encodeService({ service: 's', body })!)
     expect(decoded.ok && decodeServiceFrame(decoded.value)).toEqual({ service: 's', body })
     expect(encodeService({ service: 's', body: () => 1 })).toBeUndefined()
   })
 
-  it('have the bytes that cbor-x gives them, without a copy of their large byte arrays', () => {
-    const library = new Encoder({ useRecords: false, mapsAsObjects: true, tagUint8Array: true })
-    const [buffer, array] = [Buffer.alloc(COPIED_BYTES + 1, 1), new Uint8Array(3 * COPIED_BYTES).fill(2)]
-    const body = { buffer, small: Buffer.alloc(COPIED_BYTES, 3), inner: [{ array }, 'text', buffer] }
-    const pieces = encodeService({ service: 's', body })!
-    expect(Buffer.concat(pieces).equals(library.encode({ service: 's', body }))).toBe(true)
-    expect(pieces.filter((piece) => piece === buffer || piece === array)).toHaveLength(3)
-  })
-
   it('name their receiver or their sender, never both, because they are passed on once', () => {
     const over = (frame: object): unknown => {
-      const decoded = decodePlain(Buffer.concat(encodeService(frame as ServiceFrame)!))
+      const decoded = decodePlain(encodeService(frame as ServiceFrame)!)
       return decoded.ok ? decodeRelayedFrame(decoded.value) : undefined
     }
     const body = { map: new Map([['x', 1]]), bytes: Uint8Array.of(7) }

@@ -1,29 +1,21 @@
 // Encodes and decodes messages. A message is encoded when it is sent, so later changes of the object are not sent.
-// Only the large byte arrays of service frames are not copied, and must stay as they are.
 // Decoding never throws: for any bytes, it returns a value of the declared type, or undefined.
 
 import { Buffer } from 'node:buffer'
-import { randomBytes } from 'node:crypto'
-import { Encoder } from 'cbor-x/encode'
 import { asBuffer, readPlain } from '../../checkpoint/cbor-reader.ts'
+import { writePlain } from '../../checkpoint/cbor-writer.ts'
 import { isBytes } from '../../checkpoint/realms.ts'
-import { encodeWith } from '../../checkpoint/records/encode-with.ts'
-import { isPlain } from '../../checkpoint/records/exact.ts'
 import { tryRead } from '../../checkpoint/shapes.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { ServiceFrame } from '../ports.ts'
 import { Lane } from './chunks.ts'
-import { COPIED_BYTES } from './limits.ts'
 import { facts, MAX_SERVICE_NAME, meshMessage, relayedFrame, serviceFrame } from './schemas.ts'
 
 /** Messages and service frames are plain data, which contains users' values as bytes. */
-const plain = new Encoder({ useRecords: false, mapsAsObjects: true, tagUint8Array: true })
-
-/** With `large`, the large byte arrays are put there, and {@link STAND_IN} is encoded in their places. */
-const encode = (value: unknown, large?: Uint8Array[]): Buffer | undefined => {
+const encode = (value: unknown): Uint8Array | undefined => {
   try {
-    return encodeWith(plain, large === undefined ? value : withStandIns(value, large))
+    return writePlain(value)
   } catch {
     return undefined
   }
@@ -43,11 +35,10 @@ export const decodePlain = (bytes: Uint8Array): Decoded => {
 /** Undefined if the message contains something that cannot be encoded. */
 export const encodeMessage = (message: MeshMessage): Uint8Array | undefined => encode(message)
 export const encodeFacts = (list: readonly Fact[]): Uint8Array | undefined => encode(list)
-/** Returns the frame in pieces. */
-export const encodeService = (frame: ServiceFrame): readonly Uint8Array[] | undefined =>
+export const encodeService = (frame: ServiceFrame): Uint8Array | undefined =>
   isBytes(frame.body) && frame.to === undefined && frame.from === undefined
-    ? [bytesFrame(frame.service, frame.body)]
-    : inPieces(frame)
+    ? bytesFrame(frame.service, frame.body)
+    : encode(frame)
 
 /** See {@link readBytesFrame}. */
 function bytesFrame(service: string, body: Uint8Array): Uint8Array {
@@ -56,40 +47,6 @@ function bytesFrame(service: string, body: Uint8Array): Uint8Array {
   for (let at = 0; at < service.length; at++) bytes[1 + at] = service.charCodeAt(at)
   bytes.set(body, 1 + service.length)
   return bytes
-}
-
-/** Takes the place of a large byte array while its frame is encoded. It never leaves this process, so no data has it. */
-const STAND_IN = randomBytes(16)
-/** The first byte of a byte string in CBOR whose length follows in four bytes. */
-const LONG_BYTES = 0x5a
-
-/** Together, the pieces are the CBOR of the frame. Each of its large byte arrays is one of them. */
-function inPieces(frame: ServiceFrame): readonly Uint8Array[] | undefined {
-  const large: Uint8Array[] = []
-  const bytes = encode(frame, large)
-  if (bytes === undefined) return undefined
-  if (large.length === 0) return [bytes]
-  let from = 0
-  const pieces = large.flatMap((array) => {
-    const at = bytes.indexOf(STAND_IN, from)
-    const head = Buffer.of(LONG_BYTES, 0, 0, 0, 0)
-    head.writeUInt32BE(array.length, 1)
-    const before = bytes.subarray(from, at - 1) // The head of the stand-in is one byte.
-    from = at + STAND_IN.length
-    return [before, head, array]
-  })
-  return [...pieces, bytes.subarray(from)]
-}
-
-/** Copies objects and lists. `large` gets the arrays that were replaced, in their order. */
-function withStandIns(value: unknown, large: Uint8Array[]): unknown {
-  if (typeof value !== 'object' || value === null) return value
-  if (Array.isArray(value)) return value.map((item) => withStandIns(item, large))
-  if (isPlain(value))
-    return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, withStandIns(item, large)]))
-  if (!isBytes(value) || value.length <= COPIED_BYTES) return value
-  large.push(value)
-  return Buffer.isBuffer(value) ? STAND_IN : new Uint8Array(STAND_IN)
 }
 
 /**

@@ -4,8 +4,8 @@
 // anything is dialled.
 
 import { createHash } from 'node:crypto'
-import { Encoder } from 'cbor-x/encode'
 import { readPlain } from '../../checkpoint/cbor-reader.ts'
+import { writePlain } from '../../checkpoint/cbor-writer.ts'
 import { isBytes } from '../../checkpoint/realms.ts'
 import { list, object, text, where } from '../../checkpoint/shapes.ts'
 import { parseAddress } from './addresses.ts'
@@ -26,7 +26,6 @@ const CHECK_BYTES = 4
 /** An invite fits into a line or two of a terminal. A longer text is no invite. */
 const MAX_INVITE_CHARS = 16_384
 
-const cbor = new Encoder({ useRecords: false, mapsAsObjects: true })
 const payload = object<{
   readonly m: string
   readonly i: string
@@ -43,7 +42,7 @@ const checksum = (bytes: Uint8Array): Buffer =>
   createHash('sha256').update(bytes).digest().subarray(0, CHECK_BYTES)
 
 export const encodeInvite = ({ meshId, id, secret, addresses }: Invite): string => {
-  const body = cbor.encode({ m: meshId, i: id, s: secret, a: [...addresses] })
+  const body = writePlain({ m: meshId, i: id, s: secret, a: addresses })
   return `${PREFIX}${id}-${Buffer.concat([body, checksum(body)]).toString('base64url')}`
 }
 

@@ -140,6 +140,6 @@ export const attacks: Readonly<Record<string, Readonly<Record<string, Buffer>>>>
     'lists of holes': patched([{ op: 'add', path: ['list', 0], value: times(3, holes) }]),
     'a prototype': patched([{ op: 'add', path: ['list', ['__proto__'], 'a'], value: 1 }]),
   },
-  'facts-file': { 'headers that claim the rest': claims('AMF2', noFacts) },
+  'facts-file': { 'headers that claim the rest': claims('AMF2', Buffer.from(noFacts)) },
   'write-ahead-file': { 'headers that claim the rest': claims('AMW1', hex('00')) },
 }

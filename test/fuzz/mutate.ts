@@ -67,7 +67,7 @@ const ODD: readonly Buffer[] = [
 ].flatMap((value) => [Buffer.from(encode(value)), Buffer.from(plain.encode(value))])
 /** What may stand before any item: tags, a list of it alone, and an object with it. */
 const WRAPPERS = [
-  ...[0, 1, 2, 3, 4, 27, 28, 29, 51, 64, 65, 68, 86, 258, 259, 43_121, 0xdfff, 0xe000].map((tag) =>
+  ...[0, 1, 2, 3, 4, 27, 28, 29, 64, 65, 68, 86, 258, 259, 43_121, 43_122, 0xdfff, 0xe000].map((tag) =>
     head(6, tag),
   ),
   hex('81'),

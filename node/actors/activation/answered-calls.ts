@@ -4,7 +4,7 @@
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { type CallId, CallTable } from '../../../checkpoint/records/call-table.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
-import { kept } from '../../../checkpoint/records/encode-with.ts'
+import { kept } from '../../../checkpoint/records/kept.ts'
 import type { CallerId } from '../../../mesh/ids.ts'
 import { CallExpiredError } from '../../api/errors.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'

@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util'
 import { encodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
-import { kept } from '../../../checkpoint/records/encode-with.ts'
+import { kept } from '../../../checkpoint/records/kept.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { actorKey } from '../../../mesh/ids.ts'
 import { BadInputError, UnserialisableStateError } from '../../api/errors.ts'

@@ -3,7 +3,7 @@
 
 import type { Patches } from 'mutative'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
-import { kept } from '../../../checkpoint/records/encode-with.ts'
+import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { AnyActor } from '../../api/actor.ts'
 import { StateError, UnknownMethodError } from '../../api/errors.ts'

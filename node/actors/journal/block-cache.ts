@@ -1,7 +1,7 @@
 // Caches blocks for restores. One block has records of many actors, and after the loss of a peer, many of them are
 // restored one after the other.
 
-import { kept } from '../../../checkpoint/records/encode-with.ts'
+import { kept } from '../../../checkpoint/records/kept.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
 
 export class BlockCache {

@@ -26,16 +26,14 @@ export class FrameQueue {
     return this.#bytes
   }
 
-  /** Adds one frame, which consists of these pieces. They must not change any more. */
-  push(lane: Lane, ...pieces: readonly Uint8Array[]): void {
+  /** The frame must not change any more. */
+  push(lane: Lane, frame: Uint8Array): void {
     const queue = this.#lanes[lane] as Chunk[]
-    for (let index = 0; index < pieces.length; index++) {
-      let bytes = pieces[index]!
-      this.#bytes += bytes.length
-      for (; bytes.length > CHUNK_BYTES; bytes = bytes.subarray(CHUNK_BYTES))
-        queue.push({ lane, bytes: bytes.subarray(0, CHUNK_BYTES), isLast: false })
-      queue.push({ lane, bytes, isLast: index === pieces.length - 1 })
-    }
+    this.#bytes += frame.length
+    let bytes = frame
+    for (; bytes.length > CHUNK_BYTES; bytes = bytes.subarray(CHUNK_BYTES))
+      queue.push({ lane, bytes: bytes.subarray(0, CHUNK_BYTES), isLast: false })
+    queue.push({ lane, bytes, isLast: true })
   }
 
   /** Frames of one chunk, of which no byte was taken. Leaves out the first chunk, which may end a longer frame. */

@@ -83,7 +83,7 @@ test('whole small frames that are left in the queue are unsent, once the stream 
   stream.isFull = true
   framed.send(Lane.service, new Uint8Array(CHUNK_BYTES + 1).fill(100))
   send(2, 4)
-  framed.send(Lane.service, Uint8Array.of(101), Uint8Array.of(102))
+  framed.send(Lane.service, new Uint8Array(CHUNK_BYTES + 1).fill(101))
   send(4, 5)
   await turn()
   expect(framed.unsent(Lane.service)).toEqual([])

@@ -8,7 +8,7 @@
 // F3 `closed` is called once, and no frame is delivered after it.
 
 import type { Stream } from '@libp2p/interface'
-import { ChunkReader, Lane, lengthOf } from '../chunks.ts'
+import { ChunkReader, Lane } from '../chunks.ts'
 import { messageOf } from '../errors.ts'
 import {
   BATCH_BYTES,
@@ -93,10 +93,10 @@ export class FramedStream {
     for (const { lane, payload } of held) this.#frame(lane, payload)
   }
 
-  /** Sends the pieces as one frame. False if the stream has ended or the queue is full. Then nothing was queued. */
-  send(lane: Lane, ...pieces: readonly Uint8Array[]): boolean {
-    if (this.#end !== undefined || this.queued + lengthOf(pieces) > MAX_QUEUED_BYTES) return false
-    this.#queue.push(lane, ...pieces)
+  /** Sends one frame. False if the stream has ended or the queue is full. Then nothing was queued. */
+  send(lane: Lane, frame: Uint8Array): boolean {
+    if (this.#end !== undefined || this.queued + frame.length > MAX_QUEUED_BYTES) return false
+    this.#queue.push(lane, frame)
     this.#unsent++
     this.#schedule()
     if (this.#unsent >= EARLY_FRAMES && this.#earlyWrites < EARLY_WRITES) {

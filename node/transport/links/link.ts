@@ -5,7 +5,7 @@ import type { Connection } from '@libp2p/interface'
 import type { BootId, PeerId } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import type { ServiceFrame } from '../../ports.ts'
-import { Lane, lengthOf } from '../chunks.ts'
+import { Lane } from '../chunks.ts'
 import {
   decodeMeshMessage,
   decodePlain,
@@ -84,13 +84,13 @@ export class Link {
   }
 
   sendService(frame: ServiceFrame): boolean {
-    const pieces = encodeService(frame)
-    if (pieces === undefined || lengthOf(pieces) > MAX_FRAME_BYTES) {
+    const bytes = encodeService(frame)
+    if (bytes === undefined || bytes.length > MAX_FRAME_BYTES) {
       this.#events.unknown(this, `a frame for "${frame.service}" of ours that cannot be sent`)
       return false
     }
-    if (frame.to === undefined && frame.from === undefined) return this.stream.send(Lane.service, ...pieces)
-    return this.stream.queued < MAX_QUEUED_RELAYED_BYTES && this.stream.send(Lane.relayed, ...pieces)
+    if (frame.to === undefined && frame.from === undefined) return this.stream.send(Lane.service, bytes)
+    return this.stream.queued < MAX_QUEUED_RELAYED_BYTES && this.stream.send(Lane.relayed, bytes)
   }
 
   /** Packed frames that had not left when the link ended. */

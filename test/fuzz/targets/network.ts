@@ -296,7 +296,7 @@ export const network: Targets = {
   }),
   'service-frames': target({
     seeds: [{}, { to: peer as PeerId }].flatMap((way) =>
-      [args, { a: args }].map((body) => Buffer.concat(encodeService({ service: 'call', body, ...way })!)),
+      [args, { a: args }].map((body) => Buffer.from(encodeService({ service: 'call', body, ...way })!)),
     ),
     read: (bytes) =>
       readBytesFrame(bytes) ?? decodeRelayedFrame(fromPlain(bytes)) ?? decodeServiceFrame(fromPlain(bytes)),

@@ -1,5 +1,5 @@
-// Writes plain data as CBOR, in one pass, with the special forms of exact.ts. docs/internals/protocol/wire.md has the layout.
-// cbor-x would write the same bytes, but much more slowly (docs/adr/0030).
+// Writes CBOR in one pass: users' values, and plain data such as messages. cbor-reader.ts reads both. Libraries change
+// some values on their way, or are much slower. The tests compare the bytes with those of cbor-x.
 
 import { Buffer } from 'node:buffer'
 import { types } from 'node:util'
@@ -18,24 +18,23 @@ import {
   LONG_NEGATIVE_TAG,
   LONG_TAG,
   MAP,
+  MAP_TAG,
   NEGATIVE,
   NULL,
   RECORDS,
-  REFERENCE_TAG,
   SET_TAG,
-  SPECIAL_TAG,
   TAG,
   TEXT,
   TRUE,
   TYPED_ARRAYS,
   UNDEFINED,
   WHOLE,
-} from '../cbor.ts'
-import { asOfHere, typeOf } from '../realms.ts'
-import { contentOfSpecial, isLong, isTaken, type Special, specialList, specialRecord } from './exact.ts'
-import { contentOf, Reference } from './reference.ts'
+} from './cbor.ts'
+import { asOfHere, typeOf } from './realms.ts'
 
 const LONGEST_HEAD = 9
+/** From here on, a number is written as bytes with a tag. */
+const LONG = 2n ** 64n
 const ARRAY_TAGS = new Map<unknown, number>(Array.from(TYPED_ARRAYS, ([tag, type]) => [type, tag]))
 
 /** Up to this length, a loop copies a text faster than a call of Node.js. */
@@ -51,11 +50,28 @@ const SHARED_BYTES = 8192
 /** Between two values. A getter that writes another value finds none, and makes its own. */
 let idle: Writer | undefined
 
-/** `about` is the length of the result, as far as known. Throws for functions and symbols. */
-export function write(value: unknown, about: number): Uint8Array {
+/**
+ * Returns a tag that only this project uses, and its list, if the value needs one. It is asked about instances of other
+ * classes, lists that may have holes, and texts with half of a surrogate pair.
+ */
+export type OwnForm = (
+  value: object | string,
+) => readonly [tag: number, content: readonly unknown[]] | undefined
+
+/** Writes a value exactly. `about` is the length of the result, as far as known. Throws for functions and symbols. */
+export const writeValue = (value: unknown, about: number, ownForm: OwnForm): Uint8Array =>
+  write(value, about, ownForm)
+
+/**
+ * Writes a message, an invite or facts, so that any library reads them: objects are maps, and there are no special
+ * forms. A hole becomes undefined, and half of a surrogate pair U+FFFD. Throws like {@link writeValue}.
+ */
+export const writePlain = (value: unknown): Uint8Array => write(value, 0, undefined)
+
+function write(value: unknown, about: number, ownForm: OwnForm | undefined): Uint8Array {
   const writer = idle ?? new Writer()
   idle = undefined
-  const bytes = writer.whole(value, about)
+  const bytes = writer.whole(value, about, ownForm)
   if (writer.isShared) idle = writer
   return bytes
 }
@@ -69,12 +85,15 @@ class Writer {
   /** The keys of each kind of object in the present value. Beyond {@link RECORDS} kinds, the oldest is replaced. */
   #kinds: (readonly string[])[] = []
   #defined = 0
+  /** Undefined for plain data. */
+  #ownForm: OwnForm | undefined
 
   get isShared(): boolean {
     return this.#bytes.length === SHARED_BYTES
   }
 
-  whole(value: unknown, about: number): Uint8Array {
+  whole(value: unknown, about: number, ownForm: OwnForm | undefined): Uint8Array {
+    this.#ownForm = ownForm
     this.#start = this.#at
     this.#kinds = []
     this.#defined = 0
@@ -107,19 +126,18 @@ class Writer {
     else if (value instanceof Map) this.#map(value)
     else if (value instanceof Set) this.#tagged(SET_TAG, [...value])
     else if (types.isDate(value)) this.#date(value.getTime() / 1000)
-    else if (value instanceof Reference) this.#tagged(REFERENCE_TAG, contentOf(value))
-    else this.#record(value)
+    else if (!this.#own(value)) this.#record(value)
   }
 
   #list(list: readonly unknown[]): void {
-    const special = list.includes(undefined) ? specialList(list) : undefined
-    if (special !== undefined) return this.#special(special)
+    if (list.includes(undefined) && this.#own(list)) return
     const { length } = list
     this.#head(LIST, length)
     for (let index = 0; index < length; index++) this.#value(list[index])
   }
 
   #map(map: ReadonlyMap<unknown, unknown>): void {
+    if (this.#ownForm === undefined) this.#head(TAG, MAP_TAG)
     this.#head(MAP, map.size)
     for (const [key, item] of map) {
       this.#value(key)
@@ -130,6 +148,7 @@ class Writer {
   /** The first object with these keys defines a tag for them. Later ones have that tag, and only their values. */
   #record(record: object, isOrdinary = false): void {
     const keys = Object.keys(record)
+    if (this.#ownForm === undefined) return this.#pairs(record, keys)
     const kinds = this.#kinds
     let written = 0
     let kind = 0
@@ -138,9 +157,16 @@ class Writer {
       this.#head(TAG, FIRST_RECORD + kind)
       this.#head(LIST, keys.length)
       if (isOrdinary && keys.length <= FEW_KEYS) written = this.#fields(record, keys)
-    } else if (keys.some(isTaken)) return this.#special(specialRecord(record))
-    else this.#define(keys)
+    } else this.#define(keys)
     while (written < keys.length) this.#value(record[keys[written++] as keyof object])
+  }
+
+  #pairs(record: object, keys: readonly string[]): void {
+    this.#head(MAP, keys.length)
+    for (const key of keys) {
+      this.#text(key)
+      this.#value(record[key as keyof object])
+    }
   }
 
   /** V8 reads fields in this form of a loop without a search. Returns how many it wrote: all, unless a getter deleted one. */
@@ -163,8 +189,11 @@ class Writer {
     this.#list(keys)
   }
 
-  #special(special: Special): void {
-    this.#tagged(SPECIAL_TAG, contentOfSpecial(special))
+  /** False if the value has no form of our own. Then nothing is written. */
+  #own(value: object | string): boolean {
+    const form = this.#ownForm?.(value)
+    if (form !== undefined) this.#tagged(...form)
+    return form !== undefined
   }
 
   #tagged(tag: number, content: unknown): void {
@@ -175,8 +204,7 @@ class Writer {
   #text(text: string): void {
     if (text.length <= SHORT_TEXT ? this.#shortAscii(text) : text.length < 0x100 && this.#ascii(text)) return
     // Half of a surrogate pair is no text in UTF-8.
-    if (!text.isWellFormed())
-      return this.#special([['text', Buffer.from(text, 'utf16le')], text.toWellFormed()])
+    if (!text.isWellFormed() && this.#own(text)) return
     const length = Buffer.byteLength(text)
     this.#head(TEXT, length)
     this.#room(length)
@@ -227,7 +255,7 @@ class Writer {
   }
 
   #number(value: number): void {
-    if (Object.is(value, -0)) this.#special([['-0'], 0])
+    if (Object.is(value, -0)) this.#float(value)
     else if (isCount(value)) this.#head(WHOLE, value)
     else if (Number.isInteger(value) && isCount(-1 - value)) this.#head(NEGATIVE, -1 - value)
     else this.#float(value)
@@ -248,7 +276,7 @@ class Writer {
 
   #bigint(value: bigint): void {
     const count = value < 0n ? -1n - value : value
-    if (isLong(value)) {
+    if (value >= LONG || value <= -LONG) {
       const hex = count.toString(16)
       const digits = Buffer.from(hex.length % 2 === 0 ? hex : `0${hex}`, 'hex')
       return this.#tagged(value < 0n ? LONG_NEGATIVE_TAG : LONG_TAG, digits)
