@@ -5,7 +5,7 @@
 //   npm run bench -- --list               what there is
 //   npm run bench -- --json > bench.json  rows as JSON; what is going on goes to stderr
 //
-// --rounds <n>             number of measurements of each subject; the subjects take turns (3, or more for targets)
+// --rounds <n> (3)         number of measurements of each subject; the subjects take turns
 // --for-ms <ms> (700)      duration of one measurement of calls in a loop
 // --warm-up-ms <ms> (3000) duration of the calls before a subject is measured
 // --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
@@ -13,7 +13,7 @@
 //                          `large-state` and `packets`
 // --beside <checkout>      `start` also measures another checkout, which must be built
 //
-// The tables show the median of the rounds, with their range in brackets. The last one has the project's targets.
+// The tables show the median of the rounds, with their range in brackets.
 // Exits with 1 if a case failed.
 
 import { cpus, loadavg, release, totalmem } from 'node:os'
@@ -23,19 +23,15 @@ import { CASES } from './cases.ts'
 import { chooseBuild } from './harness/built.ts'
 import { type Case, exitOnSignals, type Row, runCase } from './harness/case.ts'
 import { tables } from './harness/table.ts'
-import { targetsTable } from './targets.ts'
 
 interface Result {
   readonly case: string
-  readonly rounds: number
   readonly seconds: number
   /** Average number of processes that wanted a processor, in the minute before the case and in its last minute. */
   readonly load: { readonly before: number; readonly after: number }
   readonly rows: readonly Row[]
   readonly error?: string
 }
-
-const USUAL_ROUNDS = 3
 
 const say = (line: string): void => void process.stderr.write(`${line}\n`)
 const wholeNumber = (name: string, text: string): number => {
@@ -54,7 +50,6 @@ async function measure(
   const before = loadavg()[0] ?? 0
   const done = (rows: readonly Row[]): Result => ({
     case: it.name,
-    rounds: options.rounds,
     seconds: Math.round((performance.now() - since) / 1000),
     load: { before, after: loadavg()[0] ?? 0 },
     rows,
@@ -76,7 +71,7 @@ async function main(): Promise<void> {
   const { values, positionals } = parseArgs({
     allowPositionals: true,
     options: {
-      rounds: { type: 'string' },
+      rounds: { type: 'string', default: '3' },
       'for-ms': { type: 'string', default: '700' },
       'warm-up-ms': { type: 'string', default: '3000' },
       metrics: { type: 'boolean', default: false },
@@ -93,8 +88,8 @@ async function main(): Promise<void> {
   }
   const unknown = positionals.filter((name) => !CASES.some((each) => each.name === name))
   if (unknown.length > 0) throw new Error(`no case is called ${unknown.join(', ')}; there are:\n${list}`)
-  const rounds = values.rounds === undefined ? undefined : wholeNumber('rounds', values.rounds)
   const options = {
+    rounds: wholeNumber('rounds', values.rounds),
     forMs: wholeNumber('for-ms', values['for-ms']),
     warmUpMs: wholeNumber('warm-up-ms', values['warm-up-ms']),
     metrics: values.metrics,
@@ -115,13 +110,11 @@ async function main(): Promise<void> {
       `${machine.processors} × ${machine.model}, ${machine.memoryGiB} GiB, ${machine.system}, node ${machine.node}\n`,
     )
   for (const it of CASES.filter(({ name }) => positionals.length === 0 || positionals.includes(name))) {
-    const result = await measure(it, { ...options, rounds: rounds ?? it.rounds ?? USUAL_ROUNDS })
+    const result = await measure(it, options)
     results.push(result)
     if (!values.json) process.stdout.write(`\n${printed(result)}\n`)
   }
-  const targets = targetsTable(results)
   if (values.json) process.stdout.write(`${JSON.stringify({ machine, ...options, results }, null, 2)}\n`)
-  else if (targets !== undefined) process.stdout.write(`\n## Targets\n\n${targets}\n`)
   process.exitCode = results.every(({ error }) => error === undefined) ? 0 : 1
 }
 

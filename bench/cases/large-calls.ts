@@ -7,7 +7,6 @@ import { Worker } from '../harness/worker.ts'
 export const largeCalls: Case = {
   name: 'large-calls',
   about: 'processor time of a call with 30 MB there and back, all peers in one process',
-  rounds: 9,
   async run(bench) {
     const dataDir = bench.directory()
     const peers = await Worker.start<typeof import('../mesh/large-calls.ts')>(

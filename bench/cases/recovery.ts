@@ -40,7 +40,6 @@ const SHAPES = [
 export const recovery: Case = {
   name: 'recovery',
   about: 'a host is killed or frozen: time until its actors acknowledge calls again',
-  rounds: 7,
   async run(bench) {
     const mesh = await startMesh(bench, PEERS, { settings })
     const rows: Row[] = []

@@ -54,8 +54,6 @@ export type Row = CallsRow | FigureRow | NoteRow
 export interface Case {
   readonly name: string
   readonly about: string
-  /** The default of `--rounds` for a case with targets. Three rounds are too few for a figure near its limit. */
-  readonly rounds?: number
   run(bench: Bench): Promise<readonly Row[]>
 }
 

@@ -26,7 +26,6 @@ const SHAPES = [
 export const peersCalls: Case = {
   name: 'peers-calls',
   about: 'remote calls beside Erlang, Ray and comedy',
-  rounds: 9,
   async run(bench) {
     const erlang = await startErlang(bench)
     const ray = await startRay(bench)

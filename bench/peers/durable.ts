@@ -17,7 +17,6 @@ const SHAPES = [
 export const peersDurable: Case = {
   name: 'peers-durable',
   about: 'durable calls, three keepers, beside NATS JetStream R3 and etcd',
-  rounds: 21,
   async run(bench) {
     const nats = await startNats(bench)
     const etcd = await startEtcd(bench)
