@@ -2,15 +2,17 @@
 // can inspect, drop or repeat the frames of calls.
 
 import type { Cipher } from '../checkpoint/records/cipher.ts'
+import { anything } from '../checkpoint/shapes.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId, peerOfBoot } from '../mesh/ids.ts'
 import type { ActorEntry, JournalEntry, RegistryState } from '../mesh/registry/types.ts'
 import type { MeshSettings } from '../mesh/settings.ts'
 import { KV_TYPE } from '../node/actors/kv/shard.ts'
 import type { Frame } from '../node/actors/messages/frames.ts'
+import { BLOCKS, FIND, HISTORY, LENGTH } from '../node/actors/messages/journal-questions.ts'
 import { Runtime } from '../node/actors/runtime.ts'
 import { DEAD_LETTERS_TYPE } from '../node/actors/type/reserved.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
-import type { MeshHandle } from '../node/driver/mesh-handle.ts'
+import { type MeshHandle, type Question, question } from '../node/driver/mesh-handle.ts'
 import { describeKeys } from '../node/encryption-key.ts'
 import type { AlarmFailed, SendFailed } from '../node/runtime-events.ts'
 import { SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
@@ -37,6 +39,9 @@ export interface ActorMeshOptions {
   /** The encryption key of a peer, or its keys with the newest first. Called at each start of the peer. */
   readonly cipher?: (id: PeerId) => Cipher | readonly Cipher[] | undefined
 }
+
+const JOURNAL_QUESTIONS: ReadonlySet<object> = new Set([FIND, BLOCKS, LENGTH, HISTORY])
+const UNANSWERED = question('unanswered', anything, anything)
 
 export class ActorMesh {
   readonly #options: ActorMeshOptions
@@ -209,6 +214,7 @@ export class ActorMesh {
       },
     })
     this.runtimes.set(peer.id, runtime)
+    peer.driver.answer(UNANSWERED, () => new Promise(() => {}))
     peer.driver.onRegistry((state) => this.mesh.failures.push(...unreadable(state), ...overcommitted(state)))
   }
 
@@ -219,8 +225,12 @@ export class ActorMesh {
           return (to: PeerId, sent: { service: string; body: unknown }, isLate?: boolean) => {
             const frame = { from: id, boot: driver.boot, to, frame: sent.body as Frame }
             if (sent.service === 'call' && !this.onFrame(frame)) return true
-            if (sent.service === 'restored' && !this.onRestore(to)) return true
             return driver.sendService(to, sent, isLate)
+          }
+        if (property === 'ask')
+          return (to: PeerId, asked: Question<unknown, unknown>, body: unknown, timeoutMs: number) => {
+            const isHeld = JOURNAL_QUESTIONS.has(asked) && !this.onRestore(id)
+            return driver.ask(to, isHeld ? UNANSWERED : asked, body, timeoutMs)
           }
         const value: unknown = Reflect.get(target, property, target)
         return typeof value === 'function' ? value.bind(target) : value

@@ -1,6 +1,6 @@
 // Directed scenarios of histories, restores and forks during faults.
 
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { START } from '../node/actors/activation/trials.ts'
 import { BECOME } from '../node/actors/type/reserved.ts'
@@ -74,6 +74,33 @@ test('guarantees G3: the host dies while it restores an earlier record: the rest
   }
   expect(restored).toBeGreaterThan(3)
 })
+
+test.each([
+  ['are silent', () => new Promise<never>(() => {})],
+  ['fail', () => Promise.reject(new Error('EIO'))],
+])(
+  'keepers that %s when they are asked for a listed record: the app gets errors of the catalogue',
+  async (_, prove) => {
+    const at = await meshOf(5)
+    await at.place('a', at.ids[1]!, 'a1')
+    const [reader] = at.others(...at.keepers('a')) as [PeerId]
+    const record = numbers(await history(at, reader))[0]!
+    const spies = at
+      .keepers('a')
+      .map((peer) => vi.spyOn(at.mesh.peers.get(peer)!.store, 'prove').mockImplementation(prove))
+    const fork = () => ref(at, reader, 'a').with({ timeoutMs: 1000 }).fork('copy', { record })
+    for (const asked of [fork, () => at.runtimes.get(reader)!.inspection.state(at.key('a'), record)])
+      await expect(at.mesh.await<unknown>(asked())).rejects.toMatchObject({
+        name: 'MeshUnavailableError',
+        code: 'MESH_UNAVAILABLE',
+        executed: 'no',
+      })
+    for (const spy of spies) spy.mockRestore()
+    await at.mesh.await(fork())
+    expect(await at.tokens(reader, 'copy')).toEqual(['a1'])
+    expect(await code(at.mesh.await(ref(at, reader, 'a').restore(undefined as never)))).toBe('BAD_INPUT')
+  },
+)
 
 test('fork-state N1: hosts of a copy die while it is made: nobody sees it with another state than the original’s', async () => {
   for (let moment = 0; moment < 8; moment++) {

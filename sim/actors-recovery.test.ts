@@ -2,7 +2,7 @@
 
 import { describe, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { RESTORE_SERVICE, RESTORED_SERVICE } from '../node/actors/messages/journal-frames.ts'
+import { LENGTH } from '../node/actors/messages/journal-questions.ts'
 import type { MeshError } from '../node/api/errors.ts'
 import { meshOf } from './actor-stage.ts'
 
@@ -90,10 +90,5 @@ test('a new home reports its journal as empty while the state is on its way', as
   await at.mesh.until('it has a journal', () => at.journals('a').length > 0)
   await at.mesh.clock.run(100)
   const { driver } = at.mesh.peers.get(at.others(at.home('a'))[0]!)!
-  const answers: unknown[] = []
-  driver.onService(RESTORED_SERVICE, (_from, _boot, body) => answers.push(body))
-  const body = { q: 'length', id: '1', journal: at.journals('a')[0]!.key }
-  driver.sendService(at.home('a'), { service: RESTORE_SERVICE, body })
-  await at.mesh.clock.run(100)
-  expect(answers).toEqual([{ a: 'length', id: '1', length: 0 }])
+  expect(await at.mesh.await(driver.ask(at.home('a'), LENGTH, at.journals('a')[0]!.key, 100))).toBe(0)
 })

@@ -94,7 +94,8 @@ test.each([71, 72, 73])(
     // One host is asked later than the others.
     const send = driver.sendService.bind(driver)
     driver.sendService = (to, frame) => {
-      if (to !== two || (frame.body as { step?: string }).step !== 'hold') return send(to, frame)
+      if (to !== two || (frame.body as { body?: { step?: string } }).body?.step !== 'hold')
+        return send(to, frame)
       at.mesh.clock.set(300, () => send(to, frame))
       return true
     }
@@ -126,7 +127,7 @@ test('moment M5: simultaneous backups run one after the other, and calls wait no
     const { driver } = at.mesh.peers.get(peer)!
     const send = driver.sendService.bind(driver)
     driver.sendService = (to, frame) => {
-      if (!frame.service.startsWith('moment')) return send(to, frame)
+      if (frame.service === 'call') return send(to, frame)
       at.mesh.clock.set(100, () => send(to, frame))
       return true
     }

@@ -115,6 +115,11 @@ function firstCells(title: string): readonly string[] {
   return cells.flatMap((cell) => [...cell.matchAll(/`([\w-]+)`/g)].map((match) => match[1]!)).sort()
 }
 
+const sourcesIn = (folder: string): string[] =>
+  filesIn(folder)
+    .filter((path) => /(?<!\.test)\.ts$/.test(path))
+    .map(read)
+
 const KINDS = /readonly kind: '(\w+)'/g
 const unionIn = (path: string, name: string): string =>
   read(path).split(`type ${name} =`)[1]!.split('\n\n')[0]!
@@ -122,8 +127,7 @@ const unionIn = (path: string, name: string): string =>
 test.each([
   ['handshake message', read('node/transport/handshake.ts'), /^ {2}(\w+): \{.*\},$/gm],
   ['answer', unionIn('node/actors/messages/frames.ts', 'Answer'), KINDS],
-  ['question', unionIn('node/actors/messages/journal-frames.ts', 'RestoreQuestion'), KINDS],
-  ['answer to a question', unionIn('node/actors/messages/journal-frames.ts', 'RestoreAnswer'), KINDS],
+  ['question', sourcesIn('node').join('\n'), /= question\(\s*'(\w+)'/g],
   ['agenda change', read('checkpoint/records/agenda.ts'), /readonly \['(\w+)'/g],
 ])('the table of each %s', (title, source, pattern) => {
   const kinds = [...source.matchAll(pattern)].map((match) => match[1]!)

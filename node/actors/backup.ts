@@ -15,7 +15,7 @@ import { keysInUse } from '../../mesh/registry/keys.ts'
 import { restoreRegistry } from '../../mesh/registry/restored.ts'
 import { decodeRegistry } from '../../mesh/registry/state.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
-import { BadInputError } from '../api/errors.ts'
+import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { BackupOutcome } from '../api/node.ts'
 import { toSend } from './activation/system-calls.ts'
 import { setTo } from './agenda/alarms.ts'
@@ -62,7 +62,10 @@ export class Backups {
     const logs = [...lengths].filter(([log, length]) => length > 0 && needed.has(log))
     const bytes = await writeBackup(file, { at, registry, logs }, this.#pieces(logs)).catch(
       (cause: unknown) => {
-        throw new BadInputError(`writing the backup to ${file} failed: ${reasonOf(cause)}`, { cause })
+        const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
+        if (cause instanceof MeshUnavailableError)
+          throw new MeshUnavailableError(`${failed}. Try again`, { cause })
+        throw new BadInputError(failed, { cause })
       },
     )
     const names = new Map([...table.peers.values()].map(({ peer, name }) => [peer, name]))
@@ -131,10 +134,16 @@ export class Backups {
       throw new BadInputError(
         `${file} is encrypted with a key that this peer lacks (id ${missing}). Start the peer with that key as a previous one`,
       )
-    for (const { journal, epoch } of entry.sources) {
-      const life = { actor, incarnation: entry.incarnation, epoch }
-      const restored = replay(life, blocks.get(journal) ?? [], makeRef, cipherFor(entry, cipher))
-      if (restored !== undefined) return { ...restored, entry }
+    try {
+      for (const { journal, epoch } of entry.sources) {
+        const life = { actor, incarnation: entry.incarnation, epoch }
+        const restored = replay(life, blocks.get(journal) ?? [], makeRef, cipherFor(entry, cipher))
+        if (restored !== undefined) return { ...restored, entry }
+      }
+    } catch (cause) {
+      throw new BadInputError(`the state of ${actor} in ${file} cannot be read: ${reasonOf(cause)}`, {
+        cause,
+      })
     }
     throw new BadInputError(`${actor} had no state yet when ${file} was made`)
   }
@@ -150,7 +159,7 @@ export class Backups {
         }
         const proofs = await reader.proofs(log, from, length)
         if (proofs.length === 0)
-          throw new Error(`journal ${log.slice(0, 8)} was deleted during the backup. Try again`)
+          throw new MeshUnavailableError(`journal ${log.slice(0, 8)} was deleted meanwhile`)
         yield { log, proofs }
         from += proofs.length
       }

@@ -12,20 +12,17 @@
 // M7 a long call holds up no others: the hosts wait for it while new calls still begin, and then hold those only briefly. They hold them
 //    for longer only in a second round, and only while calls are half done. Where slow calls of several actors overlap, nothing else helps.
 
+import { count, flag, list, object, oneOf, optional, text, tuple } from '../../checkpoint/shapes.ts'
 import { type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import { knownNames } from '../../mesh/peer-names.ts'
 import { encodeRegistry, type RegistryTable } from '../../mesh/registry/state.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../api/errors.ts'
-import type { MeshHandle } from '../driver/mesh-handle.ts'
+import { type MeshHandle, question, SilentPeer } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { sleep, within } from '../timing.ts'
 import type { Unfinished } from './activation/activity.ts'
 import type { Home } from './host/home.ts'
-import { RequestIds } from './messages/request-ids.ts'
-
-const SERVICE = 'moment'
-const ANSWER_SERVICE = 'moment-answer'
 
 /** Calls have this time to end. The moment does not wait for longer ones (M1). */
 const QUIET_MS = 3000
@@ -45,20 +42,28 @@ const AGAIN_MS = 500
 
 type Step = 'begin' | 'wait' | 'quiet' | 'drain' | 'hold' | 'go-on' | 'keep' | 'done'
 
-interface Question {
-  readonly id: string
+interface Request {
   readonly step: Step
   /** The peer that asks for the moment (M5). */
   readonly by: string
 }
 interface Answer {
-  readonly id: string
-  /** The reason for a refusal. */
-  readonly refused?: string
   /** False: some calls are still running. */
   readonly quiet?: boolean
   readonly lengths?: readonly (readonly [LogKey, number])[]
 }
+
+const MOMENT = question(
+  'moment',
+  object<Request>({
+    step: oneOf('begin', 'wait', 'quiet', 'drain', 'hold', 'go-on', 'keep', 'done'),
+    by: text(),
+  }),
+  object<Answer>({
+    quiet: optional(flag),
+    lengths: optional(list(tuple<readonly [LogKey, number]>(text(), count))),
+  }),
+)
 
 export interface Moment {
   /** Wall-clock milliseconds. */
@@ -80,32 +85,13 @@ export interface MomentsInit {
 
 export class Moments {
   readonly #init: MomentsInit
-  readonly #requestIds: RequestIds
-  readonly #asked = new Map<string, (answer: Answer) => void>()
   readonly #by: string
   #held: { readonly by: string; readonly end: { cancel(): void } } | undefined
 
   constructor(init: MomentsInit) {
     this.#init = init
-    const { mesh } = init
-    this.#requestIds = new RequestIds(mesh.boot)
-    this.#by = this.#requestIds.next()
-    mesh.onService(SERVICE, (from, _boot, body) => {
-      const question = body as Question
-      if (typeof question?.id !== 'string') return
-      this.#answer(question).then(
-        (answer) => mesh.sendService(from, { service: ANSWER_SERVICE, body: { ...answer, id: question.id } }),
-        (error: Error) =>
-          mesh.sendService(from, {
-            service: ANSWER_SERVICE,
-            body: { id: question.id, refused: error.message },
-          }),
-      )
-    })
-    mesh.onService(ANSWER_SERVICE, (_from, _boot, body) => {
-      const answer = body as Answer
-      if (typeof answer?.id === 'string') this.#asked.get(answer.id)?.(answer)
-    })
+    this.#by = init.mesh.boot
+    init.mesh.answer(MOMENT, (request) => this.#answer(request))
   }
 
   /** Rejects with MESH_UNAVAILABLE if a peer that takes part is missing. */
@@ -171,35 +157,20 @@ export class Moments {
   }
 
   #ask(peer: PeerId, step: Step, ms: number): Promise<Answer> {
-    const { mesh, clock } = this.#init
-    const id = this.#requestIds.next()
-    const question: Question = { id, step, by: this.#by }
-    if (peer === mesh.self) return this.#answer(question).then((answer) => ({ ...answer, id }))
-    const answered = new Promise<Answer>((resolve, reject) => {
-      this.#asked.set(id, resolve)
-      if (!mesh.sendService(peer, { service: SERVICE, body: question }))
-        reject(
-          new MeshUnavailableError(
-            `${this.#nameOf(peer)} is not connected, and a backup needs its actors. Start it again, or try again when "mesh reports" says that they were recovered`,
-          ),
-        )
+    return this.#init.mesh.ask(peer, MOMENT, { step, by: this.#by }, ms).catch((error: Error) => {
+      throw new MeshUnavailableError(
+        error instanceof SilentPeer
+          ? `${this.#nameOf(peer)} ${error.message}, and a backup needs its actors. Try again when it answers, or when "mesh reports" says that they were recovered`
+          : error.message,
+      )
     })
-    return within(clock, answered, ms, undefined)
-      .then((answer) => {
-        if (answer?.refused !== undefined) throw new MeshUnavailableError(answer.refused)
-        if (answer !== undefined) return answer
-        throw new MeshUnavailableError(
-          `${this.#nameOf(peer)} does not answer, and a backup needs it. Try again when it answers`,
-        )
-      })
-      .finally(() => this.#asked.delete(id))
   }
 
   #nameOf(peer: PeerId): string {
     return knownNames(this.#init.mesh)(peer)
   }
 
-  async #answer({ step, by }: Question): Promise<Omit<Answer, 'id'>> {
+  async #answer({ step, by }: Request): Promise<Answer> {
     const { mesh, clock, home } = this.#init
     const { host, journals } = home()
     if (step === 'keep' || step === 'done') {

@@ -1,7 +1,6 @@
 // The actor runtime of one peer. Hosts the actors that the registry gives to this peer, and calls actors on any peer.
 // Clock, randomness and mesh are arguments, so it runs the same in the simulator.
 
-import { isError } from '../../checkpoint/realms.ts'
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { JournalIndexes } from '../../checkpoint/records/journal-index.ts'
 import { Keyring } from '../../checkpoint/records/keyring.ts'
@@ -32,7 +31,7 @@ import { SettledClock } from './agenda/settled-clock.ts'
 import { Backups } from './backup.ts'
 import { CallNumbers } from './call/call-numbers.ts'
 import { Client } from './call/client.ts'
-import { Creation, createAgain, optionsFor } from './call/creation.ts'
+import { CREATE, Creation, createAgain, optionsFor } from './call/creation.ts'
 import { Cycles } from './call/cycles.ts'
 import { Exchange } from './call/exchange.ts'
 import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
@@ -162,7 +161,6 @@ export class Runtime {
       more: (frame, reply) => this.#home.host.more(frame, reply),
       probe: (frame) => this.#cycles.walk(frame),
       refuse: (frame) => this.#home.host.refuse(frame),
-      create: (frame) => this.#createFor(frame.type, frame.name, frame.init),
     })
     this.#cycles = new Cycles({
       boot: () => mesh.boot,
@@ -170,7 +168,8 @@ export class Runtime {
       refuse: (frame) => this.#home.host.refuse(frame),
       send: (to, frame) => exchange.notify(to, frame),
     })
-    this.#creation = new Creation({ mesh, clock, exchange, cipher: this.#cipher })
+    this.#creation = new Creation({ mesh, clock, cipher: this.#cipher })
+    mesh.answer(CREATE, (referent) => this.#createFor(referent))
     this.#client = new Client(
       {
         mesh,
@@ -473,16 +472,12 @@ export class Runtime {
       throw new MeshUnavailableError('this node is closed: create another', { executed: 'no' })
   }
 
-  async #createFor(type: string, name: string, init: Uint8Array): Promise<string> {
+  async #createFor({ type, name, init }: Referent): Promise<string> {
     const info = this.#types.find(type)
     if (info === undefined)
       return `${knownNames(this.#mesh)(this.#mesh.self)} does not have the class ${type}`
-    try {
-      decodeInit(init, this.#makeRef)
-      return await this.#creation.create({ ...makeTarget(type, name, info, []), init })
-    } catch (error) {
-      return isError(error) ? error.message : String(error)
-    }
+    decodeInit(init, this.#makeRef)
+    return this.#creation.create({ ...makeTarget(type, name, info, []), init })
   }
 
   #follow(store: LogStore): void {

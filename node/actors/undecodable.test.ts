@@ -5,7 +5,8 @@ import fc from 'fast-check'
 import { afterEach, expect, test } from 'vitest'
 import { encode } from '../../checkpoint/records/codec.ts'
 import { actorKey } from '../../mesh/ids.ts'
-import { CALL_SERVICE, type Frame, readFrame } from './messages/frames.ts'
+import { CREATE } from './call/creation.ts'
+import { CALL_SERVICE, readFrame } from './messages/frames.ts'
 import { fromFrame } from './messages/remote-error.ts'
 import { FakeMesh, hostOf } from './test-support/fake-mesh.ts'
 import { Counter } from './test-support/types.ts'
@@ -57,16 +58,9 @@ test('an actor with unreadable first arguments ends with the reason on every pee
 
 test('a peer refuses to create an actor with arguments that it cannot read', async () => {
   const mesh = await start()
-  const answers: string[] = []
-  const { peer } = mesh.node('a')
-  peer.onService(CALL_SERVICE, (_from, _boot, body) => {
-    const frame = readFrame(body)
-    if (frame?.kind === 'created') answers.push(frame.why)
-  })
-  const body = { kind: 'create', token: 't', type: 'Counter', name: 'odd', init: odd[0]! } satisfies Frame
-  peer.sendService(mesh.node('b').peer.self, { service: CALL_SERVICE, body })
-  await mesh.clock.untilTrue(() => answers.length > 0)
-  expect(answers).toEqual([expect.stringContaining("can't be read")])
+  const body = { type: 'Counter', name: 'odd', init: odd[0]! }
+  const asked = mesh.node('a').peer.ask(mesh.node('b').peer.self, CREATE, body, 5000)
+  await expect(mesh.clock.until(asked)).rejects.toThrow("can't be read")
   expect(mesh.registry.actors.has(actorKey('Counter', 'odd'))).toBe(false)
 })
 

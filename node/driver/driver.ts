@@ -31,6 +31,7 @@ import {
   type Way,
 } from './mesh-handle.ts'
 import { PendingAnswers } from './pending-answers.ts'
+import { Questions } from './questions.ts'
 import { Scrubber } from './scrubber.ts'
 import { runInStore } from './store-effects.ts'
 
@@ -91,6 +92,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     () => this.#network,
     () => this.#core?.relays,
   )
+  readonly #questions: Questions
   readonly #registryListeners: ((state: RegistryState) => void)[] = []
   readonly #wayListeners: ((peer: PeerId, way: Way) => void)[] = []
   readonly #fencedListeners: ((old: BootId, boot: BootId) => void)[] = []
@@ -106,6 +108,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#options = options
     this.self = options.self
     this.#boot = bootId(options.self, options.random.id())
+    this.#questions = new Questions(this, options.clock)
   }
 
   /** Begins to take part. Messages that the network delivered earlier were kept. */
@@ -146,6 +149,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#left?.(false)
     this.#stopAnnounced.resolve()
     this.#scrubber?.stop()
+    this.#questions.stop()
     this.#failAll(new MeshUnavailableError('this node was closed'))
   }
 
@@ -280,6 +284,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#wantedJournals.set(name, promise)
     return promise
   }
+
+  readonly answer: MeshHandle['answer'] = (...args) => this.#questions.answer(...args)
+  readonly ask: MeshHandle['ask'] = (...args) => this.#questions.ask(...args)
 
   sendService(to: PeerId, frame: ServiceFrame, isLate = false): boolean {
     return !this.#stopped && this.#frames.send(to, frame, isLate)

@@ -1,6 +1,7 @@
-// The parts of the protocol that the actor runtime uses: the committed registry, commands, journals, and the frames of
-// calls. The driver (driver.ts) implements them.
+// The parts of the protocol that the actor runtime uses: the committed registry, commands, journals, the frames of
+// calls, and questions to other peers. The driver (driver.ts) implements them.
 
+import type { Reader } from '../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
 import type { JournalClass, Pointer } from '../../mesh/log-types.ts'
 import type { Member } from '../../mesh/membership/types.ts'
@@ -19,6 +20,19 @@ export interface Packing {
   /** Gets packed bodies of this peer back that have certainly reached nobody. */
   readonly unsent: (body: Uint8Array) => void
 }
+
+/** One kind of question between peers, with the readers that check what arrives. Both directions carry plain data. */
+export interface Question<Body, Answer> {
+  readonly kind: string
+  readonly body: Reader<Body>
+  readonly answer: Reader<Answer>
+}
+
+export const question = <Body, Answer>(
+  kind: string,
+  body: Reader<Body>,
+  answer: Reader<Answer>,
+): Question<Body, Answer> => ({ kind, body, answer })
 
 /** One open journal of this boot. */
 export interface OpenJournal {
@@ -76,6 +90,22 @@ export interface MeshHandle {
   /** While somebody copies journals, this peer retires none for this time, if it is the head. 0: the copy is finished. */
   keepJournals(by: string, ms: number): void
 
+  /** Answers that question from now on. If `handler` throws, the asker gets the message. */
+  answer<Body, Answer>(
+    question: Question<Body, Answer>,
+    handler: (body: Body) => Answer | Promise<Answer>,
+  ): void
+  /**
+   * Asks a peer once, which may be this one. Rejects with {@link SilentPeer}, or with an error whose message says why
+   * the peer has no answer. Neither is meant for apps.
+   */
+  ask<Body, Answer>(
+    peer: PeerId,
+    question: Question<Body, Answer>,
+    body: Body,
+    timeoutMs: number,
+  ): Promise<Answer>
+
   /**
    * Sends over the link, or through a peer in between. False: neither is possible now. True promises nothing. `isLate`:
    * the frame was sent before and not answered in time, so it takes both ways.
@@ -101,5 +131,15 @@ export class Fenced extends Error {
   override name = 'Fenced'
   constructor(boot: BootId) {
     super(`boot ${boot} was fenced, and its journals are sealed`)
+  }
+}
+
+/** The peer says nothing at all, so nobody else need ask it either. */
+export class SilentPeer extends Error {
+  override name = 'SilentPeer'
+  readonly wasAsked: boolean
+  constructor(wasAsked: boolean) {
+    super(wasAsked ? 'does not answer' : 'is not connected')
+    this.wasAsked = wasAsked
   }
 }

@@ -1,7 +1,7 @@
 // Finds out about one actor from any peer: its state, and what keeps it from answering.
 
 import { isError } from '../../checkpoint/realms.ts'
-import { amount, flag, list, object, oneOf, optional, text, tryRead } from '../../checkpoint/shapes.ts'
+import { amount, flag, list, object, oneOf, optional, text } from '../../checkpoint/shapes.ts'
 import type { WaitingRecovery } from '../../mesh/head/recovery.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
@@ -17,19 +17,14 @@ import type { MethodFigures } from '../api/figures.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { ActorStatus } from '../api/status.ts'
 import type { MeshDriver } from '../driver/driver.ts'
+import { question } from '../driver/mesh-handle.ts'
 import { live } from '../driver/presence.ts'
 import type { Clock } from '../ports.ts'
 import { agendaText } from './agenda-text.ts'
 import { explain, type SeenActor } from './explain.ts'
-import { readFigures } from './figures-schema.ts'
+import { ANSWER_MS, FIGURES } from './figures-schema.ts'
 import { roughly } from './lasting-troubles.ts'
-import type { PeerQuestions } from './peer-questions.ts'
 
-const LOOK = 'actor'
-const SAVE = 'save'
-const RECOVERY = 'recovery'
-/** Answered by figures.ts. */
-const FIGURES = 'figures'
 /** Actors that wait for each other in a row: more would not help anybody. */
 const MOST_STEPS = 6
 const DEAD_LETTERS_MS = 2000
@@ -37,7 +32,6 @@ const DEAD_LETTERS_MS = 2000
 export interface ActorViewInit {
   readonly driver: MeshDriver
   readonly runtime: Pick<Runtime, 'inspection' | 'deadLetters'>
-  readonly questions: PeerQuestions
   readonly clock: Pick<Clock, 'wall'>
   readonly statusOf: (actor: ActorKey) => ActorStatus | undefined
 }
@@ -59,7 +53,16 @@ const readLook = object<ActivityDetails>({
   ),
 })
 
-const readSaved = object<Saved>({ durable: number, unsaved: number })
+/** To an actor's host: what is it doing? */
+const LOOK = question('actor', key, readLook)
+/** To an actor's host, which first writes what it has put off. No answer if the actor is not in memory. */
+const SAVE = question('save', key, optional(object<Saved>({ durable: number, unsaved: number })))
+/** To the head: what does the recovery of that boot wait for? */
+const RECOVERY = question(
+  'recovery',
+  text<BootId>(),
+  optional(object<WaitingRecovery>({ waitingFor: text(10_000), lacksKeepers: flag })),
+)
 
 interface Newest {
   /** The last record that its keepers have, if it is in memory. */
@@ -69,21 +72,18 @@ interface Newest {
   readonly silence: string
 }
 
-/** What the head says about the recovery of a boot. */
-const readRecovery = object<WaitingRecovery>({ waitingFor: text(10_000), lacksKeepers: flag })
-
 export class ActorView {
   readonly #init: ActorViewInit
 
   constructor(init: ActorViewInit) {
     this.#init = init
-    const { driver, questions, runtime } = init
-    questions.answer(
+    const { driver, runtime } = init
+    driver.answer(
       LOOK,
-      (actor) => runtime.inspection.look(actor as ActorKey) ?? { ...IDLE, problem: '', unsaved: 0 },
+      (actor) => runtime.inspection.look(actor) ?? { ...IDLE, running: [], problem: '', unsaved: 0 },
     )
-    questions.answer(RECOVERY, (boot) => driver.recoveries().get(boot as BootId))
-    questions.answer(SAVE, (actor) => runtime.inspection.save(actor as ActorKey))
+    driver.answer(RECOVERY, (boot) => driver.recoveries().get(boot))
+    driver.answer(SAVE, (actor) => runtime.inspection.save(actor))
   }
 
   async state(type: string, name: string, { record }: StateOptions = {}): Promise<ActorState> {
@@ -154,8 +154,10 @@ export class ActorView {
   /** What the host of an actor has counted for its type. */
   async #methodsOf({ entry, calls }: SeenActor): Promise<readonly MethodFigures[]> {
     if (entry.home === null || calls === undefined) return []
-    const answer = await this.#init.questions.ask(peerOfBoot(entry.home), FIGURES).catch(() => undefined)
-    return readFigures(answer)?.methods.filter(({ type }) => type === typeOfActor(entry.key)) ?? []
+    const answer = await this.#init.driver
+      .ask(peerOfBoot(entry.home), FIGURES, null, ANSWER_MS)
+      .catch(() => undefined)
+    return answer?.methods.filter(({ type }) => type === typeOfActor(entry.key)) ?? []
   }
 
   /** The actor for which the last one waits, unless that one is known already. */
@@ -190,24 +192,22 @@ export class ActorView {
   async #recoveryOf(boot: BootId): Promise<string> {
     const head = this.#init.driver.head()
     if (head === undefined) return ''
-    const answer = await this.#init.questions.ask(head, RECOVERY, boot).catch(() => undefined)
-    return tryRead(readRecovery, answer)?.waitingFor ?? ''
+    const answer = await this.#init.driver.ask(head, RECOVERY, boot, ANSWER_MS).catch(() => undefined)
+    return answer?.waitingFor ?? ''
   }
 
-  async #look({ key, home }: ActorEntry): Promise<ActivityDetails> {
-    const answer = tryRead(readLook, await this.#init.questions.ask(peerOfBoot(home!), LOOK, key))
-    if (answer !== undefined) return answer
-    throw new Error('sent an answer that this version does not understand')
+  #look({ key, home }: ActorEntry): Promise<ActivityDetails> {
+    return this.#init.driver.ask(peerOfBoot(home!), LOOK, key, ANSWER_MS)
   }
 
   /** Has the host write what it put off, and asks what the log still lacks. Undefined if the actor has no host. */
   async #newestAt(actor: ActorKey): Promise<Newest | undefined> {
-    const { driver, questions } = this.#init
+    const { driver } = this.#init
     const entry = driver.registry?.actors.get(actor)
     if (entry === undefined || entry.home === null) return undefined
     const host: PeerId = peerOfBoot(entry.home)
     try {
-      const saved = tryRead(readSaved, await questions.ask(host, SAVE, actor))
+      const saved = await driver.ask(host, SAVE, actor, ANSWER_MS)
       const { running } = await this.#look(entry)
       const notes = running.map(
         ({ method, forMs }) =>

@@ -1,7 +1,8 @@
-// The shape of figures that come from other peers, checked before anybody shows them.
+// The question for a peer's figures, with their shape, which is checked before anybody shows them.
 
-import { amount, list, object, oneOf, optional, record, text, tryRead } from '../../checkpoint/shapes.ts'
+import { amount, anything, list, object, oneOf, optional, record, text } from '../../checkpoint/shapes.ts'
 import type { BusyActor, MeasuredPeer, MethodFigures } from '../api/figures.ts'
+import { question } from '../driver/mesh-handle.ts'
 
 const name = text(1024)
 const number = amount()
@@ -44,5 +45,7 @@ const figures = object<Omit<MeasuredPeer, 'missing'>>({
   }),
 })
 
-/** Undefined for anything else. */
-export const readFigures = (answer: unknown): MeasuredPeer | undefined => tryRead(figures, answer)
+export const FIGURES = question('figures', anything, figures)
+
+/** Somebody is looking at a screen, and a healthy peer answers from memory. */
+export const ANSWER_MS = 2000

@@ -1,9 +1,10 @@
 import { afterEach, expect, test } from 'vitest'
+import { anything } from '../../checkpoint/shapes.ts'
 import { FakeMesh } from '../actors/test-support/fake-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import type { MeasuredPeer, PeerFigures } from '../api/figures.ts'
+import { question } from '../driver/mesh-handle.ts'
 import { Figures } from './figures.ts'
-import { PeerQuestions } from './peer-questions.ts'
 
 const ends: (() => void)[] = []
 afterEach(() => {
@@ -29,7 +30,6 @@ async function measuredMesh(): Promise<{ mesh: FakeMesh; figures: ReadonlyMap<st
     const own = new Figures({
       mesh: peer,
       runtime,
-      questions: new PeerQuestions(peer, mesh.clock),
       refOf: (of) => ({ peerId: of, name: of }),
       disk: async () => NO_DISK,
       warnings: { texts: [`${name} is warned`] },
@@ -98,7 +98,7 @@ test('a peer that does not answer is named, with the reason, and delays nobody f
 
 test('figures that make no sense are not shown', async () => {
   const { mesh, figures } = await measuredMesh()
-  new PeerQuestions(mesh.node('b').peer, mesh.clock).answer('figures', () => ({ methods: 'many' }))
+  mesh.node('b').peer.answer(question('figures', anything, anything), () => ({ methods: 'many' }))
   const all = await mesh.clock.until(figures.get('a')!.all())
   expect(all.filter(({ missing }) => missing !== undefined).map(({ peer }) => peer.name)).toEqual(['b'])
 })

@@ -6,22 +6,19 @@ import { isReserved } from '../actors/type/reserved.ts'
 import type { BusyActor, DiskFigures, MeasuredPeer, PeerFigures } from '../api/figures.ts'
 import type { PeerRef } from '../api/status.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
-import { readFigures } from './figures-schema.ts'
+import { ANSWER_MS, FIGURES } from './figures-schema.ts'
 import { MethodTable } from './method-table.ts'
-import type { PeerQuestions } from './peer-questions.ts'
 import { Vitals } from './vitals.ts'
 import type { Warnings } from './warnings.ts'
 
 export interface FiguresInit {
-  readonly mesh: Pick<MeshHandle, 'self' | 'members'>
+  readonly mesh: Pick<MeshHandle, 'self' | 'members' | 'answer' | 'ask'>
   readonly runtime: Pick<Runtime, 'activity'>
-  readonly questions: PeerQuestions
   readonly refOf: (peer: PeerId) => PeerRef
   readonly disk: () => Promise<DiskFigures>
   readonly warnings: Pick<Warnings, 'texts'>
 }
 
-const FIGURES = 'figures'
 /** When nobody has asked for this long, measuring ends. */
 const ASKED_MS = 60_000
 /** Half of {@link MeasuredPeer.actors}: those with the longest mailboxes, and as many whose call runs longest. */
@@ -41,7 +38,7 @@ export class Figures {
 
   constructor(init: FiguresInit) {
     this.#init = init
-    init.questions.answer(FIGURES, () => this.own())
+    init.mesh.answer(FIGURES, () => this.own())
   }
 
   /** Counts runs and errors from now on, whether anybody asks or not. */
@@ -94,18 +91,16 @@ export class Figures {
 
   /** Of every peer that this one knows, itself first. Resolves within about two seconds, whoever does not answer. */
   async all(): Promise<readonly PeerFigures[]> {
-    const { mesh, questions, refOf } = this.#init
+    const { mesh, refOf } = this.#init
     const others = mesh.members().filter(({ peer, liveness }) => peer !== mesh.self && liveness !== 'left')
-    const ask = async (peer: PeerId): Promise<PeerFigures> => {
-      const figures = readFigures(await questions.ask(peer, FIGURES))
-      return figures ?? { peer: refOf(peer), missing: 'sent an answer that this version does not understand' }
-    }
     return Promise.all([
       this.own(),
       ...others.map(({ peer, liveness }): Promise<PeerFigures> | PeerFigures =>
         liveness === 'dead'
           ? { peer: refOf(peer), missing: 'is lost' }
-          : ask(peer).catch((error: Error) => ({ peer: refOf(peer), missing: error.message })),
+          : mesh
+              .ask(peer, FIGURES, null, ANSWER_MS)
+              .catch((error: Error) => ({ peer: refOf(peer), missing: error.message })),
       ),
     ])
   }

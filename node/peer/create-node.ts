@@ -22,7 +22,6 @@ import { diskUse, freeBytes, inTime, keptLogs } from '../observe/disk-use.ts'
 import { Figures } from '../observe/figures.ts'
 import { meshTroubles, NO_SECRET } from '../observe/mesh-troubles.ts'
 import { actorStatusOf, peerRef } from '../observe/node-status.ts'
-import { PeerQuestions } from '../observe/peer-questions.ts'
 import { risksOf } from '../observe/risks.ts'
 import { Warnings } from '../observe/warnings.ts'
 import { saveCompiledCode } from '../platform/code-cache.ts'
@@ -203,18 +202,15 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       warn: (code, text) => driver.warning(code, text),
     })
     const disk = inTime(realClock, () => diskUse(directory.path, store, keptLogs(driver)))
-    const questions = new PeerQuestions(driver, realClock)
     const actorView = new ActorView({
       clock: realClock,
       driver,
       runtime,
-      questions,
       statusOf: (actor) => actorStatusOf(driver, runtime, actor),
     })
     const figures = new Figures({
       mesh: driver,
       runtime,
-      questions,
       refOf: (peer) => peerRef(driver, peer),
       warnings,
       disk,

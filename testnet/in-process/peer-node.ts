@@ -11,7 +11,6 @@ import { ActorView } from '../../node/observe/actor-view.ts'
 import { inFull } from '../../node/observe/lasting-troubles.ts'
 import { meshTroubles } from '../../node/observe/mesh-troubles.ts'
 import { actorStatusOf, peerRef } from '../../node/observe/node-status.ts'
-import { PeerQuestions } from '../../node/observe/peer-questions.ts'
 import { BaseNode } from '../../node/peer/base-node.ts'
 import { NodeEventSource } from '../../node/peer/node-events.ts'
 import type { LogLine } from '../../node/printable.ts'
@@ -91,7 +90,6 @@ export class PeerNode extends BaseNode implements MeshNode {
       actorView: new ActorView({
         driver,
         runtime,
-        questions: new PeerQuestions(driver, time.clock),
         statusOf,
         clock: time.clock,
       }),

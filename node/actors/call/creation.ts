@@ -2,20 +2,20 @@
 
 import { isError } from '../../../checkpoint/realms.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
+import type { Referent } from '../../../checkpoint/records/reference.ts'
+import { bytes, object, text } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { peerId } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { hasKey } from '../../../mesh/placement/candidates.ts'
 import type { ActorOptions, CommandResult, RegistryState } from '../../../mesh/registry/types.ts'
 import { BadInputError, UnknownTypeError } from '../../api/errors.ts'
-import { Fenced, type MeshHandle } from '../../driver/mesh-handle.ts'
+import { Fenced, type MeshHandle, question, SilentPeer } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
-import { within } from '../../timing.ts'
 import { encrypted, type Made } from '../messages/encryption.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { maybeCreated } from './call-errors.ts'
-import type { Exchange } from './exchange.ts'
 import type { Target } from './target.ts'
 
 /** Time for one attempt. The caller keeps trying until its own time is up. */
@@ -23,25 +23,29 @@ const ATTEMPT_MS = 5000
 /** Within this time, a peer that has just joined knows the types of the others. */
 const TYPE_GRACE_MS = 2000
 
+/** To a peer that has the class. The answer is empty if the actor exists now, and otherwise says why it does not. */
+export const CREATE = question(
+  'create',
+  object<Referent>({ type: text(), name: text(), init: bytes }),
+  text(),
+)
+
 export interface CreationParts {
   readonly mesh: MeshHandle
   readonly clock: Clock
-  readonly exchange: Exchange
   readonly cipher: Keyring | undefined
 }
 
 export class Creation {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
-  readonly #exchange: Exchange
   readonly #running = new Map<ActorKey, Promise<string>>()
   readonly #cipher: Keyring | undefined
   readonly #startedAt: number
 
-  constructor({ mesh, clock, exchange, cipher }: CreationParts) {
+  constructor({ mesh, clock, cipher }: CreationParts) {
     this.#mesh = mesh
     this.#clock = clock
-    this.#exchange = exchange
     this.#cipher = cipher
     this.#startedAt = clock.now()
   }
@@ -97,18 +101,13 @@ export class Creation {
         `no peer of the mesh has the class ${type}${keyId === undefined ? '' : ' and the key of the mesh'}. Start one with that class (${this.#knownTypes()})`,
       )
     }
-    for (const member of able) {
-      const asked = this.#exchange.create(member.peer, type, name, init)
-      if (asked === undefined) continue
+    for (const { peer } of able) {
       try {
-        return await within(
-          this.#clock,
-          asked.why,
-          ATTEMPT_MS,
-          `${knownNames(this.#mesh)(member.peer)} does not answer`,
-        )
-      } finally {
-        asked.end()
+        return await this.#mesh.ask(peer, CREATE, { type, name, init }, ATTEMPT_MS)
+      } catch (error) {
+        const { message } = error as Error
+        if (!(error instanceof SilentPeer)) return message
+        if (error.wasAsked) return `${knownNames(this.#mesh)(peer)} ${message}`
       }
     }
     return `no connected peer has the class ${type}`

@@ -2,6 +2,7 @@
 
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { RequestIds } from '../../driver/request-ids.ts'
 import type { ProbeFrame, RefuseFrame } from '../messages/cycle-frames.ts'
 import type { Reply } from '../messages/frames.ts'
 import {
@@ -9,12 +10,9 @@ import {
   CALL_SERVICE,
   type CallFrame,
   type CancelFrame,
-  type CreateFrame,
   type MoreFrame,
 } from '../messages/frames.ts'
 import { pack, readBody } from '../messages/packed.ts'
-import { textOf } from '../messages/remote-error.ts'
-import { RequestIds } from '../messages/request-ids.ts'
 import { Recent } from './cancellation.ts'
 
 export interface CallServer {
@@ -23,8 +21,6 @@ export interface CallServer {
   more(frame: MoreFrame, reply: Reply): void
   probe(frame: ProbeFrame): void
   refuse(frame: RefuseFrame): void
-  /** Creates an actor of a type that this peer has. Resolves with the reason why it failed, or an empty text. */
-  create(frame: CreateFrame): Promise<string>
 }
 
 /** A slow link can take longer for this much than the pause after which a caller asks again. */
@@ -44,7 +40,6 @@ export class Exchange {
   readonly #mesh: MeshHandle
   readonly #server: CallServer
   readonly #waiting = new Map<string, Listener>()
-  readonly #creating = new Map<string, (why: string) => void>()
   readonly #requestIds: RequestIds
   /** Attempts with a large answer. */
   readonly #large = new Recent(MAX_LARGE)
@@ -98,22 +93,6 @@ export class Exchange {
     this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })
   }
 
-  /** Asks a peer that has the type to create the actor. Undefined if the peer cannot be reached. */
-  create(
-    to: PeerId,
-    type: string,
-    name: string,
-    init: Uint8Array,
-  ): { why: Promise<string>; end: () => void } | undefined {
-    const token = this.token()
-    const frame: CreateFrame = { kind: 'create', token, type, name, init }
-    const why = new Promise<string>((resolve) => this.#creating.set(token, resolve))
-    const end = (): void => void this.#creating.delete(token)
-    if (this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })) return { why, end }
-    end()
-    return undefined
-  }
-
   #hear(token: string, answer: Answer): void {
     this.#waiting.get(token)?.hear(token, answer)
   }
@@ -140,12 +119,6 @@ export class Exchange {
       this.#server.more(frame, (reply) => answer({ kind: 'answer', answer: reply, token }))
     else if (frame.kind === 'answer') this.#hear(frame.token, frame.answer)
     else if (frame.kind === 'probe') this.#server.probe(frame)
-    else if (frame.kind === 'refuse') this.#server.refuse(frame)
-    else if (frame.kind === 'created') this.#creating.get(frame.token)?.(frame.why)
-    else
-      this.#server.create(frame).then(
-        (why) => answer({ kind: 'created', why, token }),
-        (error: unknown) => answer({ kind: 'created', why: textOf(error), token }),
-      )
+    else this.#server.refuse(frame)
   }
 }

@@ -38,9 +38,9 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
   const methods = new Map<string, unknown>([
     ['with', (more?: CallOptions) => makeRef(referent, invoke, { ...options, ...checkedOptions(more) })],
     ['status', () => invoke.status()],
-    ['history', (more?: HistoryOptions) => invoke.history(more)],
-    ['restore', (from: RestoreOptions) => invoke.restore(from, options)],
-    ['fork', (name: string, from?: ForkOptions) => invoke.fork(name, from, options)],
+    ['history', (more?: HistoryOptions) => invoke.history(more ?? {})],
+    ['restore', (from: RestoreOptions) => invoke.restore({ ...from }, options)],
+    ['fork', (name: string, from?: ForkOptions) => invoke.fork(name, from ?? {}, options)],
     ['toString', () => `[actor ${key}]`],
     ['send', makeSends(invoke, options)],
   ])

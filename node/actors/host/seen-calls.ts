@@ -5,9 +5,9 @@
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { type ActorKey, type CallerId, isBoot } from '../../../mesh/ids.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
+import { originOf } from '../../driver/request-ids.ts'
 import { Recent } from '../call/cancellation.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
-import { originOf } from '../messages/request-ids.ts'
 
 /** Copies of a frame arrive within moments of each other. So it is enough to remember the newest attempts that have ended. */
 const MAX_ENDED = 10_000

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { SilentPeer } from '../../questions.ts'
+import { SilentPeer } from '../../driver/mesh-handle.ts'
 import { CombinedFetch } from './combined-fetch.ts'
 
 const block = (index: number): Uint8Array => new Uint8Array([index])
@@ -78,7 +78,7 @@ test('a peer that does not answer keeps those who would ask it next waiting no l
   const first = fetch.get([1])
   await settled()
   const results = Promise.allSettled([first, fetch.get([2])])
-  const silence = new SilentPeer('does not answer')
+  const silence = new SilentPeer(true)
   await peer.refuse(silence)
   expect(peer.asked).toEqual([[1]])
   expect(await results).toEqual([

@@ -2,7 +2,7 @@
 // way at a time. What is wanted meanwhile goes into the next one together. The first question waits for a moment, because
 // the restores of a lost host begin together.
 
-import { SilentPeer } from '../../questions.ts'
+import { SilentPeer } from '../../driver/mesh-handle.ts'
 
 /** Resolves with what the peer has, perhaps not all that was requested. Rejects with the reason why there is nothing. */
 export type Ask<Key, Value> = (keys: readonly Key[]) => Promise<ReadonlyMap<Key, Value>>

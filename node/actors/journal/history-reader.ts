@@ -15,6 +15,7 @@ import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { carriedIn } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { replay, type StoredState } from '../../../checkpoint/records/replay.ts'
+import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import {
   type ActorKey,
@@ -22,7 +23,6 @@ import {
   type BootId,
   type CallerId,
   type LogKey,
-  type PeerId,
   peerOfBoot,
 } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
@@ -32,6 +32,7 @@ import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '../../api/history.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { cipherFor } from '../messages/encryption.ts'
+import { HISTORY, LENGTH } from '../messages/journal-questions.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { type KeptHistory, promisedOf } from '../type/kept-history.ts'
 import type { JournalReader } from './journal-reader.ts'
@@ -156,12 +157,19 @@ export class HistoryReader {
   async #stateOf(entry: ActorEntry, line: Found, makeRef: MakeRef): Promise<RecordedState | undefined> {
     const { epoch, source, sequence: record, at } = line
     const life = { actor: entry.key, incarnation: entry.incarnation, epoch }
-    const blocks = await this.#init.reader.readUpTo(source, life, record)
-    const carried = carriedIn(blocks, life)
-    const restored = replay(life, [...carried, ...blocks], makeRef, this.#cipherOf(entry), record)
-    if (restored?.sequence !== record) return undefined
-    const { state, version, fields, agenda } = restored
-    return { state, version, fields, agenda, record, at }
+    const cipher = this.#cipherOf(entry)
+    try {
+      const blocks = await this.#init.reader.readUpTo(source, life, record)
+      const restored = replay(life, [...carriedIn(blocks, life), ...blocks], makeRef, cipher, record)
+      if (restored?.sequence !== record) return undefined
+      const { state, version, fields, agenda } = restored
+      return { state, version, fields, agenda, record, at }
+    } catch (cause) {
+      throw new MeshUnavailableError(
+        `record ${record} of ${entry.key} cannot be read now: ${reasonOf(cause)}. Try again later, or choose another record`,
+        { executed: 'no', cause },
+      )
+    }
   }
 
   /** This copy of the registry may lack a new journal. Resolves with the reason if the head cannot confirm that it is complete. */
@@ -224,9 +232,7 @@ export class HistoryReader {
     if (boot === mesh.boot) return acknowledged(key) ?? 0
     const writer = peerOfBoot(boot)
     try {
-      const answer = await reader.ask(writer, { kind: 'length', journal: key })
-      if (answer.kind === 'length') return answer.length
-      throw new Error('sent an unexpected answer')
+      return await reader.ask(writer, LENGTH, key)
     } catch (error) {
       const why = isError(error) ? error.message : String(error)
       throw new Error(`journal ${key.slice(0, 8)} is open at ${knownNames(mesh)(writer)}, which ${why}`)
@@ -243,11 +249,7 @@ export class HistoryReader {
     const { store, reader } = this.#init
     const question = { actor, incarnation, length, before, limit }
     const own = () => historyOf(store, journal, question)
-    return reader.fromCopy(journal, own, async (peer: PeerId) => {
-      const answer = await reader.ask(peer, { kind: 'history', journal, ...question })
-      if (answer.kind === 'history') return answer.lines
-      throw new Error('sent an unexpected answer')
-    })
+    return reader.fromCopy(journal, own, (peer) => reader.ask(peer, HISTORY, { journal, ...question }))
   }
 }
 

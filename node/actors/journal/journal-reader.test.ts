@@ -25,7 +25,7 @@ const stopped: Clock = {
 }
 
 function readerOf(store: LogStore, parts: Partial<MeshHandle>, clock = stopped): JournalReader {
-  const mesh = { self, boot: bootId(self, '0'.repeat(32)), onService: () => {}, ...parts }
+  const mesh = { self, ...parts }
   return new JournalReader({
     mesh: mesh as unknown as MeshHandle,
     store,
@@ -95,15 +95,14 @@ async function readerBeside(blocks: readonly Uint8Array[]) {
   const journal = await keeper.createLog()
   for (const block of blocks) await keeper.append(journal, block)
   const asked: string[] = []
-  const services = new Map<string, Parameters<MeshHandle['onService']>[1]>()
+  const handlers = new Map<string, (body: never) => unknown>()
   const mesh: Partial<MeshHandle> = {
     registry: { peers: new Map(), journals: new Map([[journal, { keepers: [{ peer: 'k' }] }]]) } as never,
     members: () => [{ peer: 'k', liveness: 'alive', connected: true, description: {} }] as never,
-    onService: (service, listener) => void services.set(service, listener),
-    sendService: (_to, { service, body }) => {
-      if (service === 'restore') asked.push((body as { q: string }).q)
-      setImmediate(() => services.get(service)!(self, bootId(self, '0'.repeat(32)), body))
-      return true
+    answer: ({ kind }, handler) => void handlers.set(kind, handler),
+    ask: async (_peer, { kind, answer }, body) => {
+      asked.push(kind)
+      return answer(await handlers.get(kind)!(body as never))
     },
   }
   const reader = readerOf(await open(), mesh)

@@ -14,19 +14,11 @@ import { type LogKey, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { Reach } from '../../../mesh/membership/reach.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import type { Source } from '../../../mesh/registry/types.ts'
-import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { MeshUnavailableError } from '../../api/errors.ts'
+import { type MeshHandle, type Question, SilentPeer } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
-import { Questions } from '../../questions.ts'
 import { Pace, sleep } from '../../timing.ts'
-import {
-  type Found,
-  RESTORE_SERVICE,
-  RESTORED_SERVICE,
-  type RestoreAnswer,
-  type RestoreQuestion,
-  readAnswer,
-  type Wanted,
-} from '../messages/journal-frames.ts'
+import { BLOCKS, FIND, type Found, type Wanted } from '../messages/journal-questions.ts'
 import type { BlockCache } from './block-cache.ts'
 import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
 import { MOST_DENSE, MOST_SCATTERED, nextBlocks, runsOf } from './runs.ts'
@@ -43,9 +35,7 @@ const READS_PAUSE_MS = 10
 const COPY_BYTES = 4 * 1024 * 1024
 
 /** No reachable peer could read the journal. `message` names the peers that were asked, with their answers. */
-export class SourceUnreachable extends Error {
-  override name = 'SourceUnreachable'
-}
+export class SourceUnreachable extends MeshUnavailableError {}
 
 const isBeginning = (entry: BlockEntry, { actor, incarnation, epoch }: ActorLife): boolean =>
   entry.actor === actor &&
@@ -56,15 +46,12 @@ const isBeginning = (entry: BlockEntry, { actor, incarnation, epoch }: ActorLife
 
 const atOnce = async (): Promise<void> => {}
 
-type WithoutId<T> = T extends unknown ? Omit<T, 'id'> : never
-
 export class JournalReader {
   readonly #mesh: MeshHandle
   readonly #store: LogStore
   readonly #clock: Clock
   readonly #indexes: JournalIndexes
   readonly #cache: BlockCache
-  readonly #questions: Questions<RestoreAnswer>
   /** Running fetches of blocks, by peer, which can be this one, and journal. */
   readonly #fetches: Fetches<number, Uint8Array> = new Map()
   /** Running questions for the places of actors' records, by peer, journal, length and kind. */
@@ -86,15 +73,7 @@ export class JournalReader {
     this.#clock = parts.clock
     this.#indexes = parts.indexes
     this.#cache = parts.cache
-    const { mesh, clock } = parts
-    this.#pace = new Pace(clock, READS_PER_TURN, READS_PAUSE_MS)
-    this.#questions = new Questions({ mesh, clock, service: RESTORE_SERVICE, timeoutMs: ANSWER_TIMEOUT_MS })
-    this.#mesh.onService(RESTORED_SERVICE, (from, _boot, body) => {
-      this.#heardAt.set(from, clock.now())
-      const answer = readAnswer(body)
-      if (answer !== undefined)
-        this.#questions.hear(answer.id, answer.kind === 'no' ? new Error(answer.why) : answer)
-    })
+    this.#pace = new Pace(parts.clock, READS_PER_TURN, READS_PAUSE_MS)
   }
 
   /** Resolves with the blocks that the actor's state needs, in order; none if the source has no record of it. */
@@ -119,11 +98,7 @@ export class JournalReader {
       return proofs.length > 0 ? proofs : undefined
     }
     const indexes = Array.from({ length: Math.min(to - from, MOST_SCATTERED) }, (_, n) => from + n)
-    return this.fromCopy(journal, own, async (peer) => {
-      const answer = await this.ask(peer, { kind: 'blocks', journal, indexes })
-      if (answer.kind === 'blocks') return answer.proofs
-      throw new Error('sent an unexpected answer')
-    })
+    return this.fromCopy(journal, own, (peer) => this.ask(peer, BLOCKS, { journal, indexes }))
   }
 
   /**
@@ -282,9 +257,8 @@ export class JournalReader {
     journal: Pick<Source, 'journal' | 'length'>,
     wanted: readonly Wanted[],
   ): Promise<ReadonlyMap<Wanted, Found>> {
-    const answer = await this.ask(peer, { kind: 'find', ...journal, wanted })
-    if (answer.kind !== 'found') throw new Error('sent an unexpected answer')
-    return new Map(answer.found.slice(0, wanted.length).map((found, n) => [wanted[n]!, found]))
+    const answer = await this.ask(peer, FIND, { ...journal, wanted })
+    return new Map(answer.slice(0, wanted.length).map((found, n) => [wanted[n]!, found]))
   }
 
   async #fetch(peer: PeerId, journal: LogKey, wanted: readonly number[]): Promise<readonly Uint8Array[]> {
@@ -319,16 +293,21 @@ export class JournalReader {
     indexes: readonly number[],
   ): Promise<ReadonlyMap<number, Uint8Array>> {
     const lacks = (index: number): boolean => !this.#cache.has(journal, index)
-    const answer = await this.ask(peer, { kind: 'blocks', journal, indexes: nextBlocks(indexes, lacks) })
+    const proofs = await this.ask(peer, BLOCKS, { journal, indexes: nextBlocks(indexes, lacks) })
     const brought = new Map<number, Uint8Array>()
-    const proofs = answer.kind === 'blocks' ? answer.proofs : []
     for (const { index, block } of await this.#store.verify(journal, proofs))
       brought.set(index, this.#cache.set(journal, index, block))
     return brought
   }
 
-  /** Asks one peer one question. Rejects with the reason why there is no answer. */
-  ask(peer: PeerId, question: WithoutId<RestoreQuestion>): Promise<RestoreAnswer> {
-    return this.#questions.ask(peer, question)
+  /** Asks one peer about a journal. Rejects with the reason why there is no answer. */
+  async ask<Body, Answer>(peer: PeerId, question: Question<Body, Answer>, body: Body): Promise<Answer> {
+    const answer = this.#mesh.ask(peer, question, body, ANSWER_TIMEOUT_MS)
+    const isHeard = await answer.then(
+      () => true,
+      (error) => !(error instanceof SilentPeer),
+    )
+    if (isHeard) this.#heardAt.set(peer, this.#clock.now())
+    return answer
   }
 }

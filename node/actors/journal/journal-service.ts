@@ -5,15 +5,7 @@ import type { JournalIndexes } from '../../../checkpoint/records/journal-index.t
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
-import {
-  type Found,
-  RESTORE_SERVICE,
-  RESTORED_SERVICE,
-  type RestoreAnswer,
-  type RestoreQuestion,
-  readQuestion,
-  type Wanted,
-} from '../messages/journal-frames.ts'
+import { BLOCKS, FIND, type Found, HISTORY, LENGTH, type Wanted } from '../messages/journal-questions.ts'
 import { runsOf } from './runs.ts'
 
 /** Size of the proofs in one answer. A large restore needs many answers, and other frames can pass between them. */
@@ -29,72 +21,56 @@ export interface RestoreSide {
   readonly acknowledged: (journal: LogKey) => number | undefined
 }
 
-export function serveRestores(mesh: MeshHandle, side: RestoreSide): void {
-  mesh.onService(RESTORE_SERVICE, (from, _boot, body) => {
-    const question = readQuestion(body)
-    if (question === undefined) return
-    answer(side, question)
-      .catch((error: unknown): RestoreAnswer => ({ kind: 'no', id: question.id, why: String(error) }))
-      .then((reply) => mesh.sendService(from, { service: RESTORED_SERVICE, body: reply }))
-      .catch(() => {}) // the asker asks again
-  })
-}
-
-function blocksFor(
-  { store, indexes }: Pick<RestoreSide, 'store' | 'indexes'>,
-  { journal, length }: Pick<RestoreQuestion & { readonly kind: 'find' }, 'journal' | 'length'>,
-  wanted: Wanted,
-): Promise<readonly number[] | undefined> {
-  const { sequence, all } = wanted
-  if (all) return indexes.ofEverything(journal).findAll(wanted, length)
-  if (sequence !== undefined) return blocksUpTo(store, journal, wanted, { length, sequence })
-  return indexes.of(journal).find(wanted, length)
-}
-
-async function answer(
+export function serveRestores(
+  mesh: Pick<MeshHandle, 'answer'>,
   { store, indexes, acknowledged }: RestoreSide,
-  question: RestoreQuestion,
-): Promise<RestoreAnswer> {
-  const { id, journal } = question
-  const lacks = async (length: number): Promise<RestoreAnswer> => ({
-    kind: 'no',
-    id,
-    why: `holds ${await store.length(journal)} of its ${length} blocks`,
-  })
-  if (question.kind === 'find') {
+): void {
+  const lacks = async (journal: LogKey, length: number): Promise<never> =>
+    refuse(`holds ${await store.length(journal)} of its ${length} blocks`)
+
+  const blocksFor = (
+    journal: LogKey,
+    length: number,
+    wanted: Wanted,
+  ): Promise<readonly number[] | undefined> => {
+    const { sequence, all } = wanted
+    if (all) return indexes.ofEverything(journal).findAll(wanted, length)
+    if (sequence !== undefined) return blocksUpTo(store, journal, wanted, { length, sequence })
+    return indexes.of(journal).find(wanted, length)
+  }
+
+  mesh.answer(FIND, async ({ journal, length, wanted: actors }) => {
     const found: Found[] = []
-    for (const wanted of question.wanted) {
+    for (const wanted of actors) {
       // An unreadable block concerns only those who need it.
-      const blocks = await blocksFor({ store, indexes }, question, wanted).catch(String)
-      if (blocks === undefined) return lacks(question.length)
-      found.push(blocks)
+      const blocks = await blocksFor(journal, length, wanted).catch(String)
+      found.push(blocks ?? (await lacks(journal, length)))
     }
-    return { kind: 'found', id, found }
-  }
-  if (question.kind === 'length') {
-    const length = acknowledged(journal)
-    return length === undefined
-      ? { kind: 'no', id, why: 'does not write it' }
-      : { kind: 'length', id, length }
-  }
-  if (question.kind === 'history') {
-    const lines = await historyOf(store, journal, {
-      ...question,
-      limit: Math.min(question.limit, MAX_LINES),
-    })
-    return lines === undefined ? lacks(question.length) : { kind: 'history', id, lines }
-  }
-  const proofs: Uint8Array[] = []
-  let bytes = 0
-  for (const [from, to] of runsOf(question.indexes)) {
-    const run = await store.prove(journal, from, to, ANSWER_BYTES - bytes)
-    for (const proof of run) {
-      proofs.push(proof)
-      bytes += proof.length
+    return found
+  })
+
+  mesh.answer(LENGTH, (journal) => acknowledged(journal) ?? refuse('does not write it'))
+
+  mesh.answer(HISTORY, async ({ journal, ...question }) => {
+    const lines = await historyOf(store, journal, { ...question, limit: Math.min(question.limit, MAX_LINES) })
+    return lines ?? lacks(journal, question.length)
+  })
+
+  mesh.answer(BLOCKS, async ({ journal, indexes: wanted }) => {
+    const proofs: Uint8Array[] = []
+    let bytes = 0
+    for (const [from, to] of runsOf(wanted)) {
+      const run = await store.prove(journal, from, to, ANSWER_BYTES - bytes)
+      for (const proof of run) {
+        proofs.push(proof)
+        bytes += proof.length
+      }
+      if (run.length < to - from || bytes >= ANSWER_BYTES) break
     }
-    if (run.length < to - from || bytes >= ANSWER_BYTES) break
-  }
-  return proofs.length > 0
-    ? { kind: 'blocks', id, proofs }
-    : { kind: 'no', id, why: 'does not hold these blocks' }
+    return proofs.length > 0 ? proofs : refuse('does not hold these blocks')
+  })
+}
+
+function refuse(why: string): never {
+  throw new Error(why)
 }

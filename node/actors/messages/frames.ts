@@ -108,31 +108,7 @@ export interface MoreFrame {
   readonly again: boolean
 }
 
-/** Asks a peer that has the class to create the actor. */
-export interface CreateFrame {
-  readonly kind: 'create'
-  readonly token: string
-  readonly type: string
-  readonly name: string
-  readonly init: Uint8Array
-}
-
-/** `why` is empty if the actor exists now. */
-export interface CreatedFrame {
-  readonly kind: 'created'
-  readonly token: string
-  readonly why: string
-}
-
-export type Frame =
-  | CallFrame
-  | CancelFrame
-  | MoreFrame
-  | AnswerFrame
-  | CreateFrame
-  | CreatedFrame
-  | ProbeFrame
-  | RefuseFrame
+export type Frame = CallFrame | CancelFrame | MoreFrame | AnswerFrame | ProbeFrame | RefuseFrame
 
 export const CALL_SERVICE = 'call'
 
@@ -204,8 +180,6 @@ const frame = variants<Frame, 'kind'>('kind', {
   cancel: { token: name, id, actor },
   more: { token: name, actor, taken: count, again: flag },
   answer: { token: name, answer },
-  create: { token: name, type: name, name, init: bytes },
-  created: { token: name, why: name },
   probe: { token: name, found: name, todo: edges, start: edges, seen: links },
   refuse: { token: name, actor, id, run: name, cycle: list(actor) },
 })

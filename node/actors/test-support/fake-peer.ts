@@ -8,6 +8,7 @@ import type { Member } from '../../../mesh/membership/types.ts'
 import { classKey } from '../../../mesh/registry/class.ts'
 import type { Command, CommandResult, RegistryState } from '../../../mesh/registry/types.ts'
 import { Fenced, type MeshHandle, type OpenJournal, type Way } from '../../driver/mesh-handle.ts'
+import { Questions } from '../../driver/questions.ts'
 import type { ServiceFrame } from '../../ports.ts'
 import type { FakeLog } from './fake-log.ts'
 import type { FakeMesh } from './fake-mesh.ts'
@@ -24,6 +25,8 @@ export class FakePeer implements MeshHandle {
   applied = -1
   alive = true
   readonly journals = new Map<string, FakeLog>()
+  readonly answer: MeshHandle['answer']
+  readonly ask: MeshHandle['ask']
   readonly #mesh: FakeMesh
   readonly #opening = new Map<string, Promise<OpenJournal>>()
   readonly #services = new Map<string, (from: PeerId, boot: BootId, body: unknown) => void>()
@@ -38,6 +41,9 @@ export class FakePeer implements MeshHandle {
     this.boot = boot
     this.types = types
     this.store = store
+    const questions = new Questions(this, mesh.clock)
+    this.answer = questions.answer.bind(questions)
+    this.ask = questions.ask.bind(questions)
   }
 
   get pointer(): undefined {

@@ -5,17 +5,18 @@ import { once } from 'node:events'
 import type { MessageStream } from '@libp2p/interface'
 import { Encoder } from 'cbor-x'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { type Reader, tryRead } from '../../../checkpoint/shapes.ts'
 import type { BootId, LogKey, PeerId } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import { applyIssued } from '../../../mesh/registry/apply.ts'
 import { BlockReader, snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { emptyRegistry, encodeRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
 import type { IssuedCommand } from '../../../mesh/registry/types.ts'
-import { readAnswer, readQuestion } from '../../../node/actors/messages/journal-frames.ts'
+import { BLOCKS, FIND, HISTORY, LENGTH } from '../../../node/actors/messages/journal-questions.ts'
 import { pack, readBody } from '../../../node/actors/messages/packed.ts'
 import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.ts'
 import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
-import { readFigures } from '../../../node/observe/figures-schema.ts'
+import { FIGURES } from '../../../node/observe/figures-schema.ts'
 import { dialable, isOfOneMachine, probeTargets } from '../../../node/transport/addresses.ts'
 import { ChunkReader, LANES, type Lane } from '../../../node/transport/chunks.ts'
 import {
@@ -139,8 +140,6 @@ const callFrames = [
   },
   { kind: 'cancel', token, id, actor },
   { kind: 'more', token, actor, taken: 1, again: false },
-  { kind: 'create', token, type: 'A', name: 'b', init: args },
-  { kind: 'created', token, why: '' },
   {
     kind: 'probe',
     token,
@@ -173,16 +172,16 @@ const line = {
   folded: [[1, 'm', boot]],
 }
 const journalFrames = [
-  { kind: 'find', length: 3, wanted: [{ ...life, sequence: 1, all: true }] },
-  { kind: 'length' },
-  { kind: 'history', ...life, length: 3, before: 9, limit: 5 },
-  { kind: 'blocks', indexes: [1] },
-  { kind: 'found', found: [[1], 'why'] },
-  { kind: 'blocks', proofs: [args] },
-  { kind: 'length', length: 1 },
-  { kind: 'history', lines: [line] },
-  { kind: 'no', why: 'w' },
-].map((frame) => ({ id: 'i', journal: log, ...frame }))
+  { journal: log, length: 3, wanted: [{ ...life, sequence: 1, all: true }] },
+  { journal: log, ...life, length: 3, before: 9, limit: 5 },
+  { journal: log, indexes: [1] },
+  [[1], 'why'],
+  [args],
+  [line],
+]
+const journalReaders = [FIND, BLOCKS, LENGTH, HISTORY].flatMap(
+  ({ body, answer }) => [body, answer] as Reader<unknown>[],
+)
 
 const figures = {
   peer: { peerId: peer, name: 'n' },
@@ -312,8 +311,10 @@ export const network: Targets = {
     read: readBody,
     check: (frame) => frame === undefined || same(readBody(pack(frame) ?? frame), frame),
   }),
-  'journal-frames': passedOn(journalFrames, (body) => readQuestion(body) ?? readAnswer(body)),
-  figures: passedOn([figures], readFigures),
+  'journal-frames': passedOn(journalFrames, (body) =>
+    journalReaders.map((read) => tryRead(read, body)).find((value) => value !== undefined),
+  ),
+  figures: passedOn([figures], (body) => tryRead(FIGURES.answer, body)),
   commands: target({
     seeds: [...commands.map((command) => [command]), commands].map(plain),
     share: 50,

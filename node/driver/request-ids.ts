@@ -1,7 +1,7 @@
 // IDs that requests carry and answers repeat. A restarted peer can still get answers to requests of its former process,
 // so an ID contains a part of the present boot's nonce (guarantees R6).
 
-import type { BootId } from '../../../mesh/ids.ts'
+import type { BootId } from '../../mesh/ids.ts'
 
 /** Digits of the boot's 128-bit nonce, enough to distinguish all starts of a peer. */
 const NONCE_DIGITS = 16
