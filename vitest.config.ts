@@ -1,7 +1,6 @@
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
-import { preloadPackages } from './test/bundled-packages.ts'
 import { CountReporter } from './test/count-reporter.ts'
 import { LongestFirst } from './test/longest-first.ts'
 
@@ -38,10 +37,7 @@ export default defineConfig({
     pool: 'forks',
     sequence: { sequencer: LongestFirst },
     // For the hundreds of programs and threads that tests start, too: most of a start is loading and compiling.
-    env: {
-      NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled'),
-      NODE_OPTIONS: await preloadPackages(),
-    },
+    env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled') },
     // Real processes and real disks on a shared two-core machine: a hung test ends, a slow one does not fail.
     testTimeout: 60_000,
     hookTimeout: 60_000,

@@ -9,8 +9,6 @@
 // --for-ms <ms> (700)      duration of one measurement of calls in a loop
 // --warm-up-ms <ms> (3000) duration of the calls before a subject is measured
 // --metrics                `calls` and `durable` compare calls with metrics on all peers, and without a listener
-// --sources                peers run the sources instead of the build; so do they with --metrics, and in `memory`,
-//                          `large-state` and `packets`
 // --beside <checkout>      `start` also measures another checkout, which must be built
 //
 // The tables show the median of the rounds, with their range in brackets.
@@ -20,7 +18,6 @@ import { cpus, loadavg, release, totalmem } from 'node:os'
 import { resolve } from 'node:path'
 import { parseArgs } from 'node:util'
 import { CASES } from './cases.ts'
-import { chooseBuild } from './harness/built.ts'
 import { type Case, exitOnSignals, type Row, runCase } from './harness/case.ts'
 import { tables } from './harness/table.ts'
 
@@ -75,7 +72,6 @@ async function main(): Promise<void> {
       'for-ms': { type: 'string', default: '700' },
       'warm-up-ms': { type: 'string', default: '3000' },
       metrics: { type: 'boolean', default: false },
-      sources: { type: 'boolean', default: false },
       beside: { type: 'string' },
       json: { type: 'boolean', default: false },
       list: { type: 'boolean', default: false },
@@ -95,7 +91,6 @@ async function main(): Promise<void> {
     metrics: values.metrics,
     beside: values.beside && resolve(values.beside),
   }
-  if (!values.sources && !values.metrics) chooseBuild()
   const [cpu] = cpus()
   const machine = {
     processors: cpus().length,

@@ -6,15 +6,14 @@
 // biome-ignore-all lint/style/useNodejsImportProtocol: Node 12 does not know it
 import * as modules from 'module'
 
-const built = new URL('../dist/cli.js', import.meta.url)
+const built = new URL('../dist/cli/main.js', import.meta.url)
 const sources = new URL('../cli/main.ts', import.meta.url)
 
 const require = modules.createRequire(import.meta.url)
 
 let tooOld = ''
 try {
-  // The first `require` of a file takes a twentieth of a short command, and 24 is new enough.
-  if (Number.parseInt(process.versions.node, 10) < 24) require('./node-version.cjs')
+  require('./node-version.cjs')
 } catch (error) {
   tooOld = error.message
 }
@@ -23,9 +22,8 @@ if (tooOld !== '') {
   process.stderr.write(`mesh: ${tooOld}\n`)
   process.exitCode = 9
 } else {
-  // An installed package has only the build. A clone runs its sources if any of them has changed since its build.
-  const isStale = require('fs').existsSync(sources) && !require('./fresh-build.cjs').isFresh()
-  import((isStale ? sources : built).href)
+  // An installed package has only the build. A clone runs its sources.
+  import((require('fs').existsSync(sources) ? sources : built).href)
     .then((cli) => cli.main(process.argv.slice(2)))
     .catch((error) => {
       process.stderr.write(`mesh: ${(error instanceof Error && error.stack) || error}\n`)

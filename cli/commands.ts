@@ -1,15 +1,13 @@
-// The table of commands, in the order that `mesh help` lists them. A command is loaded only when it is needed,
-// except the small `status`, which health checks run all day.
+// The table of commands, in the order that `mesh help` lists them. A command is loaded only when it is needed.
 
 import type { CommandSpec } from './helpers/command.ts'
-import { statusCommand } from './status.ts'
 
 const COMMANDS: Readonly<Record<string, () => Promise<CommandSpec>>> = {
   node: async () => (await import('./node.ts')).nodeCommand,
   init: async () => (await import('./init.ts')).initCommand,
   invite: async () => (await import('./invite.ts')).inviteCommand,
   invites: async () => (await import('./invites.ts')).invitesCommand,
-  status: async () => statusCommand,
+  status: async () => (await import('./status.ts')).statusCommand,
   top: async () => (await import('./top.ts')).topCommand,
   dash: async () => (await import('./dash.ts')).dashCommand,
   members: async () => (await import('./members.ts')).membersCommand,
@@ -38,7 +36,6 @@ const COMMANDS: Readonly<Record<string, () => Promise<CommandSpec>>> = {
   testnet: async () => (await import('./testnet.ts')).testnetCommand,
   chaos: async () => (await import('./chaos.ts')).chaosCommand,
   doctor: async () => (await import('./doctor.ts')).doctorCommand,
-  slim: async () => (await import('./slim.ts')).slimCommand,
 }
 
 /** Loads the command of this name. Any other word needs all of them: for the help, or to suggest a name. */

@@ -4,12 +4,12 @@
 import { existsSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { defaultMeshSettings } from '../mesh/settings.ts'
-import { MeshError } from '../node/api/errors.ts'
 import type { NodeStatus } from '../node/api/node.ts'
 import type { ControlClient } from '../node/control/client.ts'
 import type { ControlError } from '../node/control/wire.ts'
 import { timeSync, watchDisk } from '../node/directory/disk-probe.ts'
 import { inSentences } from '../node/observe/link-sentences.ts'
+import { importNative } from '../node/platform/native.ts'
 import { glibcProblem, thisSystem } from '../node/platform/system.ts'
 import { printable } from '../node/printable.ts'
 import type { CommandSpec } from './helpers/command.ts'
@@ -75,12 +75,10 @@ function checkSystem(): Check {
 /** Loads the storage engine, which is the only reliable test of its system libraries. */
 async function checkAddon(): Promise<Check> {
   try {
-    await import('../checkpoint/store/hypercore-store.ts')
+    await importNative(() => import('../checkpoint/store/hypercore-store.ts'))
     return { name: 'storage', state: 'ok', text: 'the native storage engine loads' }
   } catch (error) {
-    // Sources that are not built load addons by their makers' code, which has the reason as a cause.
-    const why = error instanceof MeshError ? error : ((error as Error).cause ?? error)
-    return { name: 'storage', state: 'problem', text: (why as Error).message }
+    return { name: 'storage', state: 'problem', text: (error as Error).message }
   }
 }
 

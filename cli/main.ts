@@ -1,18 +1,17 @@
 // The entry point of the command line. It runs one command of the table, and turns an error into a
 // line and an exit code.
 
-import { parseArgs } from 'node:util'
 import { shortId, withNames } from '../mesh/peer-names.ts'
 import { ControlClient } from '../node/control/client.ts'
+import { createNode } from '../node/on-demand.ts'
 import { exitNow } from '../node/platform/exit.ts'
 import { printable } from '../node/printable.ts'
 import { loadCommands } from './commands.ts'
-import type { CommandSpec, CommonOptions, Perform, Run } from './helpers/command.ts'
 import { viewError } from './helpers/errors.ts'
 import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import { guarded, type Io, processIo, type Services } from './helpers/io.ts'
 import { wrap } from './helpers/output.ts'
-import { collectStartGarbage } from './helpers/start-garbage.ts'
+import { parseAndRun } from './helpers/program.ts'
 
 /** The data directory if neither --data-dir nor MESH_DATA_DIR is set. */
 const DEFAULT_DATA_DIR = './mesh-data'
@@ -21,12 +20,7 @@ const DEFAULT_DATA_DIR = './mesh-data'
 const EXIT_GRACE_MS = 1_000
 
 const realServices: Services = {
-  // Loaded only by the command that needs it, so that the others stay fast.
-  async createNode(options) {
-    const node = await (await import('../node/peer/create-node.ts')).createNode(options)
-    collectStartGarbage()
-    return node
-  },
+  createNode,
   control: (dataDir) => new ControlClient(dataDir, sayWaiting),
 }
 
@@ -55,39 +49,10 @@ export async function run(argv: readonly string[], terminal: Io, services: Servi
   const io = guarded(terminal)
   const flags = { verbose: argv.includes('--verbose'), json: argv.includes('--json') }
   const dataDir = io.env['MESH_DATA_DIR'] || DEFAULT_DATA_DIR
-  const perform: Perform = async (spec, args, options) => {
-    const print: Run['print'] = (value, text) =>
-      io.out(options.json ? `${JSON.stringify(value, null, 2)}\n` : text())
-    return (
-      (await spec.run({ args, options: <Options>() => options as Options, io, services, print })) ?? EXIT.ok
-    )
-  }
   try {
-    const specs = await loadCommands(argv[0])
-    // commander would take a sixth of the processor time of such a command.
-    const options = commonOptions(specs[0]!, argv, dataDir)
-    if (options !== undefined) return await perform(specs[0]!, [], options)
-    const { parseAndRun } = await import('./helpers/program.ts')
-    return await parseAndRun(argv, specs, { io, dataDir, perform })
+    return await parseAndRun(argv, await loadCommands(argv[0]), { io, services, dataDir })
   } catch (error) {
     return report(error, io, flags)
-  }
-}
-
-/** Undefined unless the command line has only a command without arguments or options of its own, and the common options. */
-function commonOptions(
-  spec: CommandSpec,
-  argv: readonly string[],
-  dataDir: string,
-): CommonOptions | undefined {
-  if (spec.usage !== argv[0] || spec.options !== undefined) return undefined
-  const flag = { type: 'boolean', default: false } as const
-  const options = { 'data-dir': { type: 'string', default: dataDir }, json: flag, verbose: flag } as const
-  try {
-    const { json, verbose, 'data-dir': given } = parseArgs({ args: argv.slice(1), options }).values
-    return { dataDir: given, json, verbose }
-  } catch {
-    return undefined // commander says what is wrong, or prints the help.
   }
 }
 

@@ -36,7 +36,7 @@ test('a Node that is too old prints one line and exits with 9', async () => {
 test.each([
   ['import', '../node/index.ts'],
   ['import', '../testnet/index.ts'],
-  ['require', '../bin/require.cjs'],
+  ['require', '../bin/require/index.cjs'],
 ])('a Node that is too old: %s(%j) says so before anything native is loaded', async (how, path) => {
   const module = JSON.stringify(fileURLToPath(new URL(path, import.meta.url)))
   const program = `process.dlopen = () => process.exit(5); ${how}(${module})`

@@ -1,6 +1,7 @@
 // `mesh restore`: gives an actor an earlier state, or restores a whole mesh or one actor from a backup.
 
 import { resolve } from 'node:path'
+import { restoreBackup } from '../node/on-demand.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
 import { parseRecord } from './helpers/parse.ts'
 import { findActor } from './helpers/peers.ts'
@@ -24,7 +25,6 @@ export const restoreCommand: CommandSpec = {
 
 async function restoreAll(run: Run): Promise<undefined> {
   const { dataDir } = run.options<CommonOptions>()
-  const { restoreBackup } = await import('../node/peer/restoring.ts')
   const restored = await restoreBackup(resolve(run.io.cwd, argument(run, 0)), dataDir)
   run.print({ dataDir, ...restored }, () =>
     restored.kind === 'peer'

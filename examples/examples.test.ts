@@ -10,11 +10,9 @@ import { createTestnet } from '../testnet/testnet.ts'
 
 const path = (name: string): string => fileURLToPath(new URL(name, import.meta.url))
 
-const APP_ENV = { ...process.env, TEST_AS_AN_APP: '1' }
-
 function runProgram(argv: readonly string[]): Promise<string> {
   return new Promise((resolve, reject) => {
-    execFile(process.execPath, argv, { env: APP_ENV, timeout: 50_000 }, (error, out, err) =>
+    execFile(process.execPath, argv, { timeout: 50_000 }, (error, out, err) =>
       error === null ? resolve(out) : reject(new Error(`${error.message}\n${out}${err}`)),
     )
   })
@@ -71,7 +69,7 @@ test('http-app.ts: a cart survives kill -9 of one of three instances', async () 
   onTestFinished(() => rmSync(dir, { recursive: true, force: true }))
   const instance = async (name: string, invite?: string): Promise<{ child: ChildProcess; url: string }> => {
     const env = {
-      ...APP_ENV,
+      ...process.env,
       DATA_DIR: join(dir, name),
       PORT: '0',
       ...(invite !== undefined && { INVITE: invite }),

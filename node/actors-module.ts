@@ -4,7 +4,8 @@
 // The module can be anywhere. In it, `import … from 'actor-mesh'` resolves to this copy of the package. So it needs no
 // node_modules of its own, and the process never has two Actor classes.
 
-import { registerHooks } from 'node:module'
+// Not `{ registerHooks }`: a Node.js that lacks it would fail here, before it is told that it is too old.
+import modules from 'node:module'
 import { remember } from './actors/type/modules.ts'
 import { namedExports } from './actors/type/type-names.ts'
 import type { ActorClass } from './api/actor.ts'
@@ -21,7 +22,7 @@ function resolvePackageTo(main: Entry): void {
   for (const entry of Object.keys(ENTRIES) as Entry[])
     for (const isBuilt of [true, false])
       running.set(entryUrl(entry, isBuilt), entryUrl(entry === 'index' ? main : entry))
-  registerHooks({
+  modules.registerHooks({
     resolve(specifier, context, next) {
       if (specifier === PACKAGE) return { url: entryUrl(main), shortCircuit: true }
       const resolved = next(specifier, context)

@@ -13,6 +13,7 @@
 //   const node = await createNode({ dataDir: './data', actors: { Counter } })
 //   await node.actor(Counter, 'visits').increment()   // resolves when the new count is on a majority of its keepers
 
+/** @internal Left out of the declarations. */
 import '#node-version'
 
 export type { Report } from '../mesh/registry/types.ts'

@@ -2,6 +2,7 @@
 // actors is imported at once.
 
 import type { MeshNode, NodeOptions, Restored } from './api/node.ts'
+import { importNative } from './platform/native.ts'
 
 /**
  * Starts a peer. Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is
@@ -11,7 +12,7 @@ import type { MeshNode, NodeOptions, Restored } from './api/node.ts'
  * JOIN_FAILED, UNSUPPORTED_PLATFORM or BAD_INPUT.
  */
 export async function createNode(options: NodeOptions): Promise<MeshNode> {
-  return (await import('./peer/create-node.ts')).createNode(options)
+  return (await importNative(() => import('./peer/create-node.ts'))).createNode(options)
 }
 
 /**
@@ -22,5 +23,5 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
  * then.
  */
 export async function restoreBackup(backup: string, dataDir: string): Promise<Restored> {
-  return (await import('./peer/restoring.ts')).restoreBackup(backup, dataDir)
+  return (await importNative(() => import('./peer/restoring.ts'))).restoreBackup(backup, dataDir)
 }

@@ -1,5 +1,6 @@
 // The only real clock and the only real source of randomness.
 
+import { randomBytes } from 'node:crypto'
 import { performance } from 'node:perf_hooks'
 import type { Random } from '../mesh/env.ts'
 import type { Clock } from './ports.ts'
@@ -17,8 +18,7 @@ export const realClock: Clock = {
 export const realPause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
 
 export const realRandom: Random = {
-  // An import of node:crypto would load it with every module of actors, and the global `crypto` loads all of Web Crypto.
-  id: () => process.getBuiltinModule('node:crypto').randomBytes(16).toString('hex'),
+  id: () => randomBytes(16).toString('hex'),
   number: () => Math.random(),
 }
 

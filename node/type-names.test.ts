@@ -10,8 +10,7 @@ import { rolldown } from 'rolldown'
 import { afterEach, expect, test } from 'vitest'
 
 const PACKAGE = new URL('./index.ts', import.meta.url).href
-const env = { ...process.env, TEST_AS_AN_APP: '1' }
-const run = (file: string, cwd: string) => promisify(execFile)(process.execPath, [file], { cwd, env })
+const run = (file: string, cwd: string) => promisify(execFile)(process.execPath, [file], { cwd })
 
 const dirs: string[] = []
 afterEach(() => {

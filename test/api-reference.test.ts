@@ -1,16 +1,10 @@
-// Checks that docs/reference/api.md matches the declarations.
+// How the build reads declarations for the API reference.
 
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
-import { API_PATH, apiText, currentApi, readApi } from './api-reference.ts'
-
-test('the API reference is up to date: npm run docs:api', () => {
-  const file = fileURLToPath(new URL(`../${API_PATH}`, import.meta.url))
-  expect(readFileSync(file, 'utf8')).toBe(apiText(currentApi()))
-})
+import { readApi } from '../build/api-reference.ts'
 
 function declared(files: Readonly<Record<string, string>>): string {
   const folder = mkdtempSync(join(tmpdir(), 'declared-'))

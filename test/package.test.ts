@@ -2,26 +2,20 @@
 
 import { execFile } from 'node:child_process'
 import {
-  chownSync,
   cpSync,
   existsSync,
   mkdtempSync,
   readdirSync,
   readFileSync,
   realpathSync,
-  renameSync,
   rmSync,
-  statSync,
-  symlinkSync,
   writeFileSync,
 } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { basename, join } from 'node:path'
+import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
-import { install } from '../build/install.ts'
-import { manifestOf, ROOT } from '../build/project.ts'
 import { ENTRIES } from '../node/entries.ts'
-import { PLATFORM } from '../node/platform/system.ts'
+import { install, manifestOf, ROOT } from './package/install.ts'
 
 const app = realpathSync(mkdtempSync(join(tmpdir(), 'package-')))
 let installed = ''
@@ -38,6 +32,8 @@ export class Apart extends Actor {
   async ask() { return this.context.actor(Notes, 'a').nothing().catch((error) => error instanceof MeshError) }
 }`
 
+const IMPORTED_PACKAGE = /(?:^(?:im|ex)port .*?from |\bawait import\()['"]((?:@[\w-]+\/)?[\w-]+)(?![\w:-])/gm
+
 beforeAll(async () => {
   installed = await install(app, ROOT, ['@types/node', '@opentelemetry/api'])
   writeFileSync(join(app, 'package.json'), '{ "type": "module" }')
@@ -46,9 +42,8 @@ beforeAll(async () => {
 afterAll(() => rmSync(app, { recursive: true, force: true }))
 
 function node(...args: readonly string[]): Promise<{ code: unknown; out: string; err: string }> {
-  const env = { ...process.env, NODE_OPTIONS: '' }
   return new Promise((resolve) => {
-    execFile(process.execPath, args, { cwd: app, env, timeout: 55_000 }, (error, out, err) =>
+    execFile(process.execPath, args, { cwd: app, timeout: 55_000 }, (error, out, err) =>
       resolve({ code: error ? (error.code ?? error.signal) : 0, out, err }),
     )
   })
@@ -98,148 +93,54 @@ test('all entries share their classes, and a node finds its web page', async () 
   expect(printed).toEqual({ required: true, error: [true, 'ActorError'], page: [200, 200, 200, 200] })
 })
 
-test.each([
-  ['a module of actors', ['actors.js'], 0, 40],
-  ['mesh status', ['node_modules/actor-mesh/bin/mesh.mjs', 'status'], 3, 70],
-])('%s loads little code, and no addon', async (_what, args, exitCode, mostKiB) => {
+/** The packages from which a program loads files, and its exit code. */
+async function loadedBy(...args: readonly string[]): Promise<{ code: unknown; packages: readonly string[] }> {
   const spy = `import { registerHooks } from 'node:module'
     registerHooks({ load: (url, context, next) => (console.log(url), next(url, context)) })`
   const { code, out } = await node('--import', `data:text/javascript,${encodeURIComponent(spy)}`, ...args)
-  expect(code).toBe(exitCode)
-  const files = out.split('\n').flatMap((line) => (line.startsWith('file:') ? [new URL(line)] : []))
-  expect(files.filter(({ pathname }) => !pathname.startsWith(app))).toEqual([])
-  const kiB = files.reduce((sum, file) => sum + statSync(file).size / 1024, 0)
-  expect(kiB).toBeGreaterThan(10)
-  expect(kiB, files.join('\n')).toBeLessThan(mostKiB)
-})
-
-const textOf = (file: string): string => readFileSync(join(installed, 'dist', file), 'utf8')
-const builtFiles = (): readonly string[] =>
-  readdirSync(join(installed, 'dist')).filter((name) => name.endsWith('.js'))
-
-/** A file of dist/, with its static imports and the scripts that they evaluate. */
-function loadedWith(file: string): readonly string[] {
-  const files = new Set([file])
-  for (const each of files)
-    for (const [, next] of textOf(each).matchAll(/(?:^(?:im|ex)port .*|evaluate\$\(new URL\()"\.\/(.+?)"/gm))
-      files.add(next!)
-  return [...files]
+  const names = [...out.matchAll(/^file:.*node_modules.((?:@[\w-]+.)?[\w.-]+)/gm)].map(([, name]) => name!)
+  return { code, packages: [...new Set(names)].sort() }
 }
 
-const filesOfNode = () => loadedWith(builtFiles().find((name) => name.startsWith('create-node-'))!)
+const MESH = 'node_modules/actor-mesh/bin/mesh.mjs'
+const isHeavy = (name: string): boolean => /libp2p|hypercore|corestore|-native$/.test(name)
 
-test('a node loads few files, and no part of the command line', () => {
-  const files = filesOfNode()
-  expect(files.length).toBeGreaterThan(5)
-  expect(files.length).toBeLessThan(16)
-  expect(files.filter((file) => /^\/\/ (cli|testnet)\//m.test(textOf(file)))).toEqual([])
+test('a module of actors loads no other package', async () => {
+  expect(await loadedBy('actors.js')).toEqual({ code: 0, packages: ['actor-mesh'] })
 })
 
-test('of all entries and commands, only the process of a testnet peer loads libp2p before it needs it', () => {
-  const isCommand = (file: string): boolean => /^\/\/ cli\//m.test(textOf(file))
-  const programs = [...Object.keys(ENTRIES).map((name) => `${name}.js`), ...builtFiles().filter(isCommand)]
-  const heavy = builtFiles().filter((file) => textOf(file).includes('\n// node_modules/libp2p/'))
-  expect(programs.filter((program) => loadedWith(program).some((file) => heavy.includes(file)))).toEqual([
-    'peer-process.js',
-  ])
-})
-
-test('a node does not keep its own `connect` of node:net, which would get around the cut links of a testnet', () => {
-  const keeps = /^const \{.*\b(connect|createConnection)\b.*getBuiltinModule\("(node:)?net"\)/m
-  expect(filesOfNode().filter((file) => keeps.test(textOf(file)))).toEqual([])
-})
-
-test('a node calls no function of libsodium that the build has left out', () => {
-  const code = filesOfNode().map(textOf).join('')
-  const leftOut = [...code.matchAll(/^\texports\.(\w+) = void 0;$/gm)].map(([, name]) => name!)
-  const called = [...code.matchAll(/sodium\w*\.(\w+)\(/g)].map(([, name]) => name!)
-  expect(leftOut).toContain('crypto_pwhash')
-  expect(called).toEqual(expect.arrayContaining(['crypto_scalarmult', 'crypto_sign_detached']))
-  expect(called.filter((name) => leftOut.includes(name))).toEqual([])
-})
-
-test('a node loads no module of Node.js that only unused parts of its libraries need', async () => {
-  const loaded = await printedBy(`import { createNode } from 'actor-mesh'
-    const node = await createNode({ dataDir: 'few-modules' })
-    console.log(JSON.stringify(process.moduleLoadList.map((line) => line.split(' ').at(-1))))
-    await node.close()`)
-  expect(loaded).toContain('net')
-  for (const name of ['assert', 'internal/crypto/webcrypto', 'worker_threads'])
-    expect(loaded).not.toContain(name)
-})
-
-test('the scripts are ASCII, because they are read as Latin-1', () => {
-  const scripts = builtFiles().filter((name) => name.includes('-script-'))
-  expect(scripts.map((name) => /\P{ASCII}/u.test(textOf(name)))).toEqual([false, false, false])
-})
-
-test('the founder of a testnet saves its compiled code at once for the others, and more of it later', async () => {
-  rmSync(join(installed, 'dist/compiled'), { recursive: true, force: true })
-  const printed = await printedBy(`import { readdirSync, statSync } from 'node:fs'
-    import { createTestnet } from 'actor-mesh/testnet'
-    const folder = 'node_modules/actor-mesh/dist/compiled/'
-    const sizes = () => readdirSync(folder).map((name) => statSync(folder + name, { throwIfNoEntry: false })?.size ?? 0)
-    const bytes = () => sizes().reduce((sum, size) => sum + size, 0)
-    let files, atOnce
-    const peer = (index) => {
-      if (index === 1) [files, atOnce] = [sizes().length, bytes()]
-      return {}
-    }
-    const net = await createTestnet(2, { peer })
-    try {
-      await net.waitUntil('more code is saved', () => bytes() > atOnce)
-      console.log(files)
-    } finally {
-      await net.end()
-    }`)
-  expect(printed).toBe(3)
-})
-
-test('a start uses the compiled code of an earlier one, unless that is damaged or of another source', async () => {
-  const copy = join(app, 'node_modules/cached-copy')
-  const compiled = join(copy, 'dist/compiled')
-  cpSync(installed, copy, { recursive: true, filter: (path) => basename(path) !== 'compiled' })
-  const start = () =>
-    printedBy(`import { createNode } from 'cached-copy'
-      const node = await createNode({ dataDir: 'cached' })
-      console.log(JSON.stringify(await createNode({ dataDir: 'cached' }).catch(({ message }) => message)))
-      await node.close()`)
-  const saved = () => readdirSync(compiled).map((name) => statSync(join(compiled, name)).mtimeMs)
-  /** How many files of the cache a start writes again. */
-  const replacedByStart = async (): Promise<number> => {
-    const before = saved()
-    await start()
-    return saved().filter((file, n) => file !== before[n]).length
+test('a command loads libp2p and hypercore only when it runs a peer', async () => {
+  // The help imports every command.
+  for (const [command, exitCode] of [
+    ['status', 3],
+    ['help', 0],
+  ] as const) {
+    const { code, packages } = await loadedBy(MESH, command)
+    expect([code, packages.filter(isHeavy)], command).toEqual([exitCode, []])
   }
-  const message = (await start()) as string
-  expect(saved()).toHaveLength(3)
-  expect(await replacedByStart()).toBe(0)
+  expect((await loadedBy(MESH, 'init')).packages).toEqual(expect.arrayContaining(['hypercore', 'libp2p']))
+})
 
-  const file = join(compiled, readdirSync(compiled)[0]!)
-  writeFileSync(file, readFileSync(file).fill(7, 50_000, 60_000))
-  expect(await replacedByStart()).toBe(1)
+test('it declares the packages that it imports, and no others, each with an exact version', () => {
+  const imported = readdirSync(installed, { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.js'))
+    .flatMap((file) => [...readFileSync(join(installed, file), 'utf8').matchAll(IMPORTED_PACKAGE)])
+    .map(([, name]) => name!)
+  const { dependencies = {} } = manifestOf(installed)
+  // One is a peer dependency. The other has only types that we use, and decides the version that libp2p's parts share.
+  expect(new Set([...imported, '@libp2p/interface'])).toEqual(
+    new Set([...Object.keys(dependencies), '@opentelemetry/api']),
+  )
+  expect(Object.values(dependencies).filter((version) => !/^\d+\.\d+\.\d+$/.test(version))).toEqual([])
+})
 
-  const other = join(copy, 'other')
-  writeFileSync(other, 'stays')
-  rmSync(file)
-  symlinkSync(other, file)
-  expect(await replacedByStart()).toBe(1)
-  expect(readFileSync(other, 'utf8')).toBe('stays')
-
-  expect(message).toContain('in use')
-  for (const name of builtFiles().filter((each) => each.includes('-script-')))
-    writeFileSync(join(copy, 'dist', name), textOf(name).replaceAll(' in use', ' IN USE'))
-  expect(await start()).toContain('IN USE')
-
-  rmSync(compiled, { recursive: true })
-  if (process.geteuid?.() === 0) {
-    chownSync(join(copy, 'dist'), 1000, 1000)
-    await start()
-    expect(existsSync(compiled), 'files that the owner of the package could not remove').toBe(false)
-    chownSync(join(copy, 'dist'), 0, 0)
-  }
-  writeFileSync(compiled, 'nothing can be written here')
-  await start()
+test.each([
+  ['publint', ['--strict'], 'All good!'],
+  ['attw', [], 'No problems found'],
+])('%s finds nothing', async (tool, options, says) => {
+  const { code, out } = await node(join(ROOT, 'node_modules/.bin', tool), 'actor-mesh.tgz', ...options)
+  expect(out).toContain(says)
+  expect(code).toBe(0)
 })
 
 test('the types of all exports are complete', async () => {
@@ -251,33 +152,32 @@ test('the types of all exports are complete', async () => {
   expect(await node(compiler, ...options, 'types.ts')).toEqual({ code: 0, out: '', err: '' })
 })
 
-test('it has every entry, and the licences of the bundled packages', () => {
-  expect(Object.keys(ENTRIES).filter((name) => !existsSync(join(installed, `dist/${name}.js`)))).toEqual([])
-  const licences = readFileSync(join(installed, 'dist/THIRD-PARTY-LICENCES.txt'), 'utf8')
-  for (const name of ['libp2p', 'hypercore', 'uplot'])
-    expect(licences).toContain(`\n${name}@${manifestOf(join(ROOT, 'node_modules', name)).version}, `)
-  expect(licences).toContain('TERMS AND CONDITIONS FOR USE, REPRODUCTION, AND DISTRIBUTION')
+test('it has every entry, and the documents for its users', () => {
+  const entries = Object.values(ENTRIES).map((path) => `dist/${path.replace(/ts$/, 'js')}`)
+  const files = [...entries, 'docs/reference/api.md', 'docs/guide', 'docs/operating', 'docs/guarantees.md']
+  expect(files.filter((file) => !existsSync(join(installed, file)))).toEqual([])
 })
 
-test('users install no other package, and have no script to review', () => {
+test('it has no script for users to review', () => {
   const manifest = manifestOf(ROOT)
-  expect(Object.keys(manifest).filter((key) => /^(optional|bundled?)?dependencies$/i.test(key))).toEqual([])
   // npm asks about `prepare`, too, if the package comes from a file. `npm ci` in a clone builds by `postprepare`.
   expect(Object.keys(manifest.scripts).filter((name) => /^((pre|post)?install|prepare)$/.test(name))).toEqual(
     [],
   )
 })
 
-test('the binaries are those of the tested addons', () => {
-  const folder = join(installed, 'dist/prebuilds', PLATFORM)
-  expect(readdirSync(folder)).toContain('rocksdb-native.node')
-  for (const file of readdirSync(folder)) {
-    const tested = join(ROOT, 'node_modules', basename(file, '.node'), 'prebuilds', PLATFORM, file)
-    expect(readFileSync(join(folder, file)).equals(readFileSync(tested)), file).toBe(true)
-  }
+test.each([
+  ['has no binary for', 'MODULE_NOT_FOUND'],
+  ['does not load: libatomic.so.1 is missing. Run: apt-get', 'ERR_DLOPEN_FAILED'],
+])('createNode says that an addon %s', async (says, code) => {
+  const printed = await printedBy(`import { createNode } from 'actor-mesh'
+    process.dlopen = () => { throw Object.assign(new Error('libatomic.so.1 is missing'), { code: '${code}' }) }
+    const { code, message } = await createNode({ dataDir: 'no-addon' }).catch((error) => error)
+    console.log(JSON.stringify({ code, message }))`)
+  expect(printed).toEqual({ code: 'UNSUPPORTED_PLATFORM', message: expect.stringContaining(says) })
 })
 
-test('a second copy in the process refuses classes of the first, and says what its own binaries lack', async () => {
+test('a second copy in the process refuses classes of the first', async () => {
   const copy = join(app, 'node_modules/second-copy')
   cpSync(installed, copy, { recursive: true })
   const program = `import { createNode } from 'second-copy'
@@ -287,10 +187,5 @@ test('a second copy in the process refuses classes of the first, and says what i
   expect(await printedBy(program)).toEqual({
     code: 'BAD_INPUT',
     message: expect.stringContaining(`which lies in ${installed}/; this one lies in ${copy}/`),
-  })
-  renameSync(join(copy, 'dist/prebuilds', PLATFORM), join(copy, 'dist/prebuilds/other'))
-  expect(await printedBy(program)).toEqual({
-    code: 'UNSUPPORTED_PLATFORM',
-    message: expect.stringContaining(`no binaries for ${PLATFORM}, only for other`),
   })
 })

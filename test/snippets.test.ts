@@ -35,8 +35,7 @@ const documents = DOCUMENTS.map(({ path, complete }) => {
 
 const run = (argv: readonly string[], cwd: string): Promise<string> =>
   new Promise((resolve) => {
-    const env = { ...process.env, TEST_AS_AN_APP: '1' }
-    execFile(process.execPath, argv, { cwd, env, timeout: 50_000 }, (error, out, err) =>
+    execFile(process.execPath, argv, { cwd, timeout: 50_000 }, (error, out, err) =>
       resolve(error === null ? '' : `${out}${err}` || error.message),
     )
   })

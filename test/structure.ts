@@ -233,7 +233,7 @@ export function checkConfinement(files: readonly SourceFile[]): Violation[] {
   })
 }
 
-/** In the build, a module's code is in another file. testnet/disk-use.ts is only for the bench. */
+/** In the build, a module is in another folder and has another extension. testnet/disk-use.ts is only for the bench. */
 export function checkOwnLocation(files: readonly SourceFile[]): Violation[] {
   return files
     .filter(

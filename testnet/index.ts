@@ -1,5 +1,6 @@
 // Real processes on one machine with faults: for the tests of this project and of apps that use it.
 
+/** @internal Left out of the declarations. */
 import '#node-version'
 
 export { canFillDisk } from './disk/full.ts'

@@ -7,9 +7,8 @@ import { pino } from 'pino'
 import { importActors } from '../node/actors-module.ts'
 import type { MeshNode, NodeEvents } from '../node/api/node.ts'
 import { errorToWire } from '../node/control/wire.ts'
-import { createNode } from '../node/peer/create-node.ts'
-import { shareCompiledCode } from '../node/platform/code-cache.ts'
 import { exitNow } from '../node/platform/exit.ts'
+import { importNative } from '../node/platform/native.ts'
 import { Clients } from './chaos/clients.ts'
 import { surviveFullDisk } from './disk/full.ts'
 import { slowDisk } from './disk/slow.ts'
@@ -25,6 +24,9 @@ import {
 } from './ipc.ts'
 import { redirect } from './links/redirect.ts'
 import { Load } from './load.ts'
+
+// At once, so that the peers of a testnet load side by side while they wait for the founder.
+const { createNode } = await importNative(() => import('../node/peer/create-node.ts'))
 
 const EVENTS: readonly (keyof NodeEvents)[] = [
   'peer:joined',
@@ -80,7 +82,6 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   void node.closed.then(() => {
     if (!asked) setTimeout(() => exitNow(1), EXIT_AFTER_MS)
   })
-  if (options.join === undefined) shareCompiledCode() // The next peers wait for the founder.
   flushCompileCache() // again, for the actors
   return snapshot()
 }

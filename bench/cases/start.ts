@@ -3,12 +3,11 @@
 
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { createInterface } from 'node:readline'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { install } from '../../build/install.ts'
-import { ROOT } from '../../build/project.ts'
+import { install, ROOT } from '../../test/package/install.ts'
 import type { Bench, Case, FigureRow } from '../harness/case.ts'
 import { endedChildrenUs } from '../harness/processor.ts'
 import { spread } from '../harness/statistics.ts'
@@ -17,9 +16,6 @@ import { spread } from '../harness/statistics.ts'
 const LEAST_MS = 1000
 /** By then, V8 has made its young generation small again. */
 const REST_MS = 15_000
-
-/** By then, peers have saved their compiled code. */
-const SAVED_MS = 3000
 
 const ACTORS = `import { Actor } from 'actor-mesh'
 export class Counter extends Actor {
@@ -36,8 +32,6 @@ console.log('is up after ' + (user + system))
 if (invite === undefined) process.exit()`
 const MESH = 'node_modules/actor-mesh/bin/mesh.mjs'
 
-/** Whether earlier starts have left their compiled code. */
-type Cache = 'first' | 'later'
 type Measured = { readonly value: number; readonly floor?: number }
 type Note = (name: string, unit: string, measured: Measured) => void
 
@@ -72,21 +66,12 @@ class Subject {
   readonly checkout: string
   readonly #bench: Bench
   readonly #app: string
-  /** The folders with compiled code of the package and of the checkout, each with a copy as earlier starts left it. */
-  readonly #compiled: ReadonlyMap<string, string>
 
   static async install(bench: Bench, checkout: string): Promise<Subject> {
     const subject = new Subject(bench, checkout)
     await install(subject.#app, checkout)
     writeFileSync(join(subject.#app, 'actors.mjs'), ACTORS)
     writeFileSync(join(subject.#app, 'app.mjs'), APP)
-    // These fill the caches of compiled code.
-    for (const folder of subject.#compiled.keys()) rmSync(folder, { recursive: true, force: true })
-    await subject.#start(['app.mjs', bench.directory()], 'later').ended
-    await subject.#start([MESH, 'status'], 'later').ended
-    for (const mesh of subject.#demos.values()) await subject.#demo(mesh, 'later', SAVED_MS)
-    for (const [folder, copy] of subject.#compiled)
-      if (existsSync(folder)) cpSync(folder, copy, { recursive: true })
     return subject
   }
 
@@ -94,8 +79,6 @@ class Subject {
     this.checkout = checkout
     this.#bench = bench
     this.#app = bench.directory()
-    const roots = [join(this.#app, 'node_modules/actor-mesh'), checkout]
-    this.#compiled = new Map(roots.map((root) => [join(root, 'dist/compiled'), bench.directory()]))
   }
 
   get #demos(): ReadonlyMap<string, string> {
@@ -108,61 +91,42 @@ class Subject {
   async measure(note: Note): Promise<void> {
     const dataDir = this.#bench.directory()
     const meshNode = (directory: string) => [MESH, 'node', '--data-dir', directory, '--actors', 'actors.mjs']
-    const founder = this.#start(meshNode(dataDir), 'later')
+    const founder = this.#start(meshNode(dataDir))
     await founder.says('is up')
     const invite = async (): Promise<string> => {
-      const line = await this.#start([MESH, 'invite', '--json', '--data-dir', dataDir], 'later').says(
-        '"invite"',
-      )
+      const line = await this.#start([MESH, 'invite', '--json', '--data-dir', dataDir]).says('"invite"')
       return /"invite": ?"(.+?)"/.exec(line)![1]!
     }
     const joiners = new Map([
-      [
-        'mesh node, first',
-        this.#start([...meshNode(this.#bench.directory()), '--invite', await invite()], 'first'),
-      ],
-      ['an app, first', this.#start(['app.mjs', this.#bench.directory(), await invite()], 'first')],
+      ['mesh node', this.#start([...meshNode(this.#bench.directory()), '--invite', await invite()])],
+      ['an app', this.#start(['app.mjs', this.#bench.directory(), await invite()])],
     ])
     await Promise.all([...joiners.values()].map((peer) => peer.says('is up')))
-    const peers = new Map([['mesh node, later, the founder', founder], ...joiners])
+    const peers = new Map([['mesh node, the founder', founder], ...joiners])
     const rested = sleep(REST_MS)
-    for (const cache of ['first', 'later'] as const) {
-      const timed = async (name: string, args: () => readonly string[]) =>
-        note(`${name}, ${cache}`, 'ms', await this.#processorMs(args, cache))
-      await timed('import { Actor }', () => ['actors.mjs'])
-      const app = () => ['app.mjs', this.#bench.directory()]
-      await timed('createNode and a first call', app)
-      note(`the same until its answer, ${cache}`, 'ms', await this.#processorMs(app, cache, 'is up after'))
-    }
+    const app = () => ['app.mjs', this.#bench.directory()]
+    note('import { Actor }', 'ms', await this.#processorMs(() => ['actors.mjs']))
+    note('createNode and a first call', 'ms', await this.#processorMs(app))
+    note('the same until its answer', 'ms', await this.#processorMs(app, 'is up after'))
     await rested
     for (const [name, { child }] of peers) {
       const kiB = /VmRSS:\s*(\d+)/.exec(readFileSync(`/proc/${child.pid}/status`, 'latin1'))![1]
       note(`a peer of three at rest: ${name}`, 'MiB', { value: Number(kiB) / 1024 })
     }
-    for (const cache of ['first', 'later'] as const)
-      note(
-        `mesh status, ${cache}`,
-        'ms',
-        await this.#processorMs(() => [MESH, 'status', '--data-dir', dataDir], cache),
-      )
+    note('mesh status', 'ms', await this.#processorMs(() => [MESH, 'status', '--data-dir', dataDir]))
     for (const { child, ended } of peers.values()) {
       child.kill('SIGKILL')
       await ended
     }
     for (const [where, mesh] of this.#demos)
-      for (const cache of ['first', 'later'] as const)
-        note(
-          `wall time until the demo's peers are up, ${where}, ${cache}`,
-          's',
-          await this.#demo(mesh, cache),
-        )
+      note(`wall time until the demo's peers are up, ${where}`, 's', await this.#demo(mesh))
   }
 
   /** Runs the program in turn with `node -e 0`. With `until`, it says this text and its microseconds, and the rest does not count. */
-  async #processorMs(args: () => readonly string[], cache: Cache, until?: string): Promise<Measured> {
-    const run = async (args: readonly string[], cache: Cache, until?: string): Promise<number> => {
+  async #processorMs(args: () => readonly string[], until?: string): Promise<Measured> {
+    const run = async (args: readonly string[], until?: string): Promise<number> => {
       const before = endedChildrenUs()
-      const { says, ended } = this.#start(args, cache)
+      const { says, ended } = this.#start(args)
       const said = until && (await says(until)).slice(until.length)
       const [code] = await ended
       if (code !== 0) throw new Error(`node ${args.join(' ')} exited with ${code}`)
@@ -170,27 +134,23 @@ class Subject {
     }
     let [ms, floorMs, runs] = [0, 0, 0]
     for (; ms < LEAST_MS; runs += 1) {
-      floorMs += await run(['-e', '0'], 'first')
-      ms += await run(args(), cache, until)
+      floorMs += await run(['-e', '0'])
+      ms += await run(args(), until)
     }
     return { value: ms / runs, floor: floorMs / runs }
   }
 
-  async #demo(mesh: string, cache: Cache, forMs = 0): Promise<Measured> {
-    const demo = this.#start([mesh, 'testnet'], cache)
+  async #demo(mesh: string): Promise<Measured> {
+    const demo = this.#start([mesh, 'testnet'])
     const since = performance.now()
     await demo.says('creating 50 actors')
     const seconds = (performance.now() - since) / 1000
-    await sleep(forMs)
     demo.child.kill('SIGINT')
     await demo.ended
     return { value: seconds }
   }
 
-  #start(args: readonly string[], cache: Cache) {
-    for (const [folder, copy] of this.#compiled)
-      if (cache === 'first') rmSync(folder, { recursive: true, force: true })
-      else cpSync(copy, folder, { recursive: true })
+  #start(args: readonly string[]) {
     const child = spawn(process.execPath, args, {
       cwd: this.#app,
       env: { ...process.env, NODE_COMPILE_CACHE: undefined, TMPDIR: this.#bench.directory() },

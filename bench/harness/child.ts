@@ -1,11 +1,9 @@
 // The main program of a measured process. It runs the exported functions of one module when its parent requests them
 // over IPC, and watches its own event loop. It ends when the channel closes.
 
-import { importChosen } from './built.ts'
 import { StallMeter, type Stalls } from './stalls.ts'
 import type { Answer, Request } from './worker.ts'
 
-importChosen()
 const stalls = new StallMeter()
 const jobs = (await import(process.argv[2] ?? '')) as Record<string, (input: unknown) => unknown>
 

@@ -35,9 +35,6 @@ export interface Run {
   print(value: unknown, text: () => string): void
 }
 
-/** Runs a command with what its command line says, and resolves with its exit code. */
-export type Perform = (spec: CommandSpec, args: Run['args'], options: CommonOptions) => Promise<ExitCode>
-
 /** Collects the values of an option that can be given several times. */
 export const collect = (value: string, before: readonly string[] | undefined): readonly string[] => [
   ...(before ?? []),

@@ -1,5 +1,6 @@
 // Everything that commands use of their process, so that tests can replace it.
 
+import { createInterface } from 'node:readline'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import type { ControlClient } from '../../node/control/client.ts'
 import { exitNow } from '../../node/platform/exit.ts'
@@ -40,7 +41,7 @@ export function processIo(): Io {
     err: (text) => void process.stderr.write(text),
     steer: (sequence) => void process.stdout.write(sequence),
     async readLine() {
-      const lines = process.getBuiltinModule('node:readline').createInterface({ input: process.stdin })
+      const lines = createInterface({ input: process.stdin })
       const { value = '' } = await lines[Symbol.asyncIterator]().next()
       lines.close()
       return value

@@ -3,21 +3,25 @@
 import { readFileSync } from 'node:fs'
 import { Command, CommanderError } from 'commander'
 import { PACKAGE_ROOT } from '../../node/entries.ts'
-import type { CommandSpec, CommonOptions, Perform } from './command.ts'
+import type { CommandSpec, CommonOptions, Run } from './command.ts'
 import { EXIT, EXIT_CODE_TABLE, type ExitCode } from './exit-codes.ts'
-import type { Io } from './io.ts'
+import type { Io, Services } from './io.ts'
 
 /** `dataDir` is the default of --data-dir. Rejects with what the command throws. */
 export async function parseAndRun(
   argv: readonly string[],
   specs: readonly CommandSpec[],
-  { io, dataDir, perform }: { readonly io: Io; readonly dataDir: string; readonly perform: Perform },
+  { io, services, dataDir }: { readonly io: Io; readonly services: Services; readonly dataDir: string },
 ): Promise<ExitCode> {
   let exitCode: ExitCode = EXIT.ok
   const program = newProgram(io)
   for (const spec of specs) {
     addCommand(program, spec, dataDir, async (spec, command) => {
-      exitCode = await perform(spec, command.processedArgs, command.opts<CommonOptions>())
+      const given = command.opts<CommonOptions>()
+      const options = <Options>() => given as Options
+      const print: Run['print'] = (value, text) =>
+        io.out(given.json ? `${JSON.stringify(value, null, 2)}\n` : text())
+      exitCode = (await spec.run({ args: command.processedArgs, options, io, services, print })) ?? EXIT.ok
     })
   }
   try {

@@ -5,9 +5,9 @@ RUN apt-get update && apt-get install -y --no-install-recommends binutils busybo
 
 WORKDIR /app
 COPY package.json package-lock.json actor-mesh-*.tgz ./
-RUN npm ci --omit=dev && node_modules/.bin/mesh slim
-# A first start saves the package's compiled code. Containers cannot do that, and would compile it at every start.
-RUN node_modules/.bin/mesh init --data-dir /tmp/first-start
+RUN npm ci --omit=dev
+# The addons have binaries for many platforms, which are two thirds of node_modules.
+RUN find node_modules -path '*/prebuilds/*' -prune ! -name "linux-$(node -p process.arch)" -exec rm -r {} +
 
 # The image gets Node, the libraries that it and the addons load, and BusyBox for "sh", "cat" and "kubectl cp".
 WORKDIR /image

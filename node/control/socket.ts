@@ -1,6 +1,6 @@
 // The client's side of a local socket (serve.ts): one request per connection, and errors as ControlError with the server's code.
 
-import { connect, type Socket } from 'node:net'
+import { type ClientRequest, request } from 'node:http'
 import { resolve } from 'node:path'
 import { readLocation } from './location.ts'
 import { ControlError, errorFromWire } from './wire.ts'
@@ -33,12 +33,12 @@ export class ControlSocket {
   /** Resolves with the body of the answer. Rejects with a ControlError: the server's, NOT_RUNNING, NOT_ALLOWED or NO_ANSWER. */
   send(route: string, body: unknown, waitMs: number): Promise<unknown> {
     return new Promise((done, fail) => {
-      const socket = this.#request(route, body, { heard: done, ended: () => done(undefined), fail })
+      const outgoing = this.#request(route, body, { heard: done, ended: () => done(undefined), fail })
       const deadline = setTimeout(() => {
         fail(this.#noAnswer(`did not answer within ${waitMs} ms`))
-        socket.destroy()
+        outgoing.destroy()
       }, waitMs)
-      socket.on('close', () => clearTimeout(deadline))
+      outgoing.on('close', () => clearTimeout(deadline))
     })
   }
 
@@ -49,53 +49,46 @@ export class ControlSocket {
   lines(route: string, body: unknown, heard: (line: unknown) => void, signal: AbortSignal): Promise<void> {
     return new Promise((done, fail) => {
       const ended = () => fail(this.#noAnswer('ended its answer'))
-      const socket = this.#request(route, body, { heard, ended, fail })
+      const outgoing = this.#request(route, body, { heard, ended, fail })
       signal.addEventListener('abort', () => {
         done()
-        socket.destroy()
+        outgoing.destroy()
       })
     })
   }
 
-  /**
-   * Asks in HTTP/1.0, so that the body of the answer is plain lines until the connection ends. Loading and running
-   * node:http would take a tenth of the processor time of a command.
-   */
-  #request(route: string, body: unknown, { heard, ended, fail }: Listener): Socket {
+  #request(route: string, body: unknown, { heard, ended, fail }: Listener): ClientRequest {
+    const [method, path] = route.split(' ')
     const sent = JSON.stringify(body) ?? ''
-    const socket = connect({ path: this.#path })
-    socket.write(`${route} HTTP/1.0\r\ncontent-length: ${Buffer.byteLength(sent)}\r\n\r\n${sent}`)
-    let status: string | undefined
-    let isInBody = false
-    let rest = ''
-    const read = (line: string): void => {
-      status ??= line.split(' ')[1]
-      if (!isInBody) isInBody = line === '\r'
-      else if (line !== '' && status === '200') heard(this.#parse(line))
-      else if (status !== '200') throw errorFromWire(line && this.#parse(line))
-    }
-    const guarded = (step: () => void): void => {
-      try {
-        step()
-      } catch (error) {
-        fail(error)
-        socket.destroy()
+    const headers = { 'content-length': Buffer.byteLength(sent) }
+    const outgoing = request({ socketPath: this.#path, agent: false, method, path, headers }, (response) => {
+      const read = (line: string): void => {
+        if (response.statusCode !== 200) throw errorFromWire(line && this.#parse(line))
+        if (line !== '') heard(this.#parse(line))
       }
-    }
-    socket.setEncoding('utf8').on('data', (text: string) => {
-      const lines = text.split('\n')
-      lines[0] = rest + lines[0]
-      rest = lines.pop()!
-      guarded(() => lines.forEach(read))
-    })
-    socket.on('end', () =>
-      guarded(() => {
-        if (!isInBody) throw this.#noAnswer('broke off before its answer')
-        read(rest)
+      const guarded = (step: () => void): void => {
+        try {
+          step()
+        } catch (error) {
+          fail(error)
+          outgoing.destroy()
+        }
+      }
+      // Not with node:readline, which also ends a line at U+2028. JSON may contain that.
+      let rest = ''
+      response.setEncoding('utf8').on('data', (text: string) => {
+        const lines = text.split('\n')
+        lines[0] = rest + lines[0]
+        rest = lines.pop()!
+        guarded(() => lines.forEach(read))
+      })
+      response.on('error', (error) => fail(this.#failure(error)))
+      response.on('end', () => {
+        guarded(() => read(rest))
         ended()
-      }),
-    )
-    return socket.on('error', (error) => fail(this.#failure(error)))
+      })
+    })
+    return outgoing.on('error', (error) => fail(this.#failure(error))).end(sent)
   }
 
   #parse(line: string): unknown {

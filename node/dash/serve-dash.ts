@@ -13,7 +13,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { ControlSocket } from '../control/socket.ts'
 import { ControlError, MAX_BODY_BYTES } from '../control/wire.ts'
-import { IS_BUILT, PACKAGE_ROOT } from '../entries.ts'
+import { PACKAGE_ROOT } from '../entries.ts'
 
 export interface DashOptions {
   /** The data directory of the node, which must serve its control socket. */
@@ -30,7 +30,7 @@ export interface DashServer {
   close(): void
 }
 
-const PAGE = fileURLToPath(new URL(IS_BUILT ? 'dist/page' : 'node/dash/page', PACKAGE_ROOT))
+const PAGE = fileURLToPath(new URL('node/dash/page', PACKAGE_ROOT))
 /** For the one script that is in the page itself: the map of its imports. */
 const NONCE = randomBytes(12).toString('base64')
 const POLICY = `default-src 'none'; script-src 'self' 'nonce-${NONCE}'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'`
@@ -40,8 +40,8 @@ const TYPES: Readonly<Record<string, string>> = {
   js: 'text/javascript; charset=utf-8',
 }
 
-/** What the page imports by name. page/index.html has the same names in its import map. The build copies them. */
-export const LIBRARIES: Readonly<Record<string, string>> = {
+/** What the page imports by name. page/index.html has the same names in its import map. */
+const LIBRARIES: Readonly<Record<string, string>> = {
   'lib/preact.js': 'preact',
   'lib/hooks.js': 'preact/hooks',
   'lib/htm.js': 'htm',
@@ -136,8 +136,7 @@ async function sendFile(response: ServerResponse, path: string): Promise<void> {
 
 /** Only the page's own files, and the libraries that it names. */
 function fileOf(name: string): string | undefined {
-  if (Object.hasOwn(LIBRARIES, name))
-    return IS_BUILT ? join(PAGE, name) : fileURLToPath(import.meta.resolve(LIBRARIES[name]!))
+  if (Object.hasOwn(LIBRARIES, name)) return fileURLToPath(import.meta.resolve(LIBRARIES[name]!))
   return /^[a-z-]+\.[a-z]+$/.test(name) ? join(PAGE, name) : undefined
 }
 

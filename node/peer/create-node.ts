@@ -24,7 +24,6 @@ import { meshTroubles, NO_SECRET } from '../observe/mesh-troubles.ts'
 import { actorStatusOf, peerRef } from '../observe/node-status.ts'
 import { risksOf } from '../observe/risks.ts'
 import { Warnings } from '../observe/warnings.ts'
-import { saveCompiledCode } from '../platform/code-cache.ts'
 import { realClock, realPause, realRandom } from '../real-world.ts'
 import { peerIdOf, startNetwork } from '../transport/index.ts'
 import { Credentials } from '../trust/credentials.ts'
@@ -277,7 +276,6 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       node.shownOn(page)
     }
     if (fatal) throw fatal // The caller could not listen for it yet.
-    saveCompiledCode()
     return node
   } catch (error) {
     for (const step of undo.reverse()) await Promise.resolve(step()).catch(() => {})

@@ -8,13 +8,20 @@ test.each([linux('2.34'), linux('3.0'), { platform: 'darwin-arm64', glibc: undef
   (system) => expect(glibcProblem(system)).toBeUndefined(),
 )
 
+const missing = Object.assign(new Error('Cannot find addon'), { code: 'ADDON_NOT_FOUND' })
+const refused = (reason: string) =>
+  Object.assign(new Error('Cannot load addon', { cause: new Error(reason) }), { code: 'CANNOT_LOAD' })
+
 test.each([
-  ['Alpine', 'Error loading shared library libatomic.so.1', linux(undefined), ['linux-x64']],
-  ['2.34 or newer', "version `GLIBC_2.34' not found", linux('2.31'), ['linux-x64']],
-  ['install libatomic1', 'libatomic.so.1: cannot open shared object file', linux('2.36'), ['linux-x64']],
-  ['does not load: file too short', 'file too short', linux('2.36'), ['linux-x64']],
-  ['no binaries for linux-x64, only for darwin-arm64', 'Cannot find module', linux('2.36'), ['darwin-arm64']],
-  ['inside a bundle', 'Cannot find module', linux('2.36'), []],
-])('an addon that does not load is explained: %s', (says, reason, system, installed) => {
-  expect(whyNotLoaded(reason, system, installed)).toContain(says)
+  ['Alpine', missing, linux(undefined)],
+  ['2.34 or newer', refused("version `GLIBC_2.34' not found"), linux('2.31')],
+  ['install libatomic1', refused('libatomic.so.1: cannot open shared object file'), linux('2.36')],
+  ['does not load: file too short', refused('file too short'), linux('2.36')],
+  ['no binary for linux-x64', missing, linux('2.36')],
+])('an addon that does not load is explained: %s', (says, error, system) => {
+  expect(whyNotLoaded(error, system)).toContain(says)
+})
+
+test('another error of an import is not blamed on the system', () => {
+  expect(whyNotLoaded(new SyntaxError('Unexpected token'), linux(undefined))).toBeUndefined()
 })

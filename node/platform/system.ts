@@ -10,15 +10,13 @@ export interface System {
   readonly glibc: string | undefined
 }
 
-export const PLATFORM = `${process.platform}-${process.arch}`
-
 export const IN_A_BUNDLE =
   'actor-mesh cannot run inside a bundle, because it needs its own files. Make it external: --external:actor-mesh for esbuild, ssr.external for Vite, serverExternalPackages for Next.js'
 
 /** Slow: Node.js tells the version of glibc only in a whole report. */
 export function thisSystem(): System {
   const { header } = process.report.getReport() as { header: { glibcVersionRuntime?: string } }
-  return { platform: PLATFORM, glibc: header.glibcVersionRuntime }
+  return { platform: `${process.platform}-${process.arch}`, glibc: header.glibcVersionRuntime }
 }
 
 /** Undefined if the C library is good enough. */
@@ -31,11 +29,15 @@ export function glibcProblem({ platform, glibc }: System): string | undefined {
   return `actor-mesh needs glibc 2.${MIN_GLIBC} or newer, and this is ${glibc}. Use Debian 12, Ubuntu 22.04, RHEL 9 or newer`
 }
 
-/** `reason`: the message of the system's loader. `installed`: the platforms whose binaries the package has. */
-export function whyNotLoaded(reason: string, system: System, installed: readonly string[]): string {
-  if (installed.length === 0) return IN_A_BUNDLE
-  if (!installed.includes(system.platform))
-    return `actor-mesh has no binaries for ${system.platform}, only for ${installed.join(', ')}. If "mesh slim" has removed them, install the package again`
+/** Undefined unless `error` comes from require-addon, with which the addons find and load their binaries. */
+export function whyNotLoaded(error: NodeJS.ErrnoException, system: System): string | undefined {
+  if (error.code === 'ADDON_NOT_FOUND')
+    return (
+      glibcProblem(system) ??
+      `a native addon of actor-mesh has no binary for ${system.platform}. There are some for Linux, macOS and Windows on x64 and arm64. If a "prebuilds" folder in node_modules has lost them, install the packages again`
+    )
+  if (error.code !== 'CANNOT_LOAD') return undefined
+  const reason = (error.cause as Error).message
   const help = reason.includes('libatomic')
     ? '. Run: apt-get install libatomic1, or dnf install libatomic'
     : ''

@@ -168,8 +168,8 @@ export class Gossip {
       getProtocols: () => registrar.getProtocols(),
       getHandler: (protocol) => registrar.getHandler(protocol),
       getTopologies: () => [],
-      use: (protocol, middleware) => registrar.use(protocol, middleware),
-      unuse: (protocol) => registrar.unuse(protocol),
+      use: registrar.use.bind(registrar),
+      unuse: registrar.unuse.bind(registrar),
       getMiddleware: (protocol) => registrar.getMiddleware(protocol),
       unhandle: (protocols, options) => registrar.unhandle(protocols, options),
       handle: (protocol, handler, options) => {

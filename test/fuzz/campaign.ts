@@ -92,7 +92,7 @@ export class Campaign {
         '--max-old-space-size=1024',
       ],
       // The targets make their files there. Without options, tests load the same files of libraries as a run by hand.
-      env: { ...process.env, TMPDIR: job.directory, NODE_OPTIONS: '' },
+      env: { ...process.env, TMPDIR: job.directory },
       stdio: ['ignore', 'inherit', 'pipe', 'ipc'],
     })
     let errors = ''

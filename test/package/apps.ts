@@ -41,6 +41,22 @@ if (!(await fetch(node.dashboard + 'lib/preact.js')).ok) throw new Error('no web
 console.log('count ' + (await node.actor(Counter, 'visits').increment()))`,
 }
 
+export const KILLED_HOST = {
+  'actors.mjs': `${IMPORT}\nexport ${PLAIN}`,
+  'app.mjs': `import assert from 'node:assert/strict'
+import { createTestnet, isWhole } from 'actor-mesh/testnet'
+const net = await createTestnet(3, { actors: import.meta.resolve('./actors.mjs') })
+try {
+  await net.waitUntil('three copies', (views) => views.every(({ seen }) => isWhole(seen)))
+  await net.call(0, 'Counter', 'a', 'increment')
+  const host = net.hostOf(await net.views(), 'Counter', 'a')
+  await net.kill(host)
+  assert.equal(await net.call((host + 1) % 3, 'Counter', 'a', 'increment'), 2)
+} finally {
+  await net.end()
+}`,
+}
+
 const TESTS = `${PLAIN}
 test('a count survives a restart', async () => {
   for (const count of [1, 2]) {

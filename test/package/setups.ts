@@ -25,18 +25,13 @@ const onNode = (version: string, name: string): Setup => ({
   app: 'node app.mjs',
 })
 
-/** Installs by another command, and runs the app after `mesh slim`. `exec` runs a program of the project. */
+/** Installs by another command. `exec` runs a program of the project. */
 const managed = (name: string, tools: readonly string[], install: string, exec: string): Setup => ({
   name,
   tools,
   install,
   files: apps.EVERYTHING,
-  steps: [
-    `${exec} mesh slim | grep ^removed`,
-    `rm -rf node_modules .yarn/unplugged && ${install}`,
-    `${exec} mesh slim | grep '^removed darwin-arm64'`,
-    `${exec} mesh doctor`,
-  ],
+  steps: [`${exec} mesh doctor`],
   app: `${exec} node app.mjs`,
 })
 
@@ -92,6 +87,13 @@ export const SETUPS: readonly Setup[] = [
     'npm install --no-audit --strict-allow-scripts ./actor-mesh.tgz',
     'npx --no',
   ),
+  {
+    name: 'the newest allowed versions',
+    install: 'npm install --no-audit --prefer-online ./actor-mesh.tgz',
+    files: apps.KILLED_HOST,
+    steps: ['npm ls libp2p | grep libp2p@', 'npm ls hypercore | grep hypercore@', 'node app.mjs'],
+    note: 'without a lockfile; an actor outlives `kill -9` of its host',
+  },
   managed('pnpm', [PNPM], 'pnpm add --store-dir ../store ./actor-mesh.tgz', 'pnpm exec'),
   {
     name: 'pnpm, global virtual store',
@@ -101,9 +103,7 @@ export const SETUPS: readonly Setup[] = [
       ...apps.EVERYTHING,
       'pnpm-workspace.yaml': 'enableGlobalVirtualStore: true\nstoreDir: ../store',
     },
-    steps: ["pnpm exec mesh slim 2>&1 | grep 'other projects may need it'"],
     app: 'node app.mjs',
-    note: '`mesh slim` refuses, because projects share the package',
   },
   managed('Yarn 1', ['yarn@1.22.22'], 'yarn add --cache-folder ../cache ./actor-mesh.tgz', 'yarn --silent'),
   managed(

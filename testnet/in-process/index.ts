@@ -6,6 +6,7 @@
 //   await mesh.crash(mesh.hostOf(trial))
 //   await mesh.advance('1 day')             // the alarm runs on another peer
 
+/** @internal Left out of the declarations. */
 import '#node-version'
 
 export type { TestMesh, TestMeshOptions, TestMeshPeerOptions } from './api.ts'

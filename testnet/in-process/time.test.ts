@@ -395,7 +395,7 @@ const url = (path: string): string => JSON.stringify(new URL(path, import.meta.u
 
 async function outputOf(program: string): Promise<string> {
   const args = ['--input-type=module', '-e', program]
-  const options = { env: { ...process.env, NODE_OPTIONS: '' }, timeout: 50_000 }
+  const options = { timeout: 50_000 }
   return (await promisify(execFile)(process.execPath, args, options)).stdout
 }
 

@@ -1,7 +1,6 @@
 // The fast path of failure detection: a plain connection to the port on which a peer listened. If the machine is up and
 // nobody listens there, it refuses at once, which proves that the process is gone. Silence proves nothing.
 
-// Not `{ connect }`: the bundle would keep the function that a testnet replaces later (testnet/links/redirect.ts).
 import net from 'node:net'
 import type { ProbeResult } from '../../../mesh/input.ts'
 import type { TcpTarget } from '../addresses.ts'

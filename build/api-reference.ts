@@ -1,15 +1,10 @@
-// Makes docs/reference/api.md from the declarations that the compiler emits: every export of two entries with its docstring and
-// type, and the types that these use. `npm run docs:api` writes the file, and api-reference.test.ts reports when it is
-// out of date.
+// Makes the API reference from the declarations that the compiler emits: every export of two entries with its docstring
+// and type, and the types that these use.
 
-import { execFileSync } from 'node:child_process'
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { fileURLToPath } from 'node:url'
 import { wrap } from '../cli/helpers/output.ts'
 
-const ROOT = fileURLToPath(new URL('..', import.meta.url))
 export const API_PATH = 'docs/reference/api.md'
 
 /** Modules in the order of the document, with the headings for readers. */
@@ -95,7 +90,7 @@ export function apiText({ exported, parts }: Api): string {
     [`### ${name}`, ...(docstring === '' ? [] : [docstring]), `\`\`\`ts\n${code}\n\`\`\``].join('\n\n')
   return `${[
     '# API',
-    'Everything that `actor-mesh` and, under Tests, `actor-mesh/test` export, from their docstrings.\nWritten by `npm run docs:api`: change those, not this.\nThe guide is [actors.md](../guide/actors.md), tables of options, events and errors are in [options-and-errors.md](options-and-errors.md).',
+    'Everything that `actor-mesh` and, under Tests, `actor-mesh/test` export, from their docstrings.\nWritten by `npm run build`: change those, not this.\nThe guide is [actors.md](../guide/actors.md), tables of options, events and errors are in [options-and-errors.md](options-and-errors.md).',
     ...groups.map(({ title, all }) =>
       wrap(
         all.map(({ name }) => `[${name}](#${name.toLowerCase()})`).join(' · '),
@@ -112,21 +107,3 @@ export function apiText({ exported, parts }: Api): string {
     .replace(/\n\n(?=- \w+: )/g, '\n')
     .replace('\n- Node', '\n\n- Node')}\n`
 }
-
-/** The correct content of docs/reference/api.md. */
-export function currentApi(): Api {
-  const folder = mkdtempSync(join(tmpdir(), 'declarations-'))
-  try {
-    const compiler = join(ROOT, 'node_modules/typescript/bin/tsc')
-    execFileSync(process.execPath, [
-      compiler,
-      ...['-p', join(ROOT, 'tsconfig.build.json'), '--emitDeclarationOnly', '--outDir', folder],
-    ])
-    return readApi(folder, ['node', 'testnet/in-process'])
-  } finally {
-    rmSync(folder, { recursive: true, force: true })
-  }
-}
-
-if (process.argv[1] === fileURLToPath(import.meta.url))
-  writeFileSync(join(ROOT, API_PATH), apiText(currentApi()))

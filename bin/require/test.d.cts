@@ -1,0 +1,1 @@
+export * from '../../dist/testnet/in-process/index.js'

@@ -1,0 +1,60 @@
+// Installs the package from its tarball without a registry, for tests and measurements of what users get.
+
+import { execFile } from 'node:child_process'
+import {
+  cpSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
+import { dirname, join } from 'node:path'
+import { promisify } from 'node:util'
+
+export const ROOT = join(import.meta.dirname, '../..')
+
+interface Manifest {
+  readonly name: string
+  readonly files: readonly string[]
+  readonly exports: Readonly<Record<string, unknown>>
+  readonly scripts: Readonly<Record<string, string>>
+  readonly dependencies?: Readonly<Record<string, string>>
+}
+
+export const manifestOf = (folder: string): Manifest =>
+  JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'))
+
+const run = promisify(execFile)
+
+/**
+ * Packs a checkout as `actor-mesh.tgz` in `app`, and unpacks it into the node_modules there. Beside it are links to its
+ * dependencies and to `more`, and nothing else. Another checkout than this one must be built. Resolves with the folder of
+ * the package.
+ */
+export async function install(app: string, checkout = ROOT, more: readonly string[] = []): Promise<string> {
+  const manifest = manifestOf(checkout)
+  // A copy without scripts, because `npm pack` would replace the dist/ that others are using.
+  const copy = join(app, 'packed')
+  for (const path of [...manifest.files, 'README.md', 'LICENSE'])
+    if (existsSync(join(checkout, path)) && !(checkout === ROOT && path === 'dist'))
+      cpSync(join(checkout, path), join(copy, path), { recursive: true })
+  writeFileSync(join(copy, 'package.json'), JSON.stringify({ ...manifest, scripts: {} }))
+  if (checkout === ROOT) await run(process.execPath, [join(ROOT, 'build/main.ts'), copy])
+  const { stdout } = await run('npm', ['pack', '--offline', '--silent'], { cwd: copy })
+  const tarball = join(app, 'actor-mesh.tgz')
+  renameSync(join(copy, stdout.trim()), tarball)
+  rmSync(copy, { recursive: true })
+
+  const folder = join(app, 'node_modules', manifest.name)
+  mkdirSync(folder, { recursive: true })
+  await run('tar', ['-xzf', tarball, '-C', folder, '--strip-components=1'])
+  for (const name of [...Object.keys(manifest.dependencies ?? {}), ...more]) {
+    const link = join(app, 'node_modules', name)
+    mkdirSync(dirname(link), { recursive: true })
+    symlinkSync(join(checkout, 'node_modules', name), link)
+  }
+  return folder
+}
