@@ -21,6 +21,8 @@ const ALONE = [
   'testnet/twenty-peers.test.ts',
   'testnet/large-state.test.ts',
   'test/releases/rolling.test.ts',
+  'test/bulk/bulk.test.ts',
+  'bench/scenarios/scenarios.test.ts',
   'testnet/chaos/**/*.test.ts',
   'testnet/demo/**/*.test.ts',
 ]

@@ -6,7 +6,7 @@
 // Exits with 1 if a peer ever needed more than docs/guarantees.md promises.
 
 import { parseArgs } from 'node:util'
-import { runDiskUse } from '../testnet/disk-use.ts'
+import { runDiskUse } from './disk-use/run.ts'
 
 const { values } = parseArgs({
   options: {

@@ -7,6 +7,8 @@
 //   node bench/trials.ts idle --minutes 10            memory, processor time and messages of a mesh at rest
 //   node bench/trials.ts chaos --times 100 --minutes 2 --parallel 3 --clients 2 --pace 100 --first 1
 //                                                     `mesh chaos` over many seeds, with totals
+//   node bench/trials.ts scenarios --only 'bridge|deaf' --times 20 --clients 2 --pace 100
+//                                                     half-broken networks, one at a time (Linux)
 //
 // With --json, stdout gets only the figures, as JSON. Exits with 1 if a trial broke a promise.
 
@@ -16,6 +18,7 @@ import { damagedFiles } from './trials/damaged-files.ts'
 import { headAndHost } from './trials/head-and-host.ts'
 import { idle } from './trials/idle.ts'
 import { manyPeers } from './trials/many-peers.ts'
+import { scenarios } from './trials/scenarios.ts'
 import type { Outcome, Trial } from './trials/trial.ts'
 import { wholeMesh } from './trials/whole-mesh.ts'
 
@@ -28,6 +31,7 @@ const TRIALS: Readonly<
   'damaged-files': { peers: 3, run: damagedFiles },
   idle: { peers: 5, run: idle },
   chaos: { peers: 5, run: chaosSeeds },
+  scenarios: { peers: 5, run: scenarios },
 }
 
 async function main(): Promise<void> {

@@ -1,10 +1,8 @@
 // `mesh chaos`: runs a mesh on this machine under random faults, and judges it by the histories of its clients.
 
-import { writeFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import { type ChaosProgress, runChaos } from '../testnet/chaos/chaos.ts'
-import { page } from '../testnet/chaos/page.ts'
 import {
   ALL_FAULT_KINDS,
   FAULT_KINDS,
@@ -12,11 +10,9 @@ import {
   MEMBERSHIP_FAULT_KINDS,
   NETNS_FAULT_KINDS,
 } from '../testnet/chaos/plan.ts'
-import { SCENARIOS, type ScenarioName } from '../testnet/chaos/scenarios.ts'
 import { summarise } from '../testnet/chaos/summary.ts'
 import type { Promised } from '../testnet/chaos/workload.ts'
 import { packetsHere } from '../testnet/packets/available.ts'
-import { runTrials, trialsText } from './chaos-scenario.ts'
 import { chaosText } from './helpers/chaos-text.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
@@ -32,8 +28,6 @@ interface Options extends CommonOptions {
   readonly time: number
   readonly faults?: readonly FaultKind[]
   readonly netns: boolean
-  readonly scenario?: readonly ScenarioName[]
-  readonly times: number
   readonly seed: number
   readonly workload: string
   readonly workloadModule?: string
@@ -41,7 +35,6 @@ interface Options extends CommonOptions {
   readonly clients: number
   readonly pace: number
   readonly gap?: number
-  readonly report?: string
 }
 
 const BUILT_IN = 'counter,append,kv,bank'
@@ -49,7 +42,6 @@ const NO_FAULTS = 'none'
 const GAP_MS = 4000
 /** Long enough for most faults to happen alone, so that their effect on other peers can be measured. */
 const NETNS_GAP_MS = 15_000
-const SCENARIO_NAMES = Object.keys(SCENARIOS) as readonly ScenarioName[]
 
 export const chaosCommand: CommandSpec = {
   usage: 'chaos',
@@ -68,12 +60,6 @@ export const chaosCommand: CommandSpec = {
         (text: string) => (text === NO_FAULTS ? [] : parseNames(text, '--faults', ALL_FAULT_KINDS)),
       )
       .option('--netns', 'give each peer its own network namespace, where packets get lost (Linux)', false)
-      .option(
-        '--scenario <names>',
-        `half-broken networks one at a time in place of random faults; of ${SCENARIO_NAMES.join(', ')}`,
-        (text: string) => parseNames(text, '--scenario', SCENARIO_NAMES),
-      )
-      .option('--times <n>', 'number of runs, each with the next seed', counted('--times', 1, 1000), 1)
       .option('--seed <n>', 'decides which faults happen when', counted('--seed', 0, 2 ** 31), 1)
       .option('--workload <names>', 'what the clients do; mistakes has actors that end their peers', BUILT_IN)
       .option('--workload-module <file>', 'your own workloads (docs/operating/chaos.md); needs --actors')
@@ -85,11 +71,10 @@ export const chaosCommand: CommandSpec = {
         `between two faults, on average; ${GAP_MS / 1000} s, with --netns ${NETNS_GAP_MS / 1000} s`,
         timed('--gap'),
       )
-      .option('--report <file>', 'write the report as an HTML page')
   },
   async run(run) {
     const options = run.options<Options>()
-    const { json, report, time, netns, scenario, times, gap, pace, clients, seed, peers } = options
+    const { json, time, netns, gap, pace, clients, seed, peers } = options
     const faults = options.faults ?? (netns ? NETNS_FAULT_KINDS : FAULT_KINDS)
     const beyond = faults.filter(
       (kind) => ![...FAULT_KINDS, ...MEMBERSHIP_FAULT_KINDS].some((each) => each === kind),
@@ -98,8 +83,6 @@ export const chaosCommand: CommandSpec = {
       throw new UsageError(
         `--faults: ${beyond.join(', ')}: packets are lost only in network namespaces; add --netns`,
       )
-    if (!netns && scenario !== undefined)
-      throw new UsageError('--scenario: packets are lost only in network namespaces; add --netns')
     const own = await ownWorkloads(run, options)
     if (netns) checkNetns()
     const live = new LiveLines(
@@ -111,29 +94,22 @@ export const chaosCommand: CommandSpec = {
       void Promise.all(ends.map((end) => end())).finally(() => run.io.exit(EXIT.interrupted))
     })
     if (!json) run.io.out(`seed ${seed}\n`)
-    const common = {
-      ...own,
-      peers,
-      clientsPerPeer: clients,
-      paceMs: pace,
-      gapMs: gap ?? (netns ? NETNS_GAP_MS : GAP_MS),
-      teardown: (end: () => Promise<void>) => void ends.push(end),
-      onProgress: (progress: ChaosProgress) => live.show(stateOf(progress)),
-    }
     try {
-      if (scenario !== undefined) {
-        const report = await runTrials({ ...common, names: scenario, times, seed }, (text) => {
-          live.end()
-          const say = json ? run.io.err : run.io.out
-          say(text)
-        })
-        run.print(report, () => trialsText(report))
-        return report.ok ? EXIT.ok : EXIT.failed
-      }
-      const result = await runChaos({ ...common, seconds: time / 1000, seed, kinds: faults, netns })
+      const result = await runChaos({
+        ...own,
+        peers,
+        seconds: time / 1000,
+        seed,
+        kinds: faults,
+        netns,
+        clientsPerPeer: clients,
+        paceMs: pace,
+        gapMs: gap ?? (netns ? NETNS_GAP_MS : GAP_MS),
+        teardown: (end) => void ends.push(end),
+        onProgress: (progress) => live.show(stateOf(progress)),
+      })
       live.end()
       const summary = summarise(result)
-      if (report !== undefined) writeFileSync(resolve(run.io.cwd, report), page(summary))
       run.print(summary, () => chaosText(summary))
       return result.ok ? EXIT.ok : EXIT.failed
     } catch (error) {

@@ -233,13 +233,13 @@ export function checkConfinement(files: readonly SourceFile[]): Violation[] {
   })
 }
 
-/** In the build, a module is in another folder and has another extension. testnet/disk-use.ts is only for the bench. */
+/** In the build, a module is in another folder and has another extension. */
 export function checkOwnLocation(files: readonly SourceFile[]): Violation[] {
   return files
     .filter(
       ({ path }) => folderOf(path) in MAY_IMPORT && folderOf(path) !== 'sim' && isCode(path) && !isTest(path),
     )
-    .filter(({ path }) => path !== 'node/entries.ts' && path !== 'testnet/disk-use.ts')
+    .filter(({ path }) => path !== 'node/entries.ts')
     .filter(({ text }) => text.includes('import.meta'))
     .filter(({ text }) =>
       /\bimport\.meta\.(url|dirname|filename)\b/.test(blank(text, 'comments and strings')),

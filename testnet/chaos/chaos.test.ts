@@ -1,4 +1,4 @@
-// The attack with real processes, and its parts that need none: plans, figures, verdicts and the page.
+// The attack with real processes, and its parts that need none: plans, figures and verdicts.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -7,7 +7,6 @@ import { pathToFileURL } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
 import { CHAOS_ACTORS, runChaos } from './chaos.ts'
 import { detections, recoveries, unavailable } from './measure.ts'
-import { page } from './page.ts'
 import { FAULT_KINDS, planOf } from './plan.ts'
 import { summarise } from './summary.ts'
 import type { Recorded } from './workload.ts'
@@ -33,9 +32,6 @@ test('a mesh that loses a peer, a link and processor time keeps every promise', 
   expect(summary.faults.find(({ kind }) => kind === 'kill')).toMatchObject({
     detectionMs: { p50: expect.any(Number) },
   })
-  const html = page(summary)
-  expect(html).toContain('every promise held')
-  expect(html).toContain('<polyline class="rate"')
 }, 120_000)
 
 test('a mesh whose disks are damaged, one at a time, keeps every promise', async () => {

@@ -5,7 +5,7 @@ import { entryUrl } from '../../node/entries.ts'
 import { SETTLED_MS } from '../bounds.ts'
 import type { PeerEvent } from '../ipc.ts'
 import type { PacketCounts } from '../links/links.ts'
-import { createTestnet, type Testnet } from '../testnet.ts'
+import { createTestnet, type Testnet, type TestnetOptions } from '../testnet.ts'
 import { glimpse, isWholeNow, type PeerGlimpse, type PeerView } from '../view.ts'
 import { Attacker } from './attack.ts'
 import { type JudgedFault, judgedFaults } from './availability.ts'
@@ -17,17 +17,17 @@ import { loadWorkloads } from './load-workloads.ts'
 import type { Loss } from './measure.ts'
 import { type FaultKind, planOf } from './plan.ts'
 import { type Sample, sample } from './sample.ts'
-import type { Scenario } from './scenarios.ts'
-import { stage } from './stage.ts'
 import { machineNow, type Problem, type Promised, type Recorded, type Workload } from './workload.ts'
 
 export const CHAOS_ACTORS = entryUrl('chaos-actors')
 const CHAOS_WORKLOADS = entryUrl('chaos-workloads')
 
-export interface Trial {
-  readonly scenario: Scenario
-  /** Decides whom it hits. */
-  readonly seed: number
+/** What a script gets to cause faults of its own choice. */
+export interface ChaosStage {
+  readonly net: Testnet
+  readonly attacker: Attacker
+  /** Whether every call that clients made before that moment was answered. */
+  readonly isAnswered: (since: number) => boolean
 }
 
 export interface ChaosOptions {
@@ -36,8 +36,10 @@ export interface ChaosOptions {
   readonly seconds: number
   readonly seed: number
   readonly kinds: readonly FaultKind[]
-  /** Replace random faults. They run on one mesh, which recovers in between, and has the links that the first one needs. */
-  readonly trials?: readonly Trial[]
+  /** Replaces the random faults. Each step rejects if the mesh does not recover from it, which ends the script. */
+  readonly script?: readonly ((stage: ChaosStage) => Promise<void>)[]
+  /** Default: those that the random faults need. */
+  readonly links?: TestnetOptions['links']
   /** Names of the module's workloads; all when empty. */
   readonly workloads: readonly string[]
   /** URL of a module with workloads; and of one with their actors. Default: those built in. */
@@ -132,11 +134,11 @@ class Chaos {
   }
 
   async run(): Promise<ChaosResult> {
-    const { peers, netns, trials, teardown, actorModule, workloadModule, workloads } = this.#options
+    const { peers, netns, links, teardown, actorModule, workloadModule, workloads } = this.#options
     this.#workloads = await loadWorkloads(workloadModule ?? CHAOS_WORKLOADS, workloads)
     this.#enter(`starting ${peers} peers`)
     const net = await createTestnet(peers, {
-      links: trials?.[0]?.scenario.links ?? (netns ? 'packets' : true),
+      links: links ?? (netns ? 'packets' : true),
       actors: actorModule ?? CHAOS_ACTORS,
       ...(teardown !== undefined && { teardown }),
       onOperation: (peer, event) => this.#history.take(peer, event),
@@ -163,9 +165,9 @@ class Chaos {
     await Promise.all(net.peers.map(({ index }) => this.#drive(net, index)))
     this.#enter('calm')
     await sleep(CALM_MS)
-    const { trials } = this.#options
-    if (trials === undefined) await this.#attack(attacker)
-    else await this.#stage(trials, net, attacker)
+    const { script } = this.#options
+    if (script === undefined) await this.#attack(attacker)
+    else await this.#follow(script, net, attacker)
     this.#enter('healing')
     await attacker.healAll()
     this.#stuck.push(...attacker.failures)
@@ -205,14 +207,16 @@ class Chaos {
     await sleep(Math.max(0, began + seconds * 1000 - machineNow()))
   }
 
-  async #stage(trials: readonly Trial[], net: Testnet, attacker: Attacker): Promise<void> {
-    for (const [n, { scenario, seed }] of trials.entries()) {
+  async #follow(
+    script: NonNullable<ChaosOptions['script']>,
+    net: Testnet,
+    attacker: Attacker,
+  ): Promise<void> {
+    const isAnswered = (since: number): boolean => !this.#isAnyoneWaiting(net, since)
+    for (const [n, step] of script.entries()) {
       if (!this.#driving) return
-      this.#enter(`trial ${n + 1} of ${trials.length}`)
-      const isAnswered = (since: number): boolean => !this.#isAnyoneWaiting(net, since)
-      const trial = stage(scenario, { net, attacker, seed, isAnswered })
-      // Another trial on a mesh that has not recovered would show nothing.
-      if (!(await this.#comesBack(`trial ${n + 1}`, trial))) return
+      this.#enter(`step ${n + 1} of ${script.length}`)
+      if (!(await this.#comesBack(`step ${n + 1}`, step({ net, attacker, isAnswered })))) return
     }
   }
 
@@ -275,7 +279,7 @@ class Chaos {
     const faults = this.#attacker?.records ?? []
     const seen = { history, faults, losses: this.#losses, samples: this.#samples, began: this.#began }
     const availability = this.#options.netns
-      ? judgedFaults(seen, this.#options.trials === undefined ? SETTLED_MS : 0)
+      ? judgedFaults(seen, this.#options.script === undefined ? SETTLED_MS : 0)
       : []
     const isAvailable = availability.every(({ isBusy, breaches }) => isBusy || breaches.length === 0)
     return {

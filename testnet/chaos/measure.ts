@@ -11,7 +11,7 @@ const ASKED_MS = 250
 /** Shorter gaps between two answers of an actor do not count as unavailability. */
 const GAP_MS = 1000
 /** Of the timeline. */
-export const BUCKET_MS = 250
+const BUCKET_MS = 250
 
 export interface Spread {
   readonly n: number

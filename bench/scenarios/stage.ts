@@ -1,21 +1,12 @@
 // One trial of a scenario: it begins on a healthy mesh, and ends when the mesh is healthy again.
 
-import { SERVED_AGAIN_MS } from '../bounds.ts'
-import { seededRandom } from '../random.ts'
-import type { Testnet } from '../testnet.ts'
-import { aliveIn, answering, isWholeNow, type PeerView } from '../view.ts'
-import type { Attacker } from './attack.ts'
-import { drawsOf } from './plan.ts'
+import { SERVED_AGAIN_MS } from '../../testnet/bounds.ts'
+import type { ChaosStage } from '../../testnet/chaos/chaos.ts'
+import { drawsOf } from '../../testnet/chaos/plan.ts'
+import { machineNow } from '../../testnet/chaos/workload.ts'
+import { seededRandom } from '../../testnet/random.ts'
+import { aliveIn, answering, isWholeNow, type PeerView } from '../../testnet/view.ts'
 import type { Scenario } from './scenarios.ts'
-import { machineNow } from './workload.ts'
-
-export interface ChaosStage {
-  readonly net: Testnet
-  readonly attacker: Attacker
-  readonly seed: number
-  /** Whether every call that clients made before that moment was answered. */
-  readonly isAnswered: (since: number) => boolean
-}
 
 const WHOLE_MS = 60_000
 /**
@@ -24,10 +15,11 @@ const WHOLE_MS = 60_000
  */
 const AFTERWARDS_MS = SERVED_AGAIN_MS
 
-/** Rejects if the scenario cannot begin, or the mesh does not recover. */
+/** The seed decides who is hit. Rejects if the scenario cannot begin, or the mesh does not recover. */
 export async function stage(
   scenario: Scenario,
-  { net, attacker, seed, isAnswered }: ChaosStage,
+  seed: number,
+  { net, attacker, isAnswered }: ChaosStage,
 ): Promise<void> {
   const { kind, lastsMs, choose, prepare } = scenario
   const random = seededRandom(seed)

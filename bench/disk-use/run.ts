@@ -1,8 +1,8 @@
 // Measures how much disks hold under a long load (bench/disk-use.ts): it runs a number of calls, then waits until the
 // disks are quiet.
 
-import { filesBelow } from './disk/usage.ts'
-import { createTestnet, type Testnet, type TestPeerOptions } from './testnet.ts'
+import { filesBelow } from '../../testnet/disk/usage.ts'
+import { createTestnet, type Testnet, type TestPeerOptions } from '../../testnet/testnet.ts'
 
 /** The bound on what a disk holds: this many times the present states… */
 const DISK_FACTOR = 5
@@ -54,7 +54,7 @@ export async function runDiskUse(plan: DiskUsePlan): Promise<DiskUse> {
   let failed = 0
   const net = await createTestnet(PEERS, {
     teardown,
-    actors: new URL('./disk-use/board.ts', import.meta.url).href,
+    actors: new URL('./board.ts', import.meta.url).href,
     peer: () => (settings ? { settings } : {}),
     onLoad: (_, report) => {
       acknowledged += report.acks.length

@@ -1,11 +1,12 @@
 // A partly broken network of real processes: other peers notice nothing, and reachable actors are served.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { canLosePackets } from '../packets/available.ts'
-import { runChaos } from './chaos.ts'
+import { runChaos } from '../../testnet/chaos/chaos.ts'
+import { canLosePackets } from '../../testnet/packets/available.ts'
 import { SCENARIOS, type ScenarioName } from './scenarios.ts'
+import { stage } from './stage.ts'
 
-/** `mesh chaos --netns --scenario` runs the other scenarios, and the simulator all of them. */
+/** `bench/trials.ts scenarios` runs the other scenarios, and the simulator all of them. */
 const HERE: readonly ScenarioName[] = ['bridge']
 
 test.skipIf(!canLosePackets()).each(HERE)(
@@ -17,7 +18,7 @@ test.skipIf(!canLosePackets()).each(HERE)(
       seconds: lastsMs / 1000 + 5,
       seed: 1,
       kinds: [],
-      trials: [{ scenario: SCENARIOS[name], seed: 1 }],
+      script: [(on) => stage(SCENARIOS[name], 1, on)],
       netns: true,
       workloads: ['counter'],
       clientsPerPeer: 2,

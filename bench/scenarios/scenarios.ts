@@ -1,11 +1,11 @@
 // Half-broken networks as they occur in practice, one at a time: what happens to a mesh, and for how long.
 
-import { ANSWERED_MS } from '../bounds.ts'
-import type { Testnet, TestnetOptions } from '../testnet.ts'
-import { isWholeNow } from '../view.ts'
-import { bridged, LINK_FAULTS } from './link-faults.ts'
-import type { FaultKind } from './plan.ts'
-import { among, at, type Choose, headOf, hostsOf, others, type Target } from './target.ts'
+import { ANSWERED_MS } from '../../testnet/bounds.ts'
+import { bridged, LINK_FAULTS } from '../../testnet/chaos/link-faults.ts'
+import type { FaultKind } from '../../testnet/chaos/plan.ts'
+import { among, at, type Choose, headOf, hostsOf, others, type Target } from '../../testnet/chaos/target.ts'
+import type { Testnet, TestnetOptions } from '../../testnet/testnet.ts'
+import { isWholeNow } from '../../testnet/view.ts'
 
 export interface Scenario {
   /** What happens. */

@@ -1,9 +1,9 @@
 // Large transfers between real processes.
 
 import { expect, onTestFinished, test, vi } from 'vitest'
-import { defaultMeshSettings } from '../node/index.ts'
-import { createTestnet } from './testnet.ts'
-import { answering, isSettled } from './view.ts'
+import { defaultMeshSettings } from '../../node/index.ts'
+import { createTestnet } from '../../testnet/testnet.ts'
+import { answering, isSettled } from '../../testnet/view.ts'
 
 const MB = 1024 * 1024
 /**
@@ -32,7 +32,7 @@ test('arguments and results of 60 MB arrive without a false alarm, larger ones a
   const net = await createTestnet(4, {
     teardown: onTestFinished,
     peer: () => ({ settings }),
-    actors: new URL('./bulk/actors.ts', import.meta.url).href,
+    actors: new URL('./actors.ts', import.meta.url).href,
     onEvent: (index, event) => void events.push(`${index} ${JSON.stringify(event)}`),
   })
   const call = (name: string, method: string, ...args: readonly unknown[]): Promise<unknown> =>
