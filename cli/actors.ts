@@ -21,7 +21,7 @@ export const actorsCommand: CommandSpec = {
   },
   async run(run) {
     const { dataDir, type, all, verbose } = run.options<Options>()
-    const actors = (await run.services.control(dataDir).actors()).filter(
+    const actors = (await run.services.control(dataDir).send('GET /v1/actors')).filter(
       (actor) =>
         (type === undefined || actor.type === type) && (all || !['stopped', 'dead'].includes(actor.status)),
     )

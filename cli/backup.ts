@@ -25,8 +25,8 @@ export const backupCommand: CommandSpec = {
     const { dataDir, peer } = run.options<Options>()
     if (peer) {
       const client = run.services.control(dataDir)
-      await client.backupPeer(file)
-      const isAlone = (await client.status()).members === 1
+      await client.send('POST /v1/backup-peer', { file })
+      const isAlone = (await client.send('GET /v1/status')).members === 1
       run.print({ file }, () =>
         [
           `${file} has this peer's identity and the secret of the mesh. Treat it like a password\n`,
@@ -37,7 +37,7 @@ export const backupCommand: CommandSpec = {
       )
       return undefined
     }
-    const backup = await run.services.control(dataDir).backup(file)
+    const backup = await run.services.control(dataDir).send('POST /v1/backup', { file })
     run.print(backup, () => {
       const { actors, bytes, at, busy } = backup
       const late = busy.map(({ name }) => printable(name)).join(', ')

@@ -26,10 +26,10 @@ export const callCommand: CommandSpec = {
     const call = {
       method: argument(run, 1),
       args: words.map(parseArgument),
-      ...(timeout !== undefined && { timeoutMs: timeout }),
+      timeoutMs: timeout,
       ...(await findActor(run, argument(run, 0))),
     }
-    const result = await run.services.control(dataDir).call(call)
+    const { result } = await run.services.control(dataDir).send('POST /v1/call', call)
     run.print({ result: result ?? null }, () =>
       result === undefined ? 'done (no result)\n' : `${JSON.stringify(result, null, 2)}\n`,
     )

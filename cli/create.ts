@@ -29,7 +29,9 @@ export const createCommand: CommandSpec = {
     const { dataDir, options = {} } = run.options<Options>()
     const { type, name } = parseActor(argument(run, 0))
     const words = Array.isArray(run.args[1]) ? (run.args[1] as readonly string[]) : []
-    await run.services.control(dataDir).createActor(type, name, words.map(parseArgument), options)
+    await run.services
+      .control(dataDir)
+      .send('POST /v1/create', { type, name, init: words.map(parseArgument), options })
     run.print({ created: `${type}/${name}` }, () => `${type}/${name} is created\n`)
     return undefined
   },

@@ -1,6 +1,6 @@
 // `mesh dead-letters`: lists the sends and alarms that have failed for good, and retries or drops them.
 
-import type { ControlMethods } from '../node/control/wire.ts'
+import type { AnswerOf } from '../node/control/routes.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
 import { count, wrap } from './helpers/output.ts'
@@ -10,7 +10,7 @@ interface Options extends CommonOptions {
   readonly actor?: string
   readonly all: boolean
 }
-type Letter = ControlMethods['POST /v1/dead-letters']['response'][number]
+type Letter = AnswerOf<'POST /v1/dead-letters'>[number]
 
 export const deadLettersCommand: CommandSpec = {
   usage: 'dead-letters [operation] [ids...]',
@@ -30,7 +30,7 @@ Without an operation, it lists them with their causes, the oldest first.`,
     const [how, words = []] = run.args as [string?, string[]?]
     if (actor !== undefined) parseActor(actor)
     const control = run.services.control(dataDir)
-    const list = (): Promise<readonly Letter[]> => control.deadLetters(actor === undefined ? {} : { actor })
+    const list = (): Promise<readonly Letter[]> => control.send('POST /v1/dead-letters', { actor })
     if (how === undefined) return print(run, await list())
     if (how !== 'retry' && how !== 'drop')
       throw new UsageError(`dead-letters: "${how}" is not one of retry, drop`)
@@ -41,7 +41,7 @@ Without an operation, it lists them with their causes, the oldest first.`,
     const ids = all
       ? (await list()).map(({ id }) => id)
       : words.map((word) => parseCount(word, `dead-letters ${how}`, 1, Number.MAX_SAFE_INTEGER))
-    await control.endDeadLetters(how, ids)
+    await control.send(`POST /v1/dead-letters/${how}`, { ids })
     const done = how === 'retry' ? 'retried' : 'dropped'
     run.print({ [done]: ids }, () => `${done} ${count(ids.length, 'dead letter')}\n`)
     return undefined

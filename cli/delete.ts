@@ -10,7 +10,7 @@ export const deleteCommand: CommandSpec = {
     '<actor> is <type>/<name>. It is no longer listed, and the next call makes a new actor of this name.',
   async run(run) {
     const { type, name } = await findActor(run, argument(run, 0))
-    await run.services.control(run.options().dataDir).deleteActor(type, name)
+    await run.services.control(run.options().dataDir).send('POST /v1/delete', { type, name })
     run.print({ deleted: `${type}/${name}` }, () => `${type}/${name} is deleted\n`)
     return undefined
   },

@@ -157,7 +157,7 @@ async function checkLinks(peer: ControlClient): Promise<readonly Check[]> {
   const check = (state: Check['state'], text: string): Check => ({ name: 'links', state, text })
   let status: NodeStatus
   try {
-    status = await peer.status()
+    status = await peer.send('GET /v1/status')
   } catch (error) {
     const { code, message } = error as ControlError
     return [

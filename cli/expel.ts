@@ -23,8 +23,8 @@ export const expelCommand: CommandSpec = {
   },
   async run(run) {
     const { dataDir, grace, force } = run.options<Options>()
-    const options = { force, ...(grace !== undefined && { graceMs: grace }) }
-    const outcome = await run.services.control(dataDir).expel(argument(run, 0), options)
+    const request = { peer: argument(run, 0), force, graceMs: grace }
+    const outcome = await run.services.control(dataDir).send('POST /v1/expel', request)
     run.print(outcome, () => describe(outcome, dataDir))
     return undefined
   },

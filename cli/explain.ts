@@ -11,7 +11,9 @@ export const explainCommand: CommandSpec = {
   details: '<actor> is <type>/<name>. The most important comes first, and what to do comes last.',
   async run(run) {
     const { type, name } = await findActor(run, argument(run, 0))
-    const explained = await run.services.control(run.options().dataDir).explain(type, name)
+    const explained = await run.services
+      .control(run.options().dataDir)
+      .send('POST /v1/explain', { type, name })
     const nameOf = await peerNames(run)
     const line = (text: string): string => wrap(withNames(text, nameOf), '  ', '')
     run.print(explained, () => {

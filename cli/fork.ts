@@ -20,7 +20,7 @@ export const forkCommand: CommandSpec = {
     const { dataDir, record: text } = run.options<Options>()
     const record = text === undefined ? undefined : parseRecord(text)
     const { type, name } = await findActor(run, argument(run, 0))
-    await run.services.control(dataDir).fork({ type, name, as, ...(record !== undefined && { record }) })
+    await run.services.control(dataDir).send('POST /v1/fork', { type, name, as, record })
     const at = record === undefined ? '' : ` as of record ${record}`
     run.print(
       { forked: `${type}/${name}`, as: `${type}/${as}` },

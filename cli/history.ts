@@ -28,7 +28,7 @@ export const historyCommand: CommandSpec = {
       ...(before !== undefined && { before: parseRecord(before) }),
     }
     const { type, name } = await findActor(run, argument(run, 0))
-    const history = await run.services.control(dataDir).history({ type, name, ...range })
+    const history = await run.services.control(dataDir).send('POST /v1/history', { type, name, ...range })
     const nameOf = await peerNames(run)
     run.print(history, () => describe(history, nameOf))
     return undefined

@@ -35,8 +35,8 @@ export const inviteCommand: CommandSpec = {
     } = run.options<Options>()
     const client = run.services.control(dataDir)
     const [{ invite, actors }, members] = await Promise.all([
-      client.invite({ uses, expiresInMs }),
-      client.members(),
+      client.send('POST /v1/invite', { uses, expiresInMs }),
+      client.send('GET /v1/members'),
     ])
     const next = nextDataDir(members, dataDir)
     run.print(

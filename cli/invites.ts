@@ -22,11 +22,11 @@ export const invitesCommand: CommandSpec = {
     const { dataDir, all, withdraw, verbose } = run.options<Options>()
     const client = run.services.control(dataDir)
     if (withdraw !== undefined) {
-      await client.withdrawInvite(withdraw)
+      await client.send('POST /v1/withdraw', { id: withdraw })
       run.print({ withdrawn: true }, () => 'The invite is withdrawn\n')
       return undefined
     }
-    const invites = (await client.invites()).filter(({ status }) => all || status === 'open')
+    const invites = (await client.send('GET /v1/invites')).filter(({ status }) => all || status === 'open')
     run.print(invites, () =>
       invites.length === 0
         ? `There is no ${all ? '' : 'open '}invite. "mesh invite" makes one\n`

@@ -18,7 +18,7 @@ export const killCommand: CommandSpec = {
   async run(run) {
     const { type, name } = await findActor(run, argument(run, 0))
     const { dataDir, restart } = run.options<Options>()
-    await run.services.control(dataDir).killActor(type, name, restart)
+    await run.services.control(dataDir).send('POST /v1/kill', { type, name, restart })
     const text = restart ? 'is killed, and starts again' : 'is killed'
     run.print({ killed: `${type}/${name}`, restart }, () => `${type}/${name} ${text}\n`)
     return undefined

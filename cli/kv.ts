@@ -1,7 +1,8 @@
 // `mesh kv`: reads and writes the key-value store that all peers share.
 
+import type { KvEntry } from '../node/api/kv.ts'
 import type { ControlClient } from '../node/control/client.ts'
-import type { KvWatchLine, ReadableEntry } from '../node/control/wire.ts'
+import type { KvWatchLine } from '../node/control/wire.ts'
 import { printable } from '../node/printable.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
@@ -73,7 +74,7 @@ const OPERATIONS = {
 } satisfies Record<string, Described> as Record<'get' | 'put' | 'delete' | 'keys' | 'watch', Described>
 
 async function get(control: ControlClient, [key = '']: readonly string[], run: Run) {
-  const { entry } = await control.kvGet(key)
+  const { entry } = await control.send('POST /v1/kv/get', { key })
   run.print(entry, () => (entry === null ? 'no such key\n' : `${JSON.stringify(entry.value, null, 2)}\n`))
   return entry === null ? EXIT.failed : undefined
 }
@@ -84,28 +85,28 @@ async function put(control: ControlClient, [key = '', text = '']: readonly strin
     throw new UsageError('kv put: --if-absent and --if-version exclude each other')
   const value = parseArgument(text)
   if (!ifAbsent && ifVersion === undefined) {
-    const { version } = await control.kvPut(key, value)
+    const { version } = await control.send('POST /v1/kv/put', { key, value })
     run.print({ ok: true, version }, () => `version ${version}\n`)
     return undefined
   }
-  const done = await control.kvSwap(key, ifVersion ?? null, value)
+  const done = await control.send('POST /v1/kv/swap', { key, expected: ifVersion ?? null, value })
   run.print(done, () => (done.ok ? `version ${done.version}\n` : refused(done.current)))
   return done.ok ? undefined : EXIT.failed
 }
 
-const refused = (current: ReadableEntry | null): string =>
+const refused = (current: KvEntry | null): string =>
   current === null ? 'not put: there is no such key\n' : `not put: it has version ${current.version}\n`
 
 async function remove(control: ControlClient, [key = '']: readonly string[], run: Run) {
   const { ifVersion } = run.options<Options>()
-  const { deleted } = await control.kvDelete(key, ifVersion)
+  const { deleted } = await control.send('POST /v1/kv/delete', { key, ifVersion })
   const missing = ifVersion === undefined ? 'no such key' : 'not deleted: no such key, or another version'
   run.print({ deleted }, () => `${deleted ? 'deleted' : missing}\n`)
   return deleted ? undefined : EXIT.failed
 }
 
 async function keys(control: ControlClient, [prefix = '']: readonly string[], run: Run) {
-  const found = (await control.kvKeys(prefix)).keys
+  const found = (await control.send('POST /v1/kv/keys', { prefix })).keys
   run.print(found, () => found.map((key) => `${printable(key)}\n`).join(''))
   return undefined
 }

@@ -8,8 +8,8 @@ export const leaveCommand: CommandSpec = {
   details: 'Like Ctrl-C in its terminal. The data directory stays, and the peer can return with it.',
   async run(run) {
     const client = run.services.control(run.options().dataDir)
-    const { name } = await client.status()
-    const handedOver = await client.leave()
+    const { name } = await client.send('GET /v1/status')
+    const { handedOver } = await client.send('POST /v1/leave')
     run.print({ left: name, handedOver }, () =>
       handedOver
         ? `${name} has left the mesh\n`

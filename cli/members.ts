@@ -11,7 +11,7 @@ export const membersCommand: CommandSpec = {
   details: 'Columns that do not fit are left out; --verbose shows them all, with whole IDs.',
   async run(run) {
     const { dataDir, verbose } = run.options()
-    const members = await run.services.control(dataDir).members()
+    const members = await run.services.control(dataDir).send('GET /v1/members')
     run.print(members, () => table(members, columns(verbose), { isWide: verbose }))
     return undefined
   },

@@ -24,7 +24,9 @@ export const recoverCommand: CommandSpec = {
   },
   async run(run) {
     const { dataDir, acceptLoss } = run.options<Options>()
-    const outcome = await run.services.control(dataDir).recover(argument(run, 0), acceptLoss)
+    const outcome = await run.services
+      .control(dataDir)
+      .send('POST /v1/recover', { target: argument(run, 0), acceptLoss })
     const nameOf = await peerNames(run, [outcome.peer])
     run.print(outcome, () => describe(outcome, nameOf))
     return outcome.done ? undefined : EXIT.usage

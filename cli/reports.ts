@@ -19,7 +19,7 @@ export const reportsCommand: CommandSpec = {
   async run(run) {
     const { dataDir, all } = run.options<Options>()
     const client = run.services.control(dataDir)
-    const reports = await client.reports()
+    const reports = await client.send('GET /v1/reports')
     if (reports.length === 0) {
       run.print([], () => 'nothing to report: no peer was lost\n')
       return undefined

@@ -20,7 +20,7 @@ export const rescueCommand: CommandSpec = {
   },
   async run(run) {
     const { dataDir, acceptLoss } = run.options<Options>()
-    const outcome = await run.services.control(dataDir).rescue(acceptLoss)
+    const outcome = await run.services.control(dataDir).send('POST /v1/rescue', { acceptLoss })
     const nameOf = await peerNames(run, [outcome.holder, ...outcome.keepers])
     run.print(outcome, () => describe(outcome, nameOf))
     return outcome.done ? undefined : EXIT.usage

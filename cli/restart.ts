@@ -10,7 +10,7 @@ export const restartCommand: CommandSpec = {
     '<actor> is <type>/<name>. Its running calls end first, and its earlier failures are forgotten. If a call hangs, use `mesh kill`.',
   async run(run) {
     const { type, name } = await findActor(run, argument(run, 0))
-    await run.services.control(run.options().dataDir).restartActor(type, name)
+    await run.services.control(run.options().dataDir).send('POST /v1/restart', { type, name })
     run.print({ restarted: `${type}/${name}` }, () => `${type}/${name} starts again with its state\n`)
     return undefined
   },

@@ -40,7 +40,7 @@ async function restoreActor(run: Run, actor: string): Promise<undefined> {
   const { type, name } = await findActor(run, actor)
   const backup = resolve(run.io.cwd, argument(run, 0))
   const { dataDir } = run.options<CommonOptions>()
-  await run.services.control(dataDir).restoreActor(backup, type, name)
+  await run.services.control(dataDir).send('POST /v1/restore-actor', { file: backup, type, name })
   const key = `${type}/${name}`
   run.print({ restored: key, backup }, () => `${key} has its state from ${backup} again\n`)
   return undefined
@@ -50,7 +50,9 @@ async function restoreRecord(run: Run, text: string): Promise<undefined> {
   const record = parseRecord(text)
   const { type, name } = await findActor(run, argument(run, 0))
   const { dataDir } = run.options<CommonOptions>()
-  const written = await run.services.control(dataDir).restore(type, name, record)
+  const { record: written } = await run.services
+    .control(dataDir)
+    .send('POST /v1/restore', { type, name, record })
   const key = `${type}/${name}`
   run.print(
     { restored: key, record, written },

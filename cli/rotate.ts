@@ -27,9 +27,7 @@ export const rotateCommand: CommandSpec = {
   options: graceOption,
   async run(run) {
     const { dataDir, grace } = run.options<GraceOptions>()
-    const outcome = await run.services
-      .control(dataDir)
-      .rotateSecret(grace === undefined ? {} : { graceMs: grace })
+    const outcome = await run.services.control(dataDir).send('POST /v1/rotate', { graceMs: grace })
     run.print(outcome, () => rotationText(outcome, dataDir))
     return undefined
   },

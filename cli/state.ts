@@ -26,7 +26,7 @@ export const stateCommand: CommandSpec = {
     const { dataDir, record, path } = run.options<Options>()
     const asOf = record === undefined ? undefined : parseRecord(record)
     const { type, name } = await findActor(run, argument(run, 0))
-    const found = await run.services.control(dataDir).state(type, name, asOf)
+    const found = await run.services.control(dataDir).send('POST /v1/state', { type, name, record: asOf })
     const state = path === undefined ? found.state : partAt(found.state, path)
     const nameOf = await peerNames(run)
     run.print({ ...found, state }, () => {

@@ -12,7 +12,10 @@ export const statusCommand: CommandSpec = {
   summary: 'Show the state of the running node and its mesh.',
   async run(run) {
     const client = run.services.control(run.options().dataDir)
-    const [own, figures] = await Promise.all([client.status(), client.figures().catch(() => [])])
+    const [own, figures] = await Promise.all([
+      client.send('GET /v1/status'),
+      client.send('GET /v1/figures').catch(() => []),
+    ])
     // A stuck actor is known to its host only.
     const warnings = measuredPeers(figures).flatMap(({ peer, warnings }) =>
       peer.peerId === own.peerId ? [] : warnings,

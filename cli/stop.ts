@@ -9,7 +9,7 @@ export const stopCommand: CommandSpec = {
   details: '<actor> is <type>/<name>. Later calls fail, until `mesh create` makes a new actor of this name.',
   async run(run) {
     const { type, name } = await findActor(run, argument(run, 0))
-    await run.services.control(run.options().dataDir).stopActor(type, name)
+    await run.services.control(run.options().dataDir).send('POST /v1/stop', { type, name })
     run.print({ stopped: `${type}/${name}` }, () => `${type}/${name} is stopped\n`)
     return undefined
   },

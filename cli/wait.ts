@@ -89,9 +89,9 @@ async function lackingNow(run: Run, conditions: readonly Condition[]): Promise<r
   const control = run.services.control(run.options().dataDir)
   try {
     const [status, members, actors] = [
-      await control.status(),
-      await control.members(),
-      await control.actors(),
+      await control.send('GET /v1/status'),
+      await control.send('GET /v1/members'),
+      await control.send('GET /v1/actors'),
     ]
     return conditions.flatMap(({ name, lacks }) => {
       const instead = lacks({ status, members, actors })

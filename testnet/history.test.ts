@@ -11,27 +11,33 @@ test('the host is killed: the history continues, and an earlier state can be res
   const from = net.peers.find(({ index }) => index !== host)!
   const mesh = new ControlClient(from.dir)
   const name = { type: 'Ledger', name: 'a' }
-  const before = await mesh.history(name)
+  const before = await mesh.send('POST /v1/history', name)
   expect(before.records.map(({ record }) => record)).toEqual([4, 3, 2, 1])
   expect(before.records.slice(0, 3).map(({ method }) => method)).toEqual(['add', 'add', 'add'])
   for (const { at } of before.records) expect(Math.abs(Date.now() - at!)).toBeLessThan(600_000)
 
-  await mesh.fork({ ...name, as: 'b', record: 3 })
-  const restoring = mesh.restore('Ledger', 'a', 3).catch((error: Error) => error.message)
+  await mesh.send('POST /v1/fork', { ...name, as: 'b', record: 3 })
+  const restoring = mesh
+    .send('POST /v1/restore', { type: 'Ledger', name: 'a', record: 3 })
+    .catch((error: Error) => error.message)
   await net.kill(host)
   // If it was not done before the kill, the record may be gone with its journal. Then nothing was changed.
   const restored = await restoring
   const tokens = (of: string): Promise<unknown> => net.call(from.index, 'Ledger', of, 'tokens')
-  const held = typeof restored === 'number' ? ['one', 'two'] : ['one', 'two', 'three']
+  const held = typeof restored === 'object' ? ['one', 'two'] : ['one', 'two', 'three']
   if (typeof restored === 'string') expect(restored).toContain('record 3 of Ledger/a is not kept')
   expect(await tokens('a')).toEqual(held)
   expect(await tokens('b')).toEqual(['one', 'two'])
   await net.call(from.index, 'Ledger', 'b', 'add', ['other'])
   expect(await tokens('a')).toEqual(held)
-  const { records } = await mesh.history(name)
+  const { records } = await mesh.send('POST /v1/history', name)
   expect(records.filter(({ kind }) => kind === 'restore').length).toBeLessThanOrEqual(1)
-  await expect(mesh.fork({ ...name, as: 'b' })).rejects.toThrow('because an actor has this name')
-  await expect(mesh.history({ ...name, name: 'nobody' })).rejects.toThrow('there is no actor Ledger/nobody')
+  await expect(mesh.send('POST /v1/fork', { ...name, as: 'b' })).rejects.toThrow(
+    'because an actor has this name',
+  )
+  await expect(mesh.send('POST /v1/history', { ...name, name: 'nobody' })).rejects.toThrow(
+    'there is no actor Ledger/nobody',
+  )
 })
 
 test('history-carrier C1: a promised history survives a kill, rolls and a leave, and can be restored; another one is gone', async () => {
@@ -60,7 +66,7 @@ test('history-carrier C1: a promised history survives a kill, rolls and a leave,
   await net.leave(await hostOf())
   await add(2)
   const mesh = new ControlClient(net.peer(caller()).dir)
-  const historyOf = (type: string) => mesh.history({ type, name: 'a', limit: 1000 })
+  const historyOf = (type: string) => mesh.send('POST /v1/history', { type, name: 'a', limit: 1000 })
   await net.waitUntil('the first records of the other ledger are gone', async () => {
     const { missing } = await historyOf('Ledger')
     return missing.some(({ from }) => from === 1)
@@ -70,8 +76,8 @@ test('history-carrier C1: a promised history survives a kill, rolls and a leave,
   expect(promised).toEqual({ from: 1 })
   const adds = records.filter(({ method }) => method === 'add').toReversed()
   expect(adds).toHaveLength(tokens.length)
-  await mesh.restore('KeptLedger', 'a', adds[1]!.record)
+  await mesh.send('POST /v1/restore', { type: 'KeptLedger', name: 'a', record: adds[1]!.record })
   expect(await net.call(caller(), 'KeptLedger', 'a', 'tokens')).toEqual(['0', '1'])
-  await mesh.restore('KeptLedger', 'a', adds.at(-1)!.record)
+  await mesh.send('POST /v1/restore', { type: 'KeptLedger', name: 'a', record: adds.at(-1)!.record })
   expect(await net.call(caller(), 'KeptLedger', 'a', 'tokens')).toEqual(tokens)
 })

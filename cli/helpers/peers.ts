@@ -11,7 +11,7 @@ export type NameOf = (peer: string) => string
 /** Resolves with the names of the peers that the node knows, and of `others`. */
 export async function peerNames(run: Run, others: readonly PeerRef[] = []): Promise<NameOf> {
   const { dataDir, verbose } = run.options()
-  const members = await run.services.control(dataDir).members()
+  const members = await run.services.control(dataDir).send('GET /v1/members')
   const nameOf = namesOf([...others, ...members].map(({ peerId, name }) => ({ peer: peerId, name })))
   return verbose ? (peer) => `${nameOf(peer)} (${peer})` : nameOf
 }
@@ -23,11 +23,11 @@ export async function findActor(
 ): Promise<{ readonly type: string; readonly name: string }> {
   const actor = parseActor(text)
   const client = run.services.control(run.options().dataDir)
-  const meant = (await client.members()).filter(({ peerId, name }) =>
+  const meant = (await client.send('GET /v1/members')).filter(({ peerId, name }) =>
     isCalled({ peer: peerId, name }, actor.name),
   )
   if (meant.length === 0) return actor
-  const daemons = (await client.actors()).filter(
+  const daemons = (await client.send('GET /v1/actors')).filter(
     ({ type, daemonOf }) => type === actor.type && meant.some(({ peerId }) => peerId === daemonOf),
   )
   if (daemons.length > 1)

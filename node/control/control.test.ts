@@ -14,10 +14,11 @@ import {
 import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, expectTypeOf, onTestFinished, test, vi } from 'vitest'
 import { ControlClient } from './client.ts'
 import { readLocation, writeLocation } from './location.ts'
 import { toReadable } from './readable.ts'
+import type { AnswerOf } from './routes.ts'
 import type { ControlServer } from './serve.ts'
 import { startControlServer } from './server.ts'
 import { FAKE_MEMBERS, FAKE_STATUS, FakeNode } from './test-support/fake-node.ts'
@@ -45,10 +46,10 @@ const code = (promise: Promise<unknown>): Promise<unknown> =>
 
 test('status, members and invite come through unchanged', async () => {
   const { client } = await serve()
-  expect(await client.status()).toEqual(FAKE_STATUS)
-  expect(await client.members()).toEqual(FAKE_MEMBERS)
-  expect(await client.invite()).toEqual({ invite: 'mesh2-fake-invite' })
-  expect(await client.reports()).toEqual([])
+  expect(await client.send('GET /v1/status')).toEqual(FAKE_STATUS)
+  expect(await client.send('GET /v1/members')).toEqual(FAKE_MEMBERS)
+  expect(await client.send('POST /v1/invite')).toEqual({ invite: 'mesh2-fake-invite' })
+  expect(await client.send('GET /v1/reports')).toEqual([])
 })
 
 test.each([
@@ -61,30 +62,57 @@ test.each([
   const server = createServer((socket) => socket.once('data', () => socket.end(sent)))
   onTestFinished(() => void server.close())
   await once(server.listen(join(dir, 'control.sock')), 'listening')
-  expect(await code(new ControlClient(dir).status())).toBe(expected)
+  expect(await code(new ControlClient(dir).send('GET /v1/status'))).toBe(expected)
 })
 
 test('an answer in many pieces keeps its characters', async () => {
   const { node, client } = await serve()
   const warnings = ['€ä\n'.repeat(100_000)]
   vi.spyOn(node, 'status').mockReturnValue({ ...FAKE_STATUS, warnings })
-  expect((await client.status()).warnings).toEqual(warnings)
+  expect((await client.send('GET /v1/status')).warnings).toEqual(warnings)
 })
 
 test('a call passes its arguments and returns a readable result', async () => {
   const { node, client } = await serve()
   node.onCall = (...call) => ({ call, total: 12n, by: new Map([['a', 1]]) })
-  const result = await client.call({ type: 'Counter', name: 'a/b', method: 'add', args: [1, { x: null }] })
+  const { result } = await client.send('POST /v1/call', {
+    type: 'Counter',
+    name: 'a/b',
+    method: 'add',
+    args: [1, { x: null }],
+  })
   expect(result).toEqual({ call: ['Counter', 'a/b', 'add', [1, { x: null }]], total: '12n', by: { a: 1 } })
   node.onCall = () => undefined
-  expect(await client.call({ type: 'Counter', name: 'a', method: 'add', args: [] })).toBeUndefined()
+  expect(await client.send('POST /v1/call', { type: 'Counter', name: 'a', method: 'add', args: [] })).toEqual(
+    {},
+  )
+})
+
+test('an order without a result is answered with an empty object', async () => {
+  const { client } = await serve()
+  expect(await client.send('POST /v1/stop', { type: 'Counter', name: 'visits' })).toEqual({})
+})
+
+test('the client has the types of the table, and the server refuses the same bodies', async () => {
+  const { client } = await serve()
+  expectTypeOf<AnswerOf<'POST /v1/restore'>>().toEqualTypeOf<{ record: number }>()
+  const refused = [
+    // @ts-expect-error it has no body
+    client.send('POST /v1/stop'),
+    // @ts-expect-error `restart` is missing
+    client.send('POST /v1/kill', { type: 'A', name: 'a' }),
+    // @ts-expect-error a text is no number
+    client.send('POST /v1/history', { type: 'A', name: 'a', limit: '3' }),
+  ]
+  expect(await Promise.all(refused.map(code))).toEqual(refused.map(() => 'BAD_INPUT'))
 })
 
 test('a slow order is reported while it waits, and a quick one never', async () => {
   const dir = dataDir()
   const { node } = await serve(dir)
   const onSlow = vi.fn()
-  const call = () => new ControlClient(dir, onSlow).call({ type: 'A', name: 'a', method: 'm', args: [] })
+  const call = () =>
+    new ControlClient(dir, onSlow).send('POST /v1/call', { type: 'A', name: 'a', method: 'm', args: [] })
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
   onTestFinished(() => void vi.useRealTimers())
   node.onCall = () => undefined
@@ -109,7 +137,7 @@ test('errors keep their code, message, class, stack, actor and causes', async ()
     })
   }
   const error = await client
-    .call({ type: 'A', name: 'a', method: 'm', args: [] })
+    .send('POST /v1/call', { type: 'A', name: 'a', method: 'm', args: [] })
     .catch((thrown: unknown) => thrown)
   expect(error).toMatchObject({
     code: 'ACTOR_ERROR',
@@ -126,13 +154,17 @@ test('errors keep their code, message, class, stack, actor and causes', async ()
 
 test('bad requests are refused with BAD_INPUT and leave the server working', async () => {
   const { client } = await serve()
-  expect(await code(client.call({ type: '', name: 'a', method: 'm', args: [] }))).toBe('BAD_INPUT')
-  expect(await code(client.call({ type: 'A', name: 'a', method: 'm', args: 'x' as never }))).toBe('BAD_INPUT')
+  expect(await code(client.send('POST /v1/call', { type: '', name: 'a', method: 'm', args: [] }))).toBe(
+    'BAD_INPUT',
+  )
+  expect(
+    await code(client.send('POST /v1/call', { type: 'A', name: 'a', method: 'm', args: 'x' as never })),
+  ).toBe('BAD_INPUT')
   const huge = 'x'.repeat(17 * 1024 * 1024)
   expect(['BAD_INPUT', 'NO_ANSWER']).toContain(
-    await code(client.call({ type: 'A', name: 'a', method: 'm', args: [huge] })),
+    await code(client.send('POST /v1/call', { type: 'A', name: 'a', method: 'm', args: [huge] })),
   )
-  expect((await client.status()).name).toBe('shop-1')
+  expect((await client.send('GET /v1/status')).name).toBe('shop-1')
 })
 
 test('serve S1: the socket and its description are for the owner alone', async () => {
@@ -146,14 +178,14 @@ test('serve S2: a second server refuses a directory in use and leaves the first 
   const dir = dataDir()
   const { client } = await serve(dir)
   expect(await code(startControlServer(new FakeNode(dir)))).toBe('DATA_DIR_IN_USE')
-  expect((await client.status()).name).toBe('shop-1')
+  expect((await client.send('GET /v1/status')).name).toBe('shop-1')
 })
 
 test('serve S2: the socket of a killed node is replaced', async () => {
   const dir = dataDir()
   writeFileSync(join(dir, 'control.sock'), '')
   const { client } = await serve(dir)
-  expect((await client.status()).name).toBe('shop-1')
+  expect((await client.send('GET /v1/status')).name).toBe('shop-1')
 })
 
 test('serve S2: with a long path, the private directory of a killed node is removed, and that of a running one stays', async () => {
@@ -163,7 +195,7 @@ test('serve S2: with a long path, the private directory of a killed node is remo
   const { client } = await serve(dir)
   expect(existsSync(dead)).toBe(false)
   expect(await code(startControlServer(new FakeNode(dir)))).toBe('DATA_DIR_IN_USE')
-  expect((await client.status()).name).toBe('shop-1')
+  expect((await client.send('GET /v1/status')).name).toBe('shop-1')
 })
 
 test.for(['a link', 'a directory of another user'])(
@@ -176,7 +208,7 @@ test.for(['a link', 'a directory of another user'])(
     if (what === 'a link') symlinkSync(strangers, place)
     else chownSync(strangers, 65_534, 65_534)
     writeLocation(dir, { socket: join(place, 'control.sock'), pid: 1, startedAt: 0 })
-    expect(await code(new ControlClient(dir).leave())).toBe('NOT_RUNNING')
+    expect(await code(new ControlClient(dir).send('POST /v1/leave'))).toBe('NOT_RUNNING')
     await serve(dir)
     expect(stranger.node.asked).toEqual([])
     expect(existsSync(stranger.server.socket)).toBe(true)
@@ -189,9 +221,9 @@ test.each(['short', 'long'.repeat(25)])(
     const [original, copy] = [dataDir(name), dataDir()]
     const { client } = await serve(original)
     copyFileSync(join(original, 'control.json'), join(copy, 'control.json'))
-    expect(await code(new ControlClient(copy).status())).toBe('NOT_RUNNING')
+    expect(await code(new ControlClient(copy).send('GET /v1/status'))).toBe('NOT_RUNNING')
     await (await serve(copy)).server.close()
-    expect((await client.status()).name).toBe('shop-1')
+    expect((await client.send('GET /v1/status')).name).toBe('shop-1')
   },
 )
 
@@ -201,7 +233,7 @@ test('a renamed data directory leads to its own node, not to a new one under the
   renameSync(before, after)
   mkdirSync(before)
   await serve(before)
-  await new ControlClient(after).leave()
+  await new ControlClient(after).send('POST /v1/leave')
   expect(node.asked).toEqual(['leave'])
 })
 
@@ -215,14 +247,14 @@ test.each(['short', 'long'.repeat(25)])(
     await serve(dir)
     await server.close()
     expect(readLocation(dir)).toBeDefined()
-    expect((await new ControlClient(dir).status()).name).toBe('shop-1')
+    expect((await new ControlClient(dir).send('GET /v1/status')).name).toBe('shop-1')
   },
 )
 
 test('serve S3: a leave that closes the server is answered', async () => {
   const { node, server, client } = await serve()
   node.onLeave = () => server.close()
-  await client.leave()
+  await client.send('POST /v1/leave')
   expect(node.asked).toEqual(['leave'])
   expect(existsSync(server.socket)).toBe(false)
 })
@@ -232,7 +264,7 @@ test('a data directory with a long path gets a socket in a private directory', a
   const { server, client } = await serve(dir)
   expect(dirname(server.socket)).not.toBe(dir)
   expect(statSync(dirname(server.socket)).mode & 0o777).toBe(0o700)
-  expect((await client.status()).name).toBe('shop-1')
+  expect((await client.send('GET /v1/status')).name).toBe('shop-1')
   await server.close()
   expect(existsSync(dirname(server.socket))).toBe(false)
   expect(readLocation(dir)).toBeUndefined()
@@ -240,7 +272,7 @@ test('a data directory with a long path gets a socket in a private directory', a
 
 test('without a node: NOT_RUNNING, and the message says how to start one', async () => {
   const client = new ControlClient(dataDir())
-  await expect(client.status()).rejects.toMatchObject({
+  await expect(client.send('GET /v1/status')).rejects.toMatchObject({
     code: 'NOT_RUNNING',
     message: expect.stringContaining('mesh node --data-dir'),
   })

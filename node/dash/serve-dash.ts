@@ -11,6 +11,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import type { Route } from '../control/routes.ts'
 import { ControlSocket } from '../control/socket.ts'
 import { ControlError, MAX_BODY_BYTES } from '../control/wire.ts'
 import { PACKAGE_ROOT } from '../entries.ts'
@@ -50,7 +51,7 @@ const LIBRARIES: Readonly<Record<string, string>> = {
 }
 
 /** Everything that only reads (D2). */
-const READS: ReadonlySet<string> = new Set([
+const READS: ReadonlySet<string> = new Set<Route>([
   'GET /v1/status',
   'GET /v1/members',
   'GET /v1/actors',
@@ -62,7 +63,7 @@ const READS: ReadonlySet<string> = new Set([
   'POST /v1/dead-letters',
 ])
 /** What changes something, and is logged. */
-const CHANGES: ReadonlySet<string> = new Set([
+const CHANGES: ReadonlySet<string> = new Set<Route>([
   'POST /v1/call',
   'POST /v1/restore',
   'POST /v1/fork',

@@ -133,7 +133,7 @@ describe('small files', () => {
       for (let at = 0; at < sound.length; at += 5) {
         writeFileSync(file, sound)
         damageFile(file, damage, at / sound.length)
-        expect(await new ControlClient(dataDir).status()).toMatchObject({ peerId })
+        expect(await new ControlClient(dataDir).send('GET /v1/status')).toMatchObject({ peerId })
       }
   })
 

@@ -5,7 +5,7 @@ import { mkdtempSync } from 'node:fs'
 import { createConnection } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { kvHandlers } from '../../../node/control/kv.ts'
+import { ROUTES } from '../../../node/control/routes.ts'
 import { startControlServer } from '../../../node/control/server.ts'
 import { fakeKv } from '../../../node/control/test-support/fake-kv.ts'
 import { FakeNode } from '../../../node/control/test-support/fake-node.ts'
@@ -37,7 +37,7 @@ const routes = [
   ]
     .flatMap((names) => names.split(' '))
     .map((name) => `POST /v1/${name}`),
-  ...Object.keys(kvHandlers(node.kv)),
+  ...Object.keys(ROUTES).filter((route) => route.includes('/kv/')),
   KV_WATCH_ROUTE,
 ]
 
