@@ -39,6 +39,15 @@ test('unfulfilled conditions are explained, and the exit code is 10', async () =
   )
 })
 
+test('copies that are behind or damaged do not count', async () => {
+  const node = await healthy()
+  node.currentStatus = { ...node.currentStatus, unsoundCopies: ['shop-2 has damaged copies'] }
+  expect(await cli(['wait', '--for', 'replicas-ok', ...SOON], { node })).toMatchObject({
+    code: 10,
+    err: 'mesh: not after 150 ms: replicas-ok: shop-2 has damaged copies\n',
+  })
+})
+
 test('copies of the actors are not enough: the registry needs its copies as well', async () => {
   const node = await healthy()
   node.currentStatus = { ...node.currentStatus, registrySafe: false }

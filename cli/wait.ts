@@ -42,7 +42,7 @@ export const waitCommand: CommandSpec = {
   members=<n>  the node sees exactly n live peers, itself included
   head         there is a head, and it is alive
   replicas-ok  every actor runs, and as many live peers keep it as it asks for (or as there are);
-               the registry is kept by as many as it can be
+               the registry is kept by as many as it can be; no copy is behind or damaged
 
 A node that is not running yet is waited for, too. Exits 10 when the time is over, and says what does not hold.`,
   options: (command) => {
@@ -135,10 +135,11 @@ function headless({ status, members }: MeshAnswers): string | undefined {
   return liveness === 'alive' ? undefined : `the head ${head.name} is ${liveness}`
 }
 
-function lackingCopies({ status: { registrySafe }, members, actors }: MeshAnswers): string | undefined {
+function lackingCopies({ status, members, actors }: MeshAnswers): string | undefined {
+  if (status.unsoundCopies.length > 0) return some(status.unsoundCopies, '; ')
   const lacking = notWhole({ members, actors })
   if (lacking.length === 0)
-    return registrySafe ? undefined : 'the registry has fewer live keepers than it could'
+    return status.registrySafe ? undefined : 'the registry has fewer live keepers than it could'
   const listed = lacking.map((actor) => {
     const { type, name, status, keepersWanted, cause } = actor
     const copies = `${copiesOf(actor, members)} of ${count(keepersWanted, 'copy', 'copies')}`

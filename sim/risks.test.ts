@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { risksOf } from '../node/observe/risks.ts'
+import { risksOf, unsoundCopiesOf } from '../node/observe/risks.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 
@@ -39,6 +39,36 @@ test('a keeper that gets no blocks of the registry', async () => {
     to === ids[2] && message.kind === 'append' && message.class === 'registry' ? 'lost' : 0
   await at.mesh.await(at.live[0]!.driver.command({ kind: 'noop' }))
   await allSay(at, /would stop the registry: peer-02 is behind/)
+})
+
+const allName = (at: ActorMesh, ...sentences: string[]): Promise<void> =>
+  at.mesh.until(`all peers name these copies: ${sentences}`, () =>
+    at.live.every(({ driver }) => String(unsoundCopiesOf(driver)) === String(sentences)),
+  )
+
+test('a copy that is behind is named, also where four others make it no risk', async () => {
+  const at = await meshOf(5)
+  const { driver } = at.live[0]!
+  await at.mesh.until('the registry has five keepers', () => driver.pointer?.keepers.length === 5)
+  at.mesh.network.fate = (_from, to, { kind }) => (to === at.ids[4] && kind === 'append' ? 'lost' : 0)
+  await at.mesh.await(driver.command({ kind: 'noop' }))
+  await allName(at, 'peer-04 is behind with its copies')
+  expect(risksOf(driver)).toEqual([])
+  at.mesh.network.fate = undefined
+  await allName(at)
+})
+
+test('a damaged copy is named until it is mended', async () => {
+  const { at, ids } = await three()
+  at.mesh.network.fate = (_from, to, { kind }) =>
+    to === ids[2] && (kind === 'fetched' || kind === 'append') ? 'lost' : 0
+  at.mesh.kill(ids[2])
+  const disk = at.mesh.disks.get(ids[2])!
+  disk.shorten(at.journals('a').at(-1)!.key, 0)
+  await at.mesh.start(ids[2])
+  await allName(at, 'peer-02 has damaged copies')
+  at.mesh.network.fate = undefined
+  await allName(at)
 })
 
 test('a busy journal whose keepers answer a little late is no risk', async () => {

@@ -56,6 +56,7 @@ test('whole: every actor runs on a live peer and has its keepers on live peers',
   expect(isWhole({ ...whole, actors: [{ ...daemon, daemonOf: 'B' }] })).toBe(false)
   expect(isWhole({ ...whole, actors: [{ ...actor, status: 'stopped', peer: null, keepers: [] }] })).toBe(true)
   expect(isWhole({ ...whole, status: { ...whole.status, registrySafe: false } })).toBe(false)
+  expect(isWhole({ ...whole, status: { ...whole.status, unsoundCopies: ['B is behind'] } })).toBe(false)
 })
 
 test('whole: as many copies as are asked for, or as there are live peers that keep', () => {

@@ -86,9 +86,9 @@ export function notWhole({ members, actors }: SeenMesh): readonly ActorStatus[] 
       !(actor.status === 'running' && actor.peer !== null && alive.has(actor.peer.peerId) && isKept(actor)),
   )
 }
-/** No actor and no registry copy is missing, so the mesh can recover from the loss of another peer. */
+/** No copy of an actor or the registry is missing, behind or damaged, so the mesh can recover from the loss of another peer. */
 export const isWhole = ({ status, ...seen }: Pick<PeerSnapshot, keyof SeenMesh | 'status'>): boolean =>
-  status.registrySafe && notWhole(seen).length === 0
+  status.registrySafe && status.unsoundCopies.length === 0 && notWhole(seen).length === 0
 
 /** The running peers see each other, agree on a head, and have no copy to make. */
 export const isWholeNow = (views: readonly PeerView[]): boolean =>

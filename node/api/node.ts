@@ -144,6 +144,8 @@ export interface NodeStatus {
   readonly encryption?: EncryptionStatus
   /** Pairs of peers that do not reach each other, each once; empty if all is well. */
   readonly missingLinks: readonly MissingLink[]
+  /** A sentence for each live peer whose copies are behind or damaged; empty if all is well. */
+  readonly unsoundCopies: readonly string[]
   /** What one more lost peer would stop or lose; empty if the mesh survives the loss of any one. */
   readonly risks: readonly Risk[]
   /** Sentences for people about what is wrong, including the risks that are not intended. */

@@ -28,7 +28,7 @@ import { encryptionStatus } from '../encryption-key.ts'
 import type { LibP2pNetwork } from '../transport/index.ts'
 import { isHomeless } from './mesh-troubles.ts'
 import { missingLinks } from './missing-links.ts'
-import { risksOf } from './risks.ts'
+import { risksOf, unsoundCopiesOf } from './risks.ts'
 import type { Warnings } from './warnings.ts'
 
 export interface StatusParts {
@@ -75,6 +75,7 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     admitted: driver.admitted,
     ...(encryption && { encryption }),
     missingLinks: missingLinksOf(parts),
+    unsoundCopies: unsoundCopiesOf(driver),
     risks: risksOf(driver),
     warnings: warnings.full,
     uptimeMs: Math.round(driver.now - startedAt),

@@ -54,10 +54,10 @@ interface Log {
   readonly class: JournalClass
 }
 
-/** Empty if the mesh survives the loss of any one peer, and while this peer has not seen the registry. */
-export function risksOf(mesh: MeshHandle): readonly Risk[] {
+/** Undefined while this peer has not seen the registry. */
+function look(mesh: MeshHandle): { readonly seen: Seen; readonly logs: readonly Log[] } | undefined {
   const { registry, pointer } = mesh
-  if (!registry || !pointer) return []
+  if (!registry || !pointer) return undefined
   const members = live(mesh)
   const here = new Map(members.map((member) => [member.peer, member]))
   const seen: Seen = { registry, here, reach: new Reach(members), nameOf: knownNames(mesh) }
@@ -77,6 +77,32 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
       writer: peerOfBoot(journal.boot),
     })),
   ]
+  return { seen, logs }
+}
+
+/**
+ * A sentence for each keeper that is there, but whose copies do not count yet. With enough other keepers, that is no
+ * risk.
+ */
+export function unsoundCopiesOf(mesh: MeshHandle): readonly string[] {
+  const found = look(mesh)
+  if (found === undefined) return []
+  const { seen, logs } = found
+  const sentences = logs.flatMap((log) =>
+    log.keepers.flatMap((keeper) => {
+      const flaw = log.what.length > 0 && flawOf(keeper, log, seen)
+      return flaw === 'behind' || flaw === 'damaged' ? `${seen.nameOf(keeper.peer)} ${FLAWS[flaw][0]}` : []
+    }),
+  )
+  return [...new Set(sentences)].sort()
+}
+
+/** Empty if the mesh survives the loss of any one peer, and while this peer has not seen the registry. */
+export function risksOf(mesh: MeshHandle): readonly Risk[] {
+  const found = look(mesh)
+  if (found === undefined) return []
+  const { seen, logs } = found
+  const { registry } = seen
   const keeping = [...registry.peers.values()].filter(({ canKeep }) => canKeep)
   // One peer, perhaps with others that only call or host, is a way to run a mesh. The last of several is not.
   if (keeping.length !== 1 || leftKeepers(registry).length > 0)

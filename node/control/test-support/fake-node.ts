@@ -37,6 +37,7 @@ export const FAKE_STATUS: NodeStatus = {
   registrySafe: true,
   admitted: true,
   missingLinks: [],
+  unsoundCopies: [],
   risks: [],
   warnings: ['two peers: no majority without both'],
   uptimeMs: 61_000,
