@@ -2,7 +2,7 @@
 // The report of the beginning leaves this process before the call is made. So if the process is killed in between, no
 // unknown operation can have an effect.
 
-import { CallExpiredError, MeshError } from '../../node/api/errors.ts'
+import { ActorError, CallExpiredError, MeshError } from '../../node/api/errors.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { seededRandom } from '../random.ts'
 import { nextOf, WorkloadError } from './judge.ts'
@@ -117,7 +117,17 @@ interface Client {
 
 const actorOf = ({ type, name }: Operation): string => `${type}/${name}`
 
-function failure(error: unknown): { readonly outcome: Outcome; readonly code: string } {
+function failure(error: unknown): {
+  readonly outcome: Outcome
+  readonly code: string
+  readonly cause?: string
+} {
   if (!(error instanceof MeshError)) throw error
-  return { outcome: error.executed === 'no' ? 'refused' : 'unknown', code: error.code }
+  const { executed, code, cause } = error
+  const isPassedOn = error instanceof ActorError && cause instanceof MeshError
+  return {
+    outcome: executed === 'no' ? 'refused' : 'unknown',
+    code,
+    ...(isPassedOn && { cause: cause.code }),
+  }
 }

@@ -6,7 +6,7 @@ import type { OperationEvent, Recorded } from './workload.ts'
 export class History {
   readonly #operations = new Map<string, Recorded>()
   readonly #counts = { ok: 0, refused: 0, unknown: 0 }
-  /** Operations that ended with an error, by its code. */
+  /** Operations that ended with an error, by its code, such as `CALL_TIMEOUT` or `ACTOR_ERROR from CALL_TIMEOUT`. */
   readonly codes = new Map<string, number>()
   /** Rejects as soon as a workload turns out not to work. */
   readonly broken: Promise<never>
@@ -45,9 +45,10 @@ export class History {
     }
     const begun = this.#operations.get(event.id)
     if (begun === undefined) throw new Error(`operation ${event.id} ended, and nobody began it`)
-    const { end, outcome, result, code } = event
+    const { end, outcome, result, code, cause } = event
     this.#counts[outcome]++
-    if (code !== undefined) this.codes.set(code, (this.codes.get(code) ?? 0) + 1)
+    const error = cause === undefined ? code : `${code} from ${cause}`
+    if (error !== undefined) this.codes.set(error, (this.codes.get(error) ?? 0) + 1)
     this.#operations.set(event.id, {
       ...begun,
       end,

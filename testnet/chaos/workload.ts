@@ -87,6 +87,8 @@ export type OperationEvent =
       readonly outcome: Outcome
       readonly result?: unknown
       readonly code?: string
+      /** If the method failed because its own call did: the code of that call's error. */
+      readonly cause?: string
     }
   /** The workload itself does not work, which ends the run. */
   | { readonly kind: 'broken'; readonly text: string }
