@@ -1,6 +1,10 @@
+// `npm run test:long` runs the projects whose names begin with "long", and `npm test` the others. `npx vitest run <file>`
+// runs a file of either.
+
 import { availableParallelism } from 'node:os'
 import { join } from 'node:path'
 import { defineConfig } from 'vitest/config'
+import type { ProjectConfig } from 'vitest/node'
 import { CountReporter } from './test/count-reporter.ts'
 import { LongestFirst } from './test/longest-first.ts'
 
@@ -14,6 +18,26 @@ const SIDE_BY_SIDE = [
   'testnet/in-process/**/*.test.ts',
   'cli/bad-input.test.ts',
   'test/**/*.test.ts',
+]
+
+/** Those of them that take more than about ten seconds: many seeds, large files, or the whole package. */
+const LONG_SIDE_BY_SIDE = [
+  'checkpoint/store/{damage,hypercore-store.crash}.test.ts',
+  'sim/{half-broken,overload,scenarios,slow-take-over,storms,swarm}.test.ts',
+  'sim/swarm/rescue-seed.test.ts',
+  'sim/scale/*.test.ts',
+  'test/fuzz/*.test.ts',
+  'test/package.test.ts',
+]
+
+/** Small meshes that start many processes or threads. Each start takes a second or two. */
+const LONG_MESHES = [
+  'cli/{membership,process,rescue,testnet,testnet-background}.test.ts',
+  'examples/{basket,examples}.test.ts',
+  'node/{hostile-workers,isolation,type-names}.test.ts',
+  'node/trust/trust.test.ts',
+  'testnet/{agenda,backup,faults,history,isolation,kv,missing-links,testnet,upgrade}.test.ts',
+  'testnet/{disk,packets}/*.test.ts',
 ]
 
 /** Meshes that fill the machine by themselves, or whose peers are asked how fast they were. */
@@ -33,6 +57,49 @@ const IN_CONTEXT = ['node/other-realm.test.ts']
 /** Replaces modules, which files that share a process have loaded already. */
 const WITH_MOCKS = ['checkpoint/store/write-ahead-file.test.ts']
 
+const sideBySide = {
+  // Files share a process: it starts, loads and compiles once.
+  isolate: false,
+  maxWorkers: availableParallelism(),
+  // Most of what the simulator allocates is garbage a moment later: with room for it, it is not copied first.
+  execArgv: ['--max-semi-space-size=64'],
+  sequence: { groupOrder: 0 },
+}
+
+/** Small meshes of real processes wait half of their time: three of them fit on two cores. */
+const smallMeshes = { maxWorkers: 3, sequence: { groupOrder: 1 } }
+
+const projects: ProjectConfig[] = [
+  {
+    name: 'side by side',
+    include: SIDE_BY_SIDE,
+    exclude: [...LONG_SIDE_BY_SIDE, ...WITH_MOCKS, ...ALONE],
+    ...sideBySide,
+  },
+  {
+    name: 'with mocks',
+    include: WITH_MOCKS,
+    maxWorkers: availableParallelism(),
+    sequence: { groupOrder: 0 },
+  },
+  {
+    name: 'small meshes',
+    include: ['{node,cli,testnet,examples,bench}/**/*.test.ts'],
+    exclude: [...SIDE_BY_SIDE, ...LONG_MESHES, ...ALONE, ...IN_CONTEXT],
+    ...smallMeshes,
+  },
+  {
+    name: 'in a context',
+    include: IN_CONTEXT,
+    pool: 'vmThreads',
+    maxWorkers: 1,
+    sequence: { groupOrder: 3 },
+  },
+  { name: 'long, side by side', include: LONG_SIDE_BY_SIDE, ...sideBySide },
+  { name: 'long, small meshes', include: LONG_MESHES, ...smallMeshes },
+  { name: 'long, alone', include: ALONE, maxWorkers: 1, sequence: { groupOrder: 2 } },
+]
+
 export default defineConfig({
   test: {
     reporters: ['default', new CountReporter()],
@@ -43,55 +110,6 @@ export default defineConfig({
     // Real processes and real disks on a shared two-core machine: a hung test ends, a slow one does not fail.
     testTimeout: 60_000,
     hookTimeout: 60_000,
-    projects: [
-      {
-        extends: true,
-        test: {
-          name: 'side by side',
-          include: SIDE_BY_SIDE,
-          exclude: [...WITH_MOCKS, ...ALONE],
-          // Files share a process: it starts, loads and compiles once.
-          isolate: false,
-          maxWorkers: availableParallelism(),
-          // Most of what the simulator allocates is garbage a moment later: with room for it, it is not copied first.
-          execArgv: ['--max-semi-space-size=64'],
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'with mocks',
-          include: WITH_MOCKS,
-          maxWorkers: availableParallelism(),
-          sequence: { groupOrder: 0 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'small meshes',
-          include: ['{node,cli,testnet,examples,bench}/**/*.test.ts'],
-          exclude: [...SIDE_BY_SIDE, ...ALONE, ...IN_CONTEXT],
-          // Small meshes of real processes wait half of their time: three of them fit on two cores.
-          maxWorkers: 3,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'in a context',
-          include: IN_CONTEXT,
-          pool: 'vmThreads',
-          maxWorkers: 1,
-          sequence: { groupOrder: 3 },
-        },
-      },
-      {
-        extends: true,
-        test: { name: 'alone', include: ALONE, maxWorkers: 1, sequence: { groupOrder: 2 } },
-      },
-    ],
+    projects: projects.map((test) => ({ extends: true, test })),
   },
 })
