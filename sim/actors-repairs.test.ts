@@ -230,3 +230,47 @@ test('repairs F3: calls and a restore keep their order while a sleeping actor st
   await at.mesh.await(Promise.all([ref.add!('before'), ref.restore({ record: 2 }), ref.add!('after')]))
   expect(await at.tokens(from, 'a')).toEqual(['good', 'after'])
 })
+
+/** Its calls of `slowly` wait until the test lets them go on. */
+function dawdling() {
+  const goOn = Promise.withResolvers<void>()
+  class Dawdling extends Touchy {
+    async slowly(token: string): Promise<void> {
+      await goOn.promise
+      this.state.tokens.push(token)
+    }
+    arm(): void {
+      this.schedule.after(10, this.ring)
+    }
+    async ring(): Promise<void> {
+      await meet(this.state.tokens)
+    }
+  }
+  return { Dawdling, goOn: goOn.resolve }
+}
+
+test('repairs F1: a restore that waited for a start is left to the object, also while it waits for its turn there', async () => {
+  const { Dawdling, goOn } = dawdling()
+  const { at, from, ref } = await spoiled('odd', Dawdling, IDLE_MS)
+  await asleep(at)
+  const calls = Promise.all([ref.slowly!('slow'), ref.restore({ record: 2 }), ref.add!('after')])
+  await at.mesh.clock.run(2000)
+  goOn()
+  await at.mesh.await(calls)
+  expect(await at.tokens(from, 'a')).toEqual(['good', 'after'])
+})
+
+test('jobs J2: an interrupted method that returns after all does not give its object the calls of the next one', async () => {
+  const { Dawdling, goOn } = dawdling()
+  const { at, from, runtime, ref } = await spoiled('hang', Dawdling)
+  await at.call(from, 'a', 'arm')
+  await at.mesh.until('it hangs', () => badStarts === 1)
+  await at.mesh.await(runtime.ref('Ledger', 'a').restore({ record: 2 }))
+  const calls = Promise.all([ref.slowly!('first'), ref.add!('second')])
+  await at.mesh.clock.run(500)
+  hanging.resolve()
+  await at.mesh.clock.run(500)
+  goOn()
+  await at.mesh.await(calls)
+  expect(await at.tokens(from, 'a')).toEqual(['good', 'first', 'second'])
+})

@@ -111,7 +111,7 @@ function tap(mesh: FakeMesh, name: string): { readonly to: string; readonly fram
   }
   return sent
 }
-const kind = (frame: ServiceFrame): string => (frame.body as { readonly t: string }).t
+const kind = (frame: ServiceFrame): string => (frame.body as { readonly kind: string }).kind
 
 describe('cancelled calls', () => {
   test('an aborted signal ends a call before anything is sent', async () => {

@@ -116,7 +116,7 @@ test('a host answers its callers, whatever other frames arrive', async () => {
     }),
     fc.record({ t: fc.constant('create'), token: text, type: text, name: text, init: bytes }),
     fc.record({ t: fc.constant('cancel'), token: text, id, actor: text }),
-    fc.record({ t: fc.constant('more'), token: text, actor: text, taken: count, again: fc.boolean() }),
+    fc.record({ t: fc.constant('more'), token: text, id, actor: text, taken: count, again: fc.boolean() }),
     fc.record({ t: fc.constant('answer'), token: text, answer: fc.record({ kind: text, result: bytes }) }),
     fc.record({ t: text, token: text }),
     fc.anything(),

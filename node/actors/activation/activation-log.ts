@@ -16,8 +16,8 @@ import type { JournalSide } from '../journal/journal-writer.ts'
 import type { Passive } from '../journal/passive.ts'
 import { type RestoredFrom, readBack, restore } from '../journal/restore.ts'
 import { cipherFor } from '../messages/encryption.ts'
+import type { Jobs } from './jobs.ts'
 import type { HomeServices } from './services.ts'
-import type { WaitingCalls } from './waiting-calls.ts'
 
 /** Pauses between attempts to read a source: a missing peer returns in seconds, or not for a long time. */
 const RETRY_FIRST_MS = 50
@@ -28,7 +28,7 @@ export interface ActivationLogInit {
   readonly services: HomeServices
   /** What was kept of it when it was passivated here. */
   readonly passive: Passive | undefined
-  readonly waiting: Pick<WaitingCalls, 'report'>
+  readonly jobs: Pick<Jobs, 'report'>
   /** Throws if the actor has ended here. */
   readonly check: () => void
 }
@@ -146,7 +146,7 @@ export class ActivationLog {
 
   async #restore(): Promise<(Replayed & Partial<RestoredFrom>) | undefined> {
     const backoff = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
-    const { entry, passive, services, waiting, check } = this.#init
+    const { entry, passive, services, jobs, check } = this.#init
     if (entry.sources.length > 0) services.journals.prepare(entry.options.class)
     let last = ''
     for (;;) {
@@ -157,7 +157,7 @@ export class ActivationLog {
         return await restore(services, this.#present(), cipher)
       } catch (error) {
         const problem = isError(error) ? error.message : String(error)
-        waiting.report(problem) // H1
+        jobs.report(problem) // H1
         // Logged even if nobody waits: an absent peer can return, but an unreadable record does not repair itself.
         if (!(error instanceof SourceUnreachable) && problem !== last) {
           check() // A peer that ends closes its store, which is no reason for a warning.

@@ -2,6 +2,18 @@
 // activator.ts makes on demand, copied into the present journal, passivated and released. There is one activation for each
 // incarnation and epoch. A passivated actor leaves only its `Passive`, and gets another activation when it is needed.
 //
+//            a call or an alarm              the object is ready
+//     idle ───────────────────────▶ starting ───────────────────▶ serving
+//      ▲ │                              ▲                          │  │
+//      │ │ one record has everything    └── the object is lost, ───┘  │
+//      │ └──▶ ended                         or blocks a restore       │
+//      └──────────────────────── nobody calls it ─────────────────────┘
+//
+//     idle, starting, serving ── released, killed or closed ──▶ parting
+//     any phase ── the registry has taken it away, or this boot is over ──▶ ended
+//
+// Its calls are in one `Jobs` through all phases.
+//
 //  H1 Its state comes from its sources, and none of them is passed over: activation-log.ts.
 //  H2 A fresh state, and one that was migrated, is a change: its snapshot is acknowledged before anything is answered.
 //  H3 After a release nothing is accepted or written under this epoch again, whatever this peer's registry still says.
@@ -13,23 +25,21 @@ import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { sleep, within } from '../../timing.ts'
 import { deliverLastSends } from '../agenda/last-sends.ts'
-import { callerGone } from '../call/call-errors.ts'
-import type { Holder } from '../call/cycles.ts'
 import { besideCalls } from '../call/scope.ts'
 import { type Executor, ExecutorLost } from '../execute/executor.ts'
 import { downgradeState } from '../execute/migration.ts'
 import { type Passive, passiveOf } from '../journal/passive.ts'
-import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
+import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { RESTORE, SYSTEM_CALLS } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { ActivationLog } from './activation-log.ts'
 import { Activator, type ActivatorOwner } from './activator.ts'
-import type { Activity, RunDetails, Unfinished } from './activity.ts'
+import type { RunDetails } from './activity.ts'
+import { type Job, Jobs, MOVING } from './jobs.ts'
 import type { LiveActor } from './live-actor.ts'
 import { ActorRepairs, SLOW_START_MS } from './repairs.ts'
 import type { HomeServices } from './services.ts'
 import { expecting } from './suspects.ts'
-import { WaitingCalls } from './waiting-calls.ts'
 
 export interface ActivationInit {
   readonly info: TypeInfo | undefined
@@ -40,9 +50,23 @@ export interface ActivationInit {
   readonly rested: (activation: Activation, passive: Passive) => void
 }
 
+type Phase =
+  /** It has no object, and needs none. */
+  | { readonly kind: 'idle' }
+  | { readonly kind: 'starting'; readonly started: Promise<LiveActor> }
+  | { readonly kind: 'serving'; readonly live: LiveActor }
+  | {
+      readonly kind: 'parting'
+      readonly live: LiveActor | undefined
+      /** Resolves when the object accepts nothing more, its calls have returned, and onDeactivate has run. */
+      readonly parted: Promise<void>
+      /** What its object still does has no effect. */
+      readonly isKilled: boolean
+    }
+  | { readonly kind: 'ended'; readonly error: unknown }
+
 type IsOld = (position: Pick<Position, 'journal'>) => boolean
 
-const MOVING: Answer = { kind: 'retry', why: 'the actor is moving' }
 const CLOSED = 'its host was closed'
 /** An actor that ends waits this long for its log. */
 const LAST_READ_MS = 10_000
@@ -50,89 +74,57 @@ const LAST_READ_MS = 10_000
 export class Activation implements ActivatorOwner {
   readonly entry: ActorEntry
   readonly log: ActivationLog
+  readonly jobs: Jobs
   readonly #init: ActivationInit
-  /** Calls that wait for its object. */
-  readonly #waiting: WaitingCalls
   readonly #activator: Activator
   /** Made on demand. */
   #repairs: ActorRepairs | undefined
-  #activating: Promise<LiveActor> | undefined
-  #live: LiveActor | undefined
-  /** Resolves when the object has ended: it accepts nothing more, its calls have returned, and onDeactivate has run. */
-  #parting: Promise<void> | undefined
-  /** Resolves when onDeactivate has run, or nobody waits for it any more. */
-  #lastWords: PromiseWithResolvers<void> | undefined
-  #releasing = false
-  /** It was killed: what its object still does has no effect. */
-  #isAbandoned = false
+  #phase: Phase = { kind: 'idle' }
+  /** Resolves when onDeactivate has run, or nobody waits for it. That of a passivated object can last into any phase. */
+  #lastWords: { readonly over: Promise<void>; readonly cutShort: () => void } | undefined
   /** Number of copies, repairs and passivations that use the log now (passive P1). */
   #users = 0
-  #ended: { readonly error: unknown } | undefined
 
   constructor(entry: ActorEntry, init: ActivationInit) {
     const { info, services, passive } = init
+    const jobs = new Jobs(services, () => this.live !== undefined)
     this.entry = entry
+    this.jobs = jobs
     this.#init = init
-    this.#waiting = new WaitingCalls(entry.key, services.limits.mailboxLimit)
-    const waiting = this.#waiting
-    this.log = new ActivationLog({ entry, services, passive, waiting, check: () => this.#check() })
-    this.#activator = new Activator({ entry, info, services, log: this.log, waiting, owner: this })
+    this.log = new ActivationLog({ entry, services, passive, jobs, check: () => this.#check() })
+    this.#activator = new Activator({ entry, info, services, log: this.log, jobs, owner: this })
   }
 
   /** False if it has ended here, or is about to (H3). */
   get isStaying(): boolean {
-    return this.#ended === undefined && !this.#releasing
+    return this.#phase.kind !== 'parting' && this.#phase.kind !== 'ended'
   }
   /** It answers all calls, or only reads while its object ends (live-actor L8). */
   get isOpen(): boolean {
-    return !this.#releasing || this.#live?.isOpen === true
+    return this.isStaying || this.live?.isOpen === true
   }
   get repairing(): Promise<void> | undefined {
     return this.#repairs?.running
   }
-  /** A move now would interrupt a long call or a generator. */
-  get isBusy(): boolean {
-    return this.#live?.isBusy === true
-  }
   /** Undefined while it has no object that serves. */
   get live(): LiveActor | undefined {
-    return this.#live
-  }
-  /** Why it does not serve yet; empty if nothing is wrong. */
-  get problem(): string {
-    return this.#waiting.problem
+    return 'live' in this.#phase ? this.#phase.live : undefined
   }
   /** Undefined if this peer lacks the class. */
   get info(): TypeInfo | undefined {
     return this.#init.info
   }
 
-  /** Calls that wait for the object count as one, unless a problem keeps the actor from starting. */
-  unfinished(): readonly Unfinished[] {
-    if (this.#live !== undefined) return this.#live.unfinished()
-    if (this.problem !== '' || this.#waiting.size === 0) return []
-    return [{ forMs: this.#waiting.activity(this.#init.services.clock.now()).waitingMs, isHalfDone: false }]
-  }
-
-  /** Undefined while it has no calls. */
-  get activity(): Activity | undefined {
-    if (this.#live !== undefined) return this.#live.calls > 0 ? this.#live.activity : undefined
-    return this.#waiting.size > 0 ? this.#waiting.activity(this.#init.services.clock.now()) : undefined
-  }
-
   /** Of an actor that is not ready: the hook that waits for other actors. */
   runs(): readonly RunDetails[] {
-    if (this.#live !== undefined) return this.#live.runs()
-    const waitsFor = this.#waiting.hook?.actors ?? []
-    if (waitsFor.length === 0) return []
-    const method = this.#activating === undefined ? 'onDeactivate' : 'onActivate'
-    const { waitingMs: forMs } = this.#waiting.activity(this.#init.services.clock.now())
-    return [{ method, forMs, by: this.entry.key, waitsFor }]
+    const waitsFor = this.jobs.hook?.actors ?? []
+    if (this.live !== undefined || waitsFor.length === 0) return this.jobs.runs()
+    const method = this.#phase.kind === 'starting' ? 'onActivate' : 'onDeactivate'
+    return [{ method, forMs: this.jobs.activity()?.waitingMs ?? 0, by: this.entry.key, waitsFor }]
   }
 
   /** An alarm is due. */
   wake(): void {
-    if (!this.isStaying) return
     this.activate().then(
       ({ agenda }) => agenda.ring(),
       () => {}, // it has left, and its next home has the alarm
@@ -140,116 +132,88 @@ export class Activation implements ActivatorOwner {
   }
 
   receive(frame: CallFrame, reply: Reply): void {
-    if (this.#ended !== undefined || !this.isOpen) return reply(MOVING) // H3
-    if (frame.system && frame.method === RESTORE && this.#live?.mayHang)
-      void this.#unblock(this.#live, frame, reply)
-    if (this.#live !== undefined) return this.#live.receive(frame, reply)
-    const arrivedAt = this.#init.services.clock.now()
-    const answer = this.#waiting.size === 0 ? expecting(this.entry, this.#init.services, frame, reply) : reply
-    const isRepeated = this.#waiting.has(frame.token)
-    if (!this.#waiting.add({ frame, reply: answer, arrivedAt })) return
-    const { info } = this.#init
-    if (!frame.system || info === undefined || !SYSTEM_CALLS.has(frame.method)) void this.activate()
-    else if (!isRepeated) void this.#repair(frame, info)
+    if (!this.isOpen) return reply(MOVING) // H3
+    const { entry, jobs, live, info } = this
+    jobs.touch()
+    if (frame.system && frame.method === RESTORE && live?.mayHang) void this.#unblock(live, frame, reply)
+    if (jobs.attach(frame, reply)) return // live-actor L3
+    if (live !== undefined) return live.receive(frame, reply)
+    const job = jobs.add(
+      frame,
+      jobs.queued === 0 ? expecting(entry, this.#init.services, frame, reply) : reply,
+    )
+    if (job === undefined) return
+    jobs.queue(job)
+    if (frame.system && info !== undefined && SYSTEM_CALLS.has(frame.method)) void this.#repair(job, info)
+    else void this.activate()
   }
 
-  async #repair(frame: CallFrame, info: TypeInfo): Promise<void> {
+  async #repair(job: Job, info: TypeInfo): Promise<void> {
     const { services, passive } = this.#init
     this.#repairs ??= new ActorRepairs({
       entry: this.entry,
       info,
       services,
       log: this.log,
-      waiting: this.#waiting,
+      jobs: this.jobs,
       owner: this,
-      lastWords: () => this.#lastWords?.promise,
+      lastWords: () => this.#lastWords?.over,
       replaced: () => {
-        this.#waiting.report('')
+        this.jobs.report('')
         this.#activator.interrupt()
         void this.activate()
       },
     })
     this.#users++
-    await this.#repairs.run(frame)
+    await this.#repairs.run(job)
     this.#users--
     // Only a start tells the host of the alarms and sends in a log that came from elsewhere.
-    if (this.isStaying && (passive === undefined || this.#waiting.size > 0)) void this.activate()
+    if (passive === undefined || this.jobs.queued > 0) void this.activate()
     this.#rest()
   }
 
   /** Ends an object that keeps a restore waiting, as a kill would. The restore is then a repair, before the next start. */
   async #unblock(live: LiveActor, frame: CallFrame, reply: Reply): Promise<void> {
     await sleep(this.#init.services.clock, SLOW_START_MS)
-    if (this.#live !== live || !this.isStaying || !live.mayHang || !live.holder(frame)?.isQueued) return
-    this.#live = undefined
-    this.#activating = this.log.written().then(() => this.#activator.start()) // outbox S3
-    this.#activating.catch(() => {})
+    if (this.live !== live || !this.isStaying || !live.mayHang || !this.jobs.holder(frame.id)?.isQueued)
+      return
+    this.#start(() => this.log.written().then(() => this.#activator.start())) // outbox S3
     live.abandon({ kind: 'retry', why: 'it is being restored' })
     this.#activator.interrupt()
     this.receive({ ...frame, leftMs: frame.leftMs - SLOW_START_MS }, reply)
   }
 
-  cancel(frame: CancelFrame): void {
-    this.#waiting.cancel(frame)
-    this.#live?.cancel(frame)
-  }
-
-  /** False if no such stream runs or waits here. */
-  more(frame: MoreFrame): boolean {
-    return this.#live?.more(frame) ?? this.#waiting.has(frame.token)
-  }
-
-  /** Finds what a call waits for. Undefined if it is not here, or has returned. */
-  holder(call: Pick<CancelFrame, 'id' | 'token'>): Holder | undefined {
-    const atObject = this.#live?.holder(call)
-    if (atObject?.isQueued !== true && !this.#waiting.has(call.token)) return atObject
-    return atObject?.waits ? atObject : { waits: this.#waiting.hook, isQueued: true, isStart: true }
-  }
-
-  /** Does nothing if the call has begun. */
-  refuse(call: Pick<CancelFrame, 'id' | 'token'>, answer: Answer): void {
-    if (!this.#waiting.refuse(call, answer)) this.#live?.refuse(call.id, answer)
-  }
-
   /** Resolves when the actor has an object that serves. Rejects if the actor ends here first. */
   activate(): Promise<LiveActor> {
-    this.#activating ??= this.#activate()
-    this.#activating.catch(() => {}) // whoever waits for it handles the error
-    return this.#activating
+    if (this.#phase.kind === 'idle') this.#start(() => this.#activator.start())
+    const phase = this.#phase
+    if (phase.kind === 'starting') return phase.started
+    if (phase.kind === 'serving') return Promise.resolve(phase.live)
+    return handled(Promise.reject(this.#moving()))
   }
 
-  async #activate(): Promise<LiveActor> {
-    await this.#lastWords?.promise
-    return this.#activator.start()
+  #start(make: () => Promise<LiveActor>): void {
+    this.#phase = { kind: 'starting', started: handled(Promise.resolve(this.#lastWords?.over).then(make)) }
   }
 
   serve(live: LiveActor): void {
     const { services } = this.#init
-    this.#live = live
     const { key: actor, epoch } = this.entry
+    // Listeners come first: one that called the actor between the last two steps would run unchecked calls (jobs J1).
     services.events.started?.({ actor, epoch, restored: live.restored })
     const recovered = this.log.takeRecovered()
     if (recovered !== undefined) services.reportRecovered(this.entry, recovered)
-    for (const { frame, reply, arrivedAt } of this.#waiting.takeAll()) {
-      const leftMs = arrivedAt + frame.leftMs - services.clock.now()
-      // The results of callers that are over were removed. So the call may have run before, and must not run again.
-      if (services.isGone(frame.id.caller)) reply(callerGone(frame, 'unknown'))
-      else if (leftMs > 0) live.receive({ ...frame, leftMs }, reply)
-      else reply({ kind: 'retry', why: 'it waited too long' })
-    }
-    live.agenda.start()
+    this.checkStaying()
+    this.#phase = { kind: 'serving', live }
+    live.serve()
   }
 
   /** Discards what ran there, as on a lost host. The log is still here, and a new object continues from it. */
   lost(executor: Executor, cause: string): void {
-    const live = this.#live
+    const { live } = this
     if (live?.executor !== executor) return // a start or an onDeactivate notices it by itself
     this.#init.services.warn(this.entry, 'an actor is restarted', new ExecutorLost(cause))
-    if (!this.#releasing) {
-      this.#live = undefined
-      this.#activating = this.#activator.startAgain(cause)
-      this.#activating.catch(() => {})
-    }
+    if (this.isStaying) this.#start(() => this.#activator.startAgain(cause))
     live.abandon({ kind: 'retry', why: cause }, { kind: 'lost', why: cause })
   }
 
@@ -268,7 +232,7 @@ export class Activation implements ActivatorOwner {
     const needsObject = this.#init.passive === undefined && !isHalted(this.entry)
     const own = needsObject ? this.log.now : await this.log.load() // copier T3
     const log = own ?? (await this.activate()).log
-    if (this.#releasing) throw new MeshUnavailableError(`${this.entry.key} is moving`) // H3
+    this.checkStaying() // H3
     await log.whenDurable(log.sequence)
     if (log.position === undefined || isOld(log.position)) await log.writeSnapshot()
     return log.position!
@@ -283,7 +247,7 @@ export class Activation implements ActivatorOwner {
     const idleMs = info?.idleMs ?? services.limits.idleMs
     const log = this.log.now
     if (idleMs === 0 || log === undefined || this.#users > 0 || !this.isStaying) return
-    const isIdle = this.#live?.isIdleSince(services.clock.now() - idleMs) ?? this.#activating === undefined
+    const isIdle = this.live?.isIdleSince(services.clock.now() - idleMs) ?? this.#phase.kind === 'idle'
     if (!isIdle) return
     if (log.durable === log.sequence)
       void this.#passivate(log) // passive P1
@@ -291,14 +255,13 @@ export class Activation implements ActivatorOwner {
   }
 
   async #passivate(log: ActorLog): Promise<void> {
-    const live = this.#live
-    this.#live = undefined
-    this.#activating = undefined
+    const { live } = this
+    this.#phase = { kind: 'idle' }
     live?.agenda.stop() // the host wakes it for its alarms
     this.#users++
     try {
       await this.#deactivate(live, 'passivated')
-      if (!this.#releasing && log.whole === undefined) await log.writeWhole() // H3
+      if (this.isStaying && log.whole === undefined) await log.writeWhole() // H3
     } catch {
       // The log failed, so the actor ends here.
     } finally {
@@ -311,26 +274,22 @@ export class Activation implements ActivatorOwner {
   /** Ends this activation if nobody needs more of the actor than the position of its record (passive P1). */
   #rest(): void {
     const log = this.log.now
-    const isNeeded = this.#users > 0 || this.#live !== undefined || this.#activating !== undefined
-    if (isNeeded || !this.isStaying || log?.whole === undefined) return
-    this.#ended = { error: new MeshUnavailableError(`${this.entry.key} is passive`) }
+    if (this.#users > 0 || this.#phase.kind !== 'idle' || log?.whole === undefined) return
+    this.#phase = { kind: 'ended', error: new MeshUnavailableError(`${this.entry.key} is passive`) }
     this.#init.rested(this, passiveOf(this.entry, log.sequence, log.whole))
   }
 
   /** Runs onDeactivate. No new object is made until it has returned, or the actor is killed. */
   async #deactivate(live: LiveActor | undefined, reason: DeactivateReason): Promise<void> {
-    if (live === undefined || live.isSpoiled || this.#isAbandoned) return
-    const lastWords = Promise.withResolvers<void>()
-    this.#lastWords = lastWords
-    const goesOn = (): boolean => this.#ended === undefined && !this.#isAbandoned
-    live
-      .runHook({ name: 'onDeactivate', argument: reason }, { waiting: this.#waiting, goesOn })
-      .catch((error) => {
-        if (this.#isAbandoned) return
-        this.#init.services.warn(this.entry, 'onDeactivate failed, and its changes are discarded', error)
-      })
-      .finally(lastWords.resolve)
-    await lastWords.promise
+    const goesOn = (): boolean => (this.#phase.kind === 'parting' ? !this.#phase.isKilled : this.isStaying)
+    if (live === undefined || live.isSpoiled || !goesOn()) return
+    const { promise: killed, resolve: cutShort } = Promise.withResolvers<void>()
+    const hook = live.runHook({ name: 'onDeactivate', argument: reason }, { goesOn })
+    const over = Promise.race([killed, hook]).catch((error: unknown) =>
+      this.#init.services.warn(this.entry, 'onDeactivate failed, and its changes are discarded', error),
+    )
+    this.#lastWords = { over, cutShort }
+    await over
   }
 
   /**
@@ -355,7 +314,7 @@ export class Activation implements ActivatorOwner {
     services.warn(
       this.entry,
       'an actor ends unread. If it had undelivered sends, they are lost',
-      new Error(this.problem),
+      new Error(this.jobs.problem),
     )
     return undefined
   }
@@ -379,51 +338,66 @@ export class Activation implements ActivatorOwner {
    * for running calls any more once `isLate` has resolved.
    */
   async close(reason: DeactivateReason, isLate: Promise<void>): Promise<void> {
-    void isLate.then(() => this.#live?.giveUp({ kind: 'retry', why: CLOSED }, { kind: 'lost', why: CLOSED }))
+    void isLate.then(() => this.live?.giveUp({ kind: 'retry', why: CLOSED }, { kind: 'lost', why: CLOSED }))
     await this.#part(reason)
     await this.log.written()
   }
 
   #part(reason: DeactivateReason | undefined): Promise<void> {
-    this.#releasing = true // H3
-    this.#parting ??= this.#endObject(reason)
-    return this.#parting
+    if (this.isStaying) {
+      const { live } = this
+      const { promise: parted, resolve } = Promise.withResolvers<void>()
+      this.#phase = { kind: 'parting', live, parted, isKilled: false } // H3
+      resolve(this.#endObject(live, reason))
+    }
+    return this.#phase.kind === 'parting' ? this.#phase.parted : Promise.resolve()
   }
 
-  async #endObject(reason: DeactivateReason | undefined): Promise<void> {
-    for (const { reply } of this.#waiting.takeAll()) reply(MOVING)
-    await this.#lastWords?.promise
-    await this.#live?.drain()
-    if (reason !== undefined) await this.#deactivate(this.#live, reason)
-    this.#live?.executor.end()
+  async #endObject(live: LiveActor | undefined, reason: DeactivateReason | undefined): Promise<void> {
+    for (const job of this.jobs.takeAll()) this.jobs.answer(job, MOVING)
+    await live?.drain()
+    await this.#lastWords?.over
+    if (reason !== undefined) await this.#deactivate(live, reason)
+    live?.executor.end()
     this.#activator.interrupt()
   }
 
   /** Ends the object at once, also during a call, because the actor was killed. */
   abandon(): void {
-    this.#releasing = true // H3
-    this.#isAbandoned = true
-    this.#lastWords?.resolve()
-    this.#live?.abandon({ kind: 'retry', why: 'the actor was killed' })
+    this.live?.abandon({ kind: 'retry', why: 'the actor was killed' })
+    void this.#part(undefined)
+    if (this.#phase.kind === 'parting') this.#phase = { ...this.#phase, isKilled: true }
+    this.#lastWords?.cutShort()
     this.#activator.interrupt()
   }
 
   /** The actor has another home or none, or this boot is over. */
   end(answer: Answer, error: unknown): void {
-    if (this.#ended !== undefined) return
-    this.#ended = { error }
-    for (const { reply } of this.#waiting.takeAll()) reply(answer)
+    if (this.#phase.kind === 'ended') return
+    const { live } = this
+    this.#phase = { kind: 'ended', error }
     this.log.now?.fail(error)
-    this.#live?.abandon(answer)
+    live?.abandon(answer)
+    this.jobs.answerAll(answer)
     this.#activator.interrupt()
   }
 
   #check(): void {
-    if (this.#ended !== undefined) throw this.#ended.error
+    if (this.#phase.kind === 'ended') throw this.#phase.error
   }
 
   checkStaying(): void {
     this.#check()
-    if (this.#releasing) throw new MeshUnavailableError(`${this.entry.key} is moving`)
+    if (!this.isStaying) throw this.#moving()
   }
+
+  #moving(): Error {
+    return new MeshUnavailableError(`${this.entry.key} is moving`)
+  }
+}
+
+/** Whoever waits for the promise handles its error. If nobody does, the error does not matter. */
+function handled<T>(promise: Promise<T>): Promise<T> {
+  promise.catch(() => {})
+  return promise
 }

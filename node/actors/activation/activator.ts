@@ -17,13 +17,13 @@ import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
 import { waitForFirstState } from './fork-state.ts'
+import type { Jobs } from './jobs.ts'
 import { LiveActor } from './live-actor.ts'
 import { actorHere } from './measured.ts'
 import { type FailedStart, START_MOST_MS, STEADY_MS } from './restarts.ts'
 import type { HomeServices } from './services.ts'
 import { decodeInit, UnreadableArguments } from './system-calls.ts'
 import { type EndTrial, START, setAside } from './trials.ts'
-import type { WaitingCalls } from './waiting-calls.ts'
 
 /** The pause after the first start that throws. It grows up to START_MOST_MS. */
 const START_AGAIN_MS = 50
@@ -51,7 +51,7 @@ export interface ActivatorInit {
   readonly info: TypeInfo | undefined
   readonly services: HomeServices
   readonly log: ActivationLog
-  readonly waiting: WaitingCalls
+  readonly jobs: Jobs
   readonly owner: ActivatorOwner
 }
 
@@ -126,7 +126,6 @@ export class Activator {
       attempt.check()
       live.executor.check() // the owner only learns of a loss after this
       if (live.log !== log.now) log.begin(live.log) // activation H2: every base is at or after it
-      live.begin()
       this.#servedAt = services.clock.now()
       this.#succeeded()
       if (actorActivated.hasSubscribers) {
@@ -207,9 +206,9 @@ export class Activator {
 
   /** A restart gives the actor another epoch, which ends this wait. */
   async #waitWhileHalted(): Promise<void> {
-    const { entry, services, waiting, owner } = this.#init
-    waiting.report(whyHalted(services.mesh.registry?.actors.get(entry.key) ?? entry))
-    while (owner.isStaying && this.#isHalted) await waiting.arrival()
+    const { entry, services, jobs, owner } = this.#init
+    jobs.report(whyHalted(services.mesh.registry?.actors.get(entry.key) ?? entry))
+    while (owner.isStaying && this.#isHalted) await jobs.arrival()
   }
 
   async #failed(
@@ -218,8 +217,8 @@ export class Activator {
     pause: Backoff,
     how: FailedStart = { again: true, counts: true },
   ): Promise<void> {
-    const { entry, services, waiting } = this.#init
-    waiting.report(`${cause} (on ${services.mesh.self})`)
+    const { entry, services, jobs } = this.#init
+    jobs.report(`${cause} (on ${services.mesh.self})`)
     // The registry is on every disk, and a message can contain parts of an encrypted state.
     const isSecret = entry.options.keyId !== undefined
     const reported = isSecret ? `${what} failed. The log of its host says why` : cause
@@ -227,16 +226,16 @@ export class Activator {
   }
 
   #succeeded(): void {
-    this.#init.waiting.report('')
+    this.#init.jobs.report('')
     this.#init.services.restarts.succeeded(this.#init.entry)
   }
 
   /** An actor that has lost several hosts may have caused that. */
   async #pauseAfterFailures(): Promise<void> {
-    const { entry, services, log, waiting } = this.#init
+    const { entry, services, log, jobs } = this.#init
     const delayMs = log.position === undefined ? services.restarts.delayMs(entry) : 0
     if (delayMs === 0) return
-    waiting.report(`its host was lost again and again; it is started in ${Math.round(delayMs)} ms`)
+    jobs.report(`its host was lost again and again; it is started in ${Math.round(delayMs)} ms`)
     await sleep(services.clock, delayMs)
   }
 
@@ -252,7 +251,7 @@ export class Activator {
 
   /** Puts the start of an actor that has lost its host on record (trials.ts). If it is set aside, it waits here. */
   async #tryStart(check: () => void): Promise<EndTrial | undefined> {
-    const { entry, info, services, log, waiting } = this.#init
+    const { entry, info, services, log, jobs } = this.#init
     const { trials, clock, warn } = services
     // A class with its own fields gets a new object after each call that throws, and no record tells of that.
     const wasServing = log.endedWithCall && info?.ownState === false
@@ -262,7 +261,7 @@ export class Activator {
       if (end !== undefined) return end
       check()
       const why = setAside(entry, START)
-      waiting.report(why)
+      jobs.report(why)
       if (!hasWarned) warn(entry, 'an actor waits', new Error(why))
       hasWarned = true
       await sleep(clock, SET_ASIDE_LOOK_MS)
@@ -273,17 +272,17 @@ export class Activator {
 
   /** A copy begins with a state that its creator brings, and waits for it here (fork-state N1). */
   async #origin({ check }: Attempt): Promise<Origin> {
-    const { entry, info, services, log, waiting } = this.#init
+    const { entry, info, services, log, jobs } = this.#init
     if (info === undefined) throw new Error(`this peer does not have the class of ${entry.key}`)
     const { init, copyOf, isFork } = decodeInit(initOf(entry, services.cipher), services.makeRef)
     if (copyOf !== undefined && log.now === undefined)
-      await waitForFirstState(entry, { copyOf, services, log, waiting, check })
+      await waitForFirstState(entry, { copyOf, services, log, jobs, check })
     return { info, init, restored: (log.now?.sequence ?? 0) > (isFork ? RECORDS_OF_A_FORK : 0) }
   }
 
   /** Makes an object from the stored state, or from what its constructor sets. It does not serve yet. */
   async #make({ info, init, restored }: Origin, { signal, check }: Attempt): Promise<LiveActor> {
-    const { entry, services, log: stored, owner } = this.#init
+    const { entry, services, log: stored, jobs, owner } = this.#init
     const strayed = (error: unknown): void =>
       services.warn(entry, 'code of an actor failed outside of its calls', error)
     const executor = await services.openExecutor({
@@ -310,6 +309,7 @@ export class Activator {
         executor,
         log,
         journal: stored.side,
+        jobs,
         services,
         restored,
         renew: () => this.#renew(live),
@@ -349,11 +349,10 @@ export class Activator {
 
   /** Runs onActivate. */
   async #activate(live: LiveActor, restored: boolean, { signal, check }: Attempt): Promise<void> {
-    const { log, owner, waiting } = this.#init
+    const { log, owner } = this.#init
     await live.runHook(
       { name: 'onActivate', argument: restored },
       {
-        waiting,
         signal,
         goesOn: () => owner.isStaying && !signal.aborted, // repairs F2
         leaves: () => {

@@ -1,7 +1,6 @@
 // What the calls of one actor are doing at a moment. It is looked up when somebody asks, and never counted.
 
 import type { ActorKey, PeerId } from '../../../mesh/ids.ts'
-import type { CallFrame } from '../messages/frames.ts'
 
 export interface Activity {
   /** Calls that have not begun. */
@@ -53,18 +52,16 @@ export interface Unfinished {
 
 export const IDLE: Activity = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0, running: [] }
 
-interface Arrived {
-  readonly frame: CallFrame
-  readonly arrivedAt: number
-}
-
 /** The waiting calls of an actor, in any order. */
-export function waitingOf(calls: Iterable<Arrived>, now: number): Pick<Activity, 'waiting' | 'waitingMs'> {
-  const tokens = new Set<string>() // a caller sends its call again while it waits
+export function waitingOf(
+  calls: Iterable<{ readonly arrivedAt: number }>,
+  now: number,
+): Pick<Activity, 'waiting' | 'waitingMs'> {
+  let waiting = 0
   let first = now
-  for (const { frame, arrivedAt } of calls) {
-    tokens.add(frame.token)
+  for (const { arrivedAt } of calls) {
+    waiting++
     first = Math.min(first, arrivedAt)
   }
-  return { waiting: tokens.size, waitingMs: now - first }
+  return { waiting, waitingMs: now - first }
 }

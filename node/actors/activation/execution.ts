@@ -26,7 +26,7 @@ import { BECOME, STATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
 import { attemptOf, isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
-import { GRACE_MS, type Job, type Jobs } from './jobs.ts'
+import { GRACE_MS, type Job } from './jobs.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once, type ReadState } from './output-gate.ts'
 import { encodeWithin, replacementIn, replacing, toSend, withAlarms } from './system-calls.ts'
@@ -47,7 +47,8 @@ function after<T>(value: T | Promise<T>, then: (value: T) => void): Later {
 const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
 
 export interface ExecutionInit extends HookParts {
-  readonly jobs: Jobs
+  /** True once this object is given up. Methods that still run have no effect. */
+  readonly isOver: () => boolean
   readonly answeredCalls: AnsweredCalls
   /** Called whenever a method has returned. */
   readonly returned: () => void
@@ -108,10 +109,10 @@ export class Execution {
 
   /** live-actor L7 */
   run(job: Job): Later {
-    const { log, jobs, info, lost, gate } = this.#init
+    const { log, isOver, info, lost, gate } = this.#init
     const { sequence } = log
     const failed = (error: unknown): void => {
-      if (jobs.isOver || error instanceof ExecutorLost) return // whoever lost it answers the callers
+      if (isOver() || error instanceof ExecutorLost) return // whoever lost it answers the callers
       if (job.isRecorded) lost(`it failed: ${textOf(error)}`)
       else {
         const explained = toFrame(explain(info, job.frame.method, error))
@@ -155,7 +156,7 @@ export class Execution {
   }
 
   #hasRead(job: Job, { base, gate, leave }: ReadState, outcome: Outcome): void {
-    if (this.#init.jobs.isOver) return
+    if (this.#init.isOver()) return
     if ('error' in outcome) return this.#threw(job, outcome.error, base.sequence, gate)
     const { result, left } = outcome
     this.#answer(job, { kind: 'result', result }, base.sequence, left ? once(leave()) : gate)
@@ -170,8 +171,8 @@ export class Execution {
   }
 
   #hasWritten(job: Job, base: number, outcome: Outcome, agenda: AgendaDraft): void {
-    const { jobs, gate } = this.#init
-    if (jobs.isOver) return
+    const { isOver, gate } = this.#init
+    if (isOver()) return
     if ('error' in outcome)
       return this.#threw(job, outcome.error, base, once(gate.unchanged(job.frame, base)))
     const { result, patches, left } = outcome
@@ -184,7 +185,7 @@ export class Execution {
 
   /** Runs no method of the class, see system-calls.ts. */
   async #runSystemCall(job: Job): Promise<void> {
-    const { services, log, jobs, gate, executor } = this.#init
+    const { services, log, isOver, gate, executor } = this.#init
     const { frame } = job
     if (frame.method === STATE) {
       const result = encodeWithin(services, toSend(log))
@@ -196,7 +197,7 @@ export class Execution {
       )
     }
     const replacement = await this.#busy(() => replacementIn(frame, this.#init), job, true)
-    if (jobs.isOver) return
+    if (isOver()) return
     let patches: Uint8Array | undefined
     // A copy that has an object has got its state from an earlier attempt of this call.
     if (frame.method !== BECOME) {
@@ -216,12 +217,12 @@ export class Execution {
     gate: () => Promise<void>,
     agenda: AgendaDraft | undefined,
   ): Outcome | Promise<Outcome> {
-    const { jobs, services, executor } = this.#init
+    const { isOver, services, executor } = this.#init
     const { deadline, cancellation } = job
     const { floors, method, args, chain: callers, actor } = job.frame
     const id = attemptOf(job.frame)
     const chain = [...callers, actor]
-    const goesOn = (): boolean => !jobs.isOver && job.runsSince !== undefined
+    const goesOn = (): boolean => !isOver() && job.runsSince !== undefined
     const waits = services.waits(actor)
     job.waits = waits
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)

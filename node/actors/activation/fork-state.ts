@@ -7,8 +7,8 @@
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { sleep, within } from '../../timing.ts'
 import type { ActivationLog } from './activation-log.ts'
+import type { Jobs } from './jobs.ts'
 import type { HomeServices } from './services.ts'
-import type { WaitingCalls } from './waiting-calls.ts'
 
 /** Twice the default time-out of the call that brings the state. */
 const PATIENCE_MS = 60_000
@@ -18,7 +18,7 @@ export interface FirstStateParts {
   readonly copyOf: string
   readonly services: Pick<HomeServices, 'mesh' | 'clock'>
   readonly log: ActivationLog
-  readonly waiting: WaitingCalls
+  readonly jobs: Jobs
   /** Throws if the actor has ended here, or its state has arrived. */
   readonly check: () => void
 }
@@ -26,19 +26,19 @@ export interface FirstStateParts {
 /** Ends only with the error from `check`. */
 export async function waitForFirstState(
   { key: actor, incarnation, epoch }: ActorEntry,
-  { copyOf, services, log, waiting, check }: FirstStateParts,
+  { copyOf, services, log, jobs, check }: FirstStateParts,
 ): Promise<never> {
   const until = services.clock.now() + PATIENCE_MS
   for (;;) {
     check()
     const leftMs = until - services.clock.now()
     if (leftMs <= 0) break
-    waiting.report(`it is a copy of ${copyOf}, and its state has not arrived yet`) // N1
-    await within(services.clock, waiting.arrival(), leftMs, undefined)
+    jobs.report(`it is a copy of ${copyOf}, and its state has not arrived yet`) // N1
+    await within(services.clock, jobs.arrival(), leftMs, undefined)
   }
   log.isGivenUp = true // N2
   for (;;) {
-    waiting.report(`the copy of ${copyOf} failed, because its state did not arrive`)
+    jobs.report(`the copy of ${copyOf} failed, because its state did not arrive`)
     await services.mesh
       .command({ kind: 'kill', actor, incarnation, epoch, restart: false }) // N2
       .catch(() => {})

@@ -12,7 +12,6 @@ import { ACTIVATE_MS, type Outcome, versionOf } from '../execute/executor.ts'
 import { plainError } from '../messages/remote-error.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import type { OutputGate } from './output-gate.ts'
-import type { WaitingCalls } from './waiting-calls.ts'
 
 /** A slower hook would keep its peer from leaving, and the actor from its next home. */
 const DEACTIVATE_MS = 5000
@@ -23,8 +22,6 @@ export type Hook =
 
 /** The hook's place in the life of its actor. */
 export interface HookLife {
-  /** These calls wait until the hook has returned. */
-  readonly waiting: WaitingCalls
   /** False once the actor's life here is over. */
   readonly goesOn: () => boolean
   /** Aborted if nobody waits for the hook any more. */
@@ -47,15 +44,15 @@ export interface HookChange {
 
 /** Throws an error with the hook's message, also if the hook takes too long. */
 export async function runHook(
-  { info, entry, executor, log, agenda, gate, services }: HookParts,
+  { info, entry, executor, log, agenda, gate, jobs, services }: HookParts,
   { name, argument }: Hook,
-  { waiting, goesOn, leaves, signal }: HookLife,
+  { goesOn, leaves, signal }: HookLife,
 ): Promise<HookChange> {
   const limitMs = name === 'onActivate' ? ACTIVATE_MS : DEACTIVATE_MS
   // At the end of an object, nobody would carry out new entries.
   const draft = name === 'onActivate' ? agenda.draftOfStart() : undefined
   const waits = services.waits(entry.key)
-  waiting.hook = waits
+  jobs.hook = waits
   const cancellation = new Cancellation()
   let isLate = false
   const done = async (): Promise<Outcome> =>

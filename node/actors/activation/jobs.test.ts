@@ -1,8 +1,14 @@
 import { expect, test } from 'vitest'
+import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { parseBootId } from '../../../mesh/ids.ts'
 import { realClock } from '../../real-world.ts'
+import type { RuntimeLimits } from '../../runtime-limits.ts'
 import type { CallFrame } from '../messages/frames.ts'
-import { Jobs, jobOf } from './jobs.ts'
+import { Jobs } from './jobs.ts'
+
+const limits = { mailboxLimit: 10 } as RuntimeLimits
+const newJobs = (): Jobs => new Jobs({ clock: realClock, limits, isGone: () => false }, () => true)
+const frameOf = (id: CallId): CallFrame => ({ id, token: '', leftMs: 1000 }) as CallFrame
 
 test.each([
   [0, 1, 2],
@@ -14,18 +20,28 @@ test.each([
     { caller: parseBootId('b/1'), n: 7, path: '' },
     { caller: parseBootId('a/1'), n: 7, path: 'nested' },
   ]
-  const jobs = new Jobs(realClock)
+  const jobs = newJobs()
   const answered: number[] = []
-  const all = ids.map((id, at) => jobOf({ id, token: '' } as CallFrame, () => void answered.push(at), 0))
-  for (const job of all) {
-    expect(jobs.find(job.frame.id)).toBeUndefined()
-    jobs.add(job)
-  }
+  const isHere = (id: CallId): boolean => jobs.attach(frameOf(id), () => {})
+  const all = ids.map((id, at) => {
+    expect(isHere(id)).toBe(false)
+    return jobs.add(frameOf(id), () => void answered.push(at))!
+  })
   for (const at of order) {
     for (const _ of ['once', 'again']) jobs.answer(all[at]!, { kind: 'retry', why: '' })
-    expect(ids.map((id) => jobs.find(id))).toEqual(
-      all.map((job, n) => (answered.includes(n) ? undefined : job)),
-    )
+    expect(ids.map(isHere)).toEqual(ids.map((_, n) => !answered.includes(n)))
   }
   expect(answered).toEqual(order)
+})
+
+test('J2 a late answer of a former object leaves the same call at its successor alone', () => {
+  const jobs = newJobs()
+  const frame = frameOf({ caller: parseBootId('a/1'), n: 7, path: '' })
+  const answers: string[] = []
+  const former = jobs.add(frame, ({ kind }) => void answers.push(`former ${kind}`))!
+  jobs.answerAll({ kind: 'lost', why: '' })
+  const again = jobs.add(frame, ({ kind }) => void answers.push(`again ${kind}`))!
+  jobs.answer(former, { kind: 'retry', why: '' })
+  jobs.answer(again, { kind: 'result', result: new Uint8Array() })
+  expect(answers).toEqual(['former lost', 'again result'])
 })

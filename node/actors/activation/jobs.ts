@@ -1,19 +1,32 @@
-// The waiting and running calls of one live actor, with everybody who waits for each.
+// The unanswered calls of one activation, with everybody who waits for each. Calls queue up here whether or not the actor
+// has an object. Objects come and go, and only the one that serves takes calls.
+//
+//  J1 A call that was queued without an object is unchecked: the answered calls are a part of the state, which may not be
+//     loaded yet. So a new object takes all of them out and checks each, before it runs any.
+//  J2 An object that is given up takes no more calls, and answers none. They belong to its successor, even if they have
+//     the IDs of calls that it had.
 
 import type { AlarmEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
-import { actorOfCaller, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
+import { actorOfCaller, type BootId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import { MailboxFullError } from '../../api/errors.ts'
 import type { Clock } from '../../ports.ts'
 import { MAX_TIMEOUT_MS } from '../../timing.ts'
+import { callerGone } from '../call/call-errors.ts'
 import { Cancellation } from '../call/cancellation.ts'
+import type { Holder } from '../call/cycles.ts'
 import type { Waits } from '../call/waits.ts'
-import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
+import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
 import { type Activity, type RunDetails, type Running, type Unfinished, waitingOf } from './activity.ts'
 import { isSend } from './callers.ts'
+import type { HostedStream } from './hosted-stream.ts'
 import { Mailbox } from './mailbox.ts'
+import type { HomeServices } from './services.ts'
 import type { EndTrial } from './trials.ts'
+
+export const MOVING: Answer = { kind: 'retry', why: 'the actor is moving' }
+export const TOO_LATE: Answer = { kind: 'retry', why: 'it waited too long' }
 
 /** A cancelled method has this long to clean up, or to finish with its effect. Then the actor goes on without it. */
 export const GRACE_MS = 5000
@@ -30,6 +43,8 @@ export interface Job {
   timer?: { cancel(): void } | undefined
   /** Set if it is the run of an alarm, not somebody's call. */
   readonly alarm: AlarmEntry | undefined
+  /** It waits in the mailbox. */
+  isQueued: boolean
   /** When its method began; undefined if it has not begun. */
   runsSince: number | undefined
   /** Its change is in the log. */
@@ -38,102 +53,196 @@ export interface Job {
   endTrial?: EndTrial
   /** The calls for which its run waits, once it has begun. */
   waits?: Waits
+  /** Set once its generator has begun. That sends its own answers. */
+  stream?: HostedStream
 }
 
-/** A job for a call that has just arrived. */
-export const jobOf = (frame: CallFrame, reply: Reply, now: number, alarm?: AlarmEntry): Job => ({
-  frame,
-  replies: new Map<string, Reply>().set(frame.token, reply),
-  cancellation: new Cancellation(),
-  arrivedAt: now,
-  deadline: now + frame.leftMs,
-  alarm,
-  runsSince: undefined,
-  isRecorded: false,
-})
+/** Sends the answer to all who wait for the job. */
+export function tell({ replies }: Job, answer: Answer): void {
+  for (const reply of replies.values()) reply(answer)
+}
 
 function unwatch(job: Job): void {
   job.timer?.cancel()
   job.timer = undefined
 }
 
-const isSameId = (a: CallId, b: CallId): boolean => a.n === b.n && a.caller === b.caller && a.path === b.path
-const idText = (id: CallId): string => `${id.caller} ${id.n} ${id.path}`
+const keyOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${path}`
+
+type Services = Pick<HomeServices, 'clock' | 'limits' | 'isGone'>
 
 export class Jobs {
-  /**
-   * By the number of the call, which is found fast, or by its whole ID if another job has that number. Made on demand:
-   * most actors are idle most of the time, and a table needs more memory than all else here.
-   */
-  #jobs: Map<number | string, Job> | undefined
-  /** Some job is, or was, kept under its whole ID. */
-  #hasTexts = false
-  readonly #queue = new Mailbox<Job>()
+  readonly #services: Services
   readonly #clock: Clock
-  #usedAt: number
-  #isOver = false
+  readonly #hasObject: () => boolean
+  readonly #jobs = new Map<string, Job>()
+  readonly #mailbox = new Mailbox<Job>()
+  /** The last call that had its turn, until it is answered. */
+  #turn: Job | undefined
+  #usedAt = 0
+  #problem = ''
+  #arrived: () => void = () => {}
+  /** The calls that the latest hook waits for, while the queued calls wait for the hook. */
+  hook: Waits | undefined
 
-  constructor(clock: Clock) {
-    this.#clock = clock
-    this.#usedAt = clock.now()
+  constructor(services: Services, hasObject: () => boolean) {
+    this.#services = services
+    this.#clock = services.clock
+    this.#hasObject = hasObject
   }
 
-  /** When a call last arrived or was answered. */
+  /** Number of calls and generators. */
+  get size(): number {
+    return this.#jobs.size
+  }
+  /** Number of those in the mailbox. */
+  get queued(): number {
+    return this.#mailbox.size
+  }
+  /** Those in the mailbox, in the order of their turns. */
+  get waiting(): Iterable<Job> {
+    return this.#mailbox
+  }
+  /** When a call last arrived or ended. */
   get usedAt(): number {
     return this.#usedAt
   }
-  /** All calls were ended by {@link abandon}. Methods that still run have no effect. */
-  get isOver(): boolean {
-    return this.#isOver
+  /** Why the actor has no usable object; empty if nothing is wrong. */
+  get problem(): string {
+    return this.#problem
+  }
+  /** The running call for which the mailbox waits. */
+  get turn(): Job | undefined {
+    return this.#turn?.runsSince === undefined ? undefined : this.#turn
   }
 
-  /** Number of waiting and running calls. */
-  get size(): number {
-    return this.#jobs?.size ?? 0
-  }
-  /** Number of waiting calls. */
-  get queued(): number {
-    return this.#queue.size
-  }
-
-  /** Notes that the actor is in use. Returns the time. */
-  touch(): number {
+  /** Notes that the actor is in use. */
+  touch(): void {
     this.#usedAt = this.#clock.now()
-    return this.#usedAt
   }
 
   /** True if the same call is here already; then this attempt gets its answer, too (live-actor L3). */
   attach(frame: CallFrame, reply: Reply): boolean {
-    const job = this.find(frame.id)
+    const job = this.#find(frame.id)
     if (job === undefined) return false
-    job.replies.set(frame.token, reply)
+    if (!job.replies.has(frame.token)) job.replies.set(frame.token, reply)
     job.deadline = Math.max(job.deadline, this.#clock.now() + frame.leftMs)
+    job.stream?.more(0, true)
+    this.#tellProblem(job)
     return true
   }
 
-  add(job: Job): void {
-    this.#jobs ??= new Map()
-    const { id } = job.frame
-    const isTaken = this.#jobs.has(id.n)
-    this.#hasTexts ||= isTaken
-    this.#jobs.set(isTaken ? idText(id) : id.n, job)
+  /** Makes the job for a new call. Undefined if there was no room; then the call has been answered. */
+  add(frame: CallFrame, reply: Reply, alarm?: AlarmEntry): Job | undefined {
+    // A repair gets in although the calls of a broken actor have filled the mailbox. It leaves again within moments.
+    const isExempt = alarm !== undefined || (frame.system === true && !this.#hasObject())
+    if (!isExempt && !this.#makeRoom(frame)) {
+      reply(this.#full(frame))
+      return undefined
+    }
+    const arrivedAt = this.#clock.now()
+    const job: Job = {
+      frame,
+      replies: new Map<string, Reply>().set(frame.token, reply),
+      cancellation: new Cancellation(),
+      arrivedAt,
+      deadline: arrivedAt + frame.leftMs,
+      alarm,
+      isQueued: false,
+      runsSince: undefined,
+      isRecorded: false,
+    }
+    this.#jobs.set(keyOf(frame.id), job)
+    return job
   }
+
+  /** Generators take nobody's place, because they never give theirs to others (mailbox M3). */
+  #makeRoom({ id, stream }: CallFrame): boolean {
+    if (this.size < this.#services.limits.mailboxLimit) return true
+    const giving = stream ? undefined : this.#mailbox.giveWay(id.caller)
+    if (giving !== undefined) this.answer(giving, this.#full(giving.frame))
+    return giving !== undefined
+  }
+
+  /** A send gets a temporary refusal, because it can wait until there is room. */
+  #full({ id, actor }: CallFrame): Answer {
+    if (isSend(id)) return { kind: 'retry', why: 'its mailbox is full' }
+    const message = `${typeOfActor(actor)} has ${this.#services.limits.mailboxLimit} waiting calls, which is its limit. Call it less often, or wait for answers`
+    return refusal(new MailboxFullError(message))
+  }
+
   queue(job: Job): void {
-    this.#queue.push(job.frame.id.caller, job)
+    job.isQueued = true
+    this.#mailbox.push(job.frame.id.caller, job)
+    this.#tellProblem(job)
+    this.#arrived()
   }
+
+  /** Takes the call out of the mailbox whose turn it is. */
   next(): Job | undefined {
-    return this.#queue.shift()
+    this.#turn = this.#mailbox.shift()
+    if (this.#turn !== undefined) this.#turn.isQueued = false
+    return this.#turn
   }
-  /** The waiting calls, in the order of their turns. */
-  get waiting(): Iterable<Job> {
-    return this.#queue
+
+  /** Empties the mailbox, in the order of the turns. */
+  takeAll(): readonly Job[] {
+    const all = this.#mailbox.takeAll()
+    for (const job of all) job.isQueued = false
+    this.#arrived()
+    return all
+  }
+
+  /** Whether no object has seen the call yet (J1). */
+  awaitsObject(job: Job): boolean {
+    return job.isQueued && !this.#hasObject()
+  }
+
+  /** Whether a call that has waited for the state may still run. If not, it has been answered. */
+  mayRun(job: Job): boolean {
+    // The results of callers that are over were removed. So the call may have run before, and must not run again.
+    if (this.#services.isGone(job.frame.id.caller)) this.answer(job, callerGone(job.frame, 'unknown'))
+    else if (job.deadline <= this.#clock.now()) this.answer(job, TOO_LATE)
+    return this.#has(job)
+  }
+
+  /** Tells those who wait for an object why, also those that come later. Empty: nothing is wrong any more. */
+  report(problem: string): void {
+    if (problem === this.#problem) return
+    this.#problem = problem
+    for (const job of this.#mailbox) this.#tellProblem(job)
+  }
+
+  #tellProblem(job: Job): void {
+    if (this.#problem !== '' && this.awaitsObject(job)) tell(job, { kind: 'waiting', why: this.#problem })
+  }
+
+  /** Resolves when the next call is queued, or the mailbox is emptied. */
+  arrival(): Promise<void> {
+    return new Promise((resolve) => {
+      this.#arrived = resolve
+    })
   }
 
   cancel({ id, token }: CancelFrame): void {
-    const job = this.find(id)
+    const job = this.#find(id)
     if (job?.replies.delete(token) !== true || job.replies.size > 0) return // live-actor L5
-    if (this.#queue.remove(id.caller, job)) this.#drop(job)
+    if (job.isQueued) this.drop(job)
     else job.cancellation.cancel()
+    job.stream?.close()
+  }
+
+  /** False if no such generator runs or waits here. */
+  more({ id, taken, again }: MoreFrame): boolean {
+    const job = this.#find(id)
+    job?.stream?.more(taken, again)
+    return job !== undefined
+  }
+
+  /** Does nothing if the call has begun, or is not here. */
+  refuse(id: CallId, answer: Answer): void {
+    const job = this.#find(id)
+    if (job?.isQueued) this.answer(job, answer)
   }
 
   /**
@@ -158,32 +267,95 @@ export class Jobs {
     return promise
   }
 
-  running(): readonly Job[] {
-    return [...(this.#jobs?.values() ?? [])].filter(({ runsSince }) => runsSince !== undefined)
+  /** Does nothing if it was answered before. */
+  answer(job: Job, answer: Answer): void {
+    if (!this.drop(job)) return
+    unwatch(job)
+    job.endTrial?.()
+    tell(job, answer)
   }
 
-  activity(): Activity {
+  /** Forgets the call without an answer. False if it was not here. */
+  drop(job: Job): boolean {
+    if (!this.#has(job)) return false
+    this.#jobs.delete(keyOf(job.frame.id))
+    if (job.isQueued) this.#mailbox.remove(job.frame.id.caller, job)
+    job.isQueued = false
+    if (this.#turn === job) this.#turn = undefined
+    this.touch()
+    return true
+  }
+
+  /** Ends all calls: those that run with `begun`, the others with `answer`. `isLost`: their thread is gone, too. */
+  answerAll(answer: Answer, begun = answer, isLost = false): void {
+    this.takeAll()
+    for (const job of [...this.#jobs.values()]) {
+      const isRunning = job.runsSince !== undefined
+      job.endTrial?.(isRunning && isLost)
+      if (job.stream !== undefined) job.stream.close(begun)
+      else this.answer(job, isRunning ? begun : answer)
+    }
+  }
+
+  #find(id: CallId): Job | undefined {
+    return this.#jobs.get(keyOf(id))
+  }
+
+  #has(job: Job): boolean {
+    return this.#find(job.frame.id) === job // J2
+  }
+
+  /** Finds what a call waits for. Undefined if it is not here, or has returned. */
+  holder(id: CallId): Holder | undefined {
+    const job = this.#find(id)
+    if (job?.isQueued) return { waits: this.turn?.waits ?? this.hook, isQueued: true, isStart: !this.turn }
+    const waits = job?.runsSince === undefined ? job?.stream?.waits : job.waits
+    return waits && { waits, isQueued: false, isStart: false }
+  }
+
+  /** The generators that have begun. */
+  streams(): readonly HostedStream[] {
+    return [...this.#jobs.values()].flatMap(({ stream }) => stream ?? [])
+  }
+
+  /** All others. */
+  #calls(): readonly Job[] {
+    return this.size === 0 ? [] : [...this.#jobs.values()].filter(({ stream }) => stream === undefined)
+  }
+
+  running(): readonly Job[] {
+    return this.#calls().filter(({ runsSince }) => runsSince !== undefined)
+  }
+
+  /** Undefined while there are no calls. */
+  activity(): Activity | undefined {
+    const calls = this.#calls()
+    if (calls.length === 0) return undefined
     const now = this.#clock.now()
     const running = this.running().map(({ frame, runsSince = now, waits }): Running => {
       const awaits = waits?.calls?.[0]?.actor
       return { method: frame.method, forMs: now - runsSince, ...(awaits && { awaits }) }
     })
-    const jobs = [...(this.#jobs?.values() ?? [])]
     const hasReturned = ({ runsSince, waits }: Job): boolean => runsSince === undefined && waits !== undefined
-    const { waiting: saving, waitingMs: savingMs } = waitingOf(jobs.filter(hasReturned), now)
-    return { ...waitingOf(this.#queue, now), saving, savingMs, running }
+    const { waiting: saving, waitingMs: savingMs } = waitingOf(calls.filter(hasReturned), now)
+    const activity = { ...waitingOf(this.#mailbox, now), saving, savingMs, running }
+    return this.#hasObject() ? activity : { ...activity, isStarting: true }
   }
 
-  /** The calls that have begun. If none has, one stands for those that wait. */
+  /** The calls that have begun. If none has, one stands for those that wait, unless the actor cannot start. */
   unfinished(): readonly Unfinished[] {
-    if (this.#jobs === undefined) return []
     const now = this.#clock.now()
-    const begun = [...this.#jobs.values()].flatMap(({ runsSince, waits }) =>
+    if (!this.#hasObject()) {
+      if (this.problem !== '' || this.queued === 0) return []
+      return [{ forMs: waitingOf(this.#mailbox, now).waitingMs, isHalfDone: false }]
+    }
+    const calls = this.#calls()
+    const begun = calls.flatMap(({ runsSince, waits }) =>
       waits
         ? { forMs: now - (runsSince ?? now), isHalfDone: runsSince === undefined || waits.hasCalled }
         : [],
     )
-    return begun.length > 0 ? begun : [{ forMs: 0, isHalfDone: false }]
+    return begun.length > 0 || calls.length === 0 ? begun : [{ forMs: 0, isHalfDone: false }]
   }
 
   /** Those that run, the longest first. */
@@ -198,75 +370,4 @@ export class Jobs {
       }))
       .sort((a, b) => b.forMs - a.forMs)
   }
-
-  /** Does nothing if it was answered before. */
-  answer(job: Job, answer: Answer): void {
-    if (!this.#drop(job)) return
-    this.touch()
-    unwatch(job)
-    job.endTrial?.()
-    for (const reply of job.replies.values()) reply(answer)
-  }
-
-  /** False if the job was not here. */
-  #drop({ frame: { id } }: Job): boolean {
-    const isHere = this.#jobs?.delete(this.#keyOf(id)) ?? false
-    if (this.#jobs?.size !== 0) return isHere
-    this.#jobs = undefined
-    this.#hasTexts = false
-    return isHere
-  }
-
-  find(id: CallId): Job | undefined {
-    return this.#jobs?.get(this.#keyOf(id))
-  }
-
-  /** A key without a job if the call is not here. */
-  #keyOf(id: CallId): number | string {
-    const first = this.#jobs?.get(id.n)
-    if (first !== undefined && isSameId(first.frame.id, id)) return id.n
-    return this.#hasTexts ? idText(id) : ''
-  }
-
-  /** Does nothing if it has begun, or is not here. */
-  refuse(id: CallId, answer: Answer): void {
-    const job = this.find(id)
-    if (job !== undefined && this.#queue.remove(id.caller, job)) this.answer(job, answer)
-  }
-
-  /** Takes out the calls that have not begun. */
-  takeQueued(): readonly Job[] {
-    return this.#queue.takeAll()
-  }
-
-  /**
-   * Ends all calls: waiting ones with `answer`, running ones with `begun`. `isLost`: the thread of the running ones is
-   * gone, too.
-   */
-  abandon(answer: Answer, begun: Answer, isLost: boolean): void {
-    this.#isOver = true
-    for (const job of this.#jobs?.values() ?? []) {
-      const { runsSince, replies, endTrial } = job
-      unwatch(job)
-      endTrial?.(runsSince !== undefined && isLost)
-      for (const reply of replies.values()) reply(runsSince === undefined ? answer : begun)
-    }
-    this.#jobs = undefined
-    this.#queue.takeAll()
-  }
-
-  /** A waiting call of another caller, which gives its place to this one (mailbox M3). */
-  givingWay({ id }: CallFrame): Job | undefined {
-    return this.#queue.giveWay(id.caller)
-  }
-}
-
-/** A send gets a temporary refusal, because it can wait until there is room. */
-export function mailboxFull({ id }: CallFrame, type: string, mailboxLimit: number): Answer {
-  if (isSend(id)) return { kind: 'retry', why: 'its mailbox is full' }
-  return refusal(
-    new MailboxFullError(
-      `${type} has ${mailboxLimit} waiting calls, which is its limit. Call it less often, or wait for answers`,
-    ),
-  )
 }

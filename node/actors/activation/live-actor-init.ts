@@ -5,6 +5,7 @@ import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { Executor } from '../execute/executor.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import type { Jobs } from './jobs.ts'
 import type { HomeServices } from './services.ts'
 
 /** The parts that answering needs, which works without an object. */
@@ -17,6 +18,8 @@ export interface LiveActorInit {
   readonly restored: boolean
   readonly log: ActorLog
   readonly journal: JournalSide
+  /** Those of the activation, which outlive this object. */
+  readonly jobs: Jobs
   /** Replaces the object, in the same executor, by a new one from the log. Rejects if the actor ends here first. */
   readonly renew: () => Promise<void>
   /** Reports that the object cannot be used any more. A new live actor replaces this one. */

@@ -1,5 +1,5 @@
-// A live actor has an object at its home, for one incarnation and epoch. Its calls wait here for their turns; execution.ts
-// runs them, and output-gate.ts sends the answers. The rules are for all three.
+// A live actor has an object at its home, for one incarnation and epoch. It takes its calls from jobs.ts, execution.ts
+// runs them, and output-gate.ts sends the answers. The rules are for all four.
 //
 // A call whose method returns no promise runs, and its record goes to the log, before `receive` returns. `Later` marks
 // what may take longer.
@@ -25,23 +25,20 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/agenda.ts'
-import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { outside } from '../../api/running-call.ts'
 import { sleep, within } from '../../timing.ts'
 import { AgendaRunner } from '../agenda/agenda-runner.ts'
 import { MOVE_PAUSE_MS } from '../agenda/limits.ts'
-import type { Holder } from '../call/cycles.ts'
 import type { Executor } from '../execute/executor.ts'
-import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
+import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
 import { checkMethod } from '../type/type-info.ts'
-import type { Activity, RunDetails, Unfinished } from './activity.ts'
 import { AnsweredCalls } from './answered-calls.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookLife } from './hooks.ts'
-import { type Job, Jobs, jobOf, mailboxFull } from './jobs.ts'
+import { HostedStream } from './hosted-stream.ts'
+import { type Job, type Jobs, MOVING, TOO_LATE, tell } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
-import { OpenStreams } from './open-streams.ts'
 import { OutputGate } from './output-gate.ts'
 import { isSuspect, putOnRecord } from './suspects.ts'
 
@@ -53,7 +50,6 @@ const LONG_CALL_MS = 200
 const HANGING_MS = 10_000
 /** After running waiting calls for this long, the actor lets heartbeats, timers and other actors run. */
 const TURN_MS = 20
-const MOVING: Answer = { kind: 'retry', why: 'the actor is moving' }
 
 export class LiveActor {
   readonly log: ActorLog
@@ -63,32 +59,27 @@ export class LiveActor {
   readonly #gate: OutputGate
   readonly #answeredCalls: AnsweredCalls
   readonly #execution: Execution
-  readonly #streams: OpenStreams
   #pumping = false
-  /** L8 */
-  #accepts: 'everything' | 'reads' | 'nothing' = 'everything'
+  /** Nothing until it serves, and less again when it has to leave (L8). */
+  #accepts: 'everything' | 'reads' | 'nothing' = 'nothing'
+  /** It was given up (jobs J2). */
+  #isOver = false
   /** Called whenever a method has returned, or a generator has ended. */
   #returned: () => void = () => {}
-  /** The calls in the mailbox wait until this one has returned. */
-  #turn: Job | undefined
 
   constructor(init: LiveActorInit) {
     this.#init = init
     this.log = init.log
-    this.#jobs = new Jobs(init.services.clock)
+    this.#jobs = init.jobs
     this.#gate = new OutputGate(init)
     this.#answeredCalls = new AnsweredCalls(init, this.#gate)
     this.agenda = new AgendaRunner(init, (frame, alarm) => this.#runAlarm(frame, alarm))
-    this.#streams = new OpenStreams(init, this.#gate, () => {
-      this.#jobs.touch()
-      this.#returned()
-    })
     this.#execution = new Execution({
       ...init,
-      jobs: this.#jobs,
       agenda: this.agenda,
       answeredCalls: this.#answeredCalls,
       gate: this.#gate,
+      isOver: () => this.#isOver,
       returned: () => this.#returned(),
     })
   }
@@ -103,37 +94,16 @@ export class LiveActor {
     return this.#execution.isSpoiled
   }
 
-  /** The first call comes next. All records from before it are written, or about to be. */
-  begin(): void {
-    this.#gate.begin()
-  }
-
   /** Runs a hook if the class has it, and records its change. */
   runHook(hook: Hook, life: HookLife): Promise<void> {
     return this.#execution.runHook(hook, life)
   }
 
-  /** Number of waiting and running calls, without generators. */
-  get calls(): number {
-    return this.#jobs.size
-  }
-
-  get activity(): Activity {
-    return this.#jobs.activity()
-  }
-
-  unfinished(): readonly Unfinished[] {
-    return this.#jobs.unfinished()
-  }
-
-  runs(): readonly RunDetails[] {
-    return this.#jobs.runs()
-  }
-
   /** The running reads and generators. */
   reads(): readonly object[] {
     const { readOnly } = this.#init.info
-    return [...this.#jobs.running().filter(({ frame }) => readOnly.has(frame.method)), ...this.#streams.all]
+    const reads = this.#jobs.running().filter(({ frame }) => readOnly.has(frame.method))
+    return [...reads, ...this.#jobs.streams()]
   }
 
   /** False if it answers nothing any more. */
@@ -144,72 +114,50 @@ export class LiveActor {
   /** A move now would interrupt a long call or a generator. */
   get isBusy(): boolean {
     const since = this.#init.services.clock.now() - LONG_CALL_MS
-    return this.#streams.size > 0 || this.#jobs.running().some((job) => job.runsSince! < since)
+    return this.#jobs.streams().length > 0 || this.#jobs.running().some((job) => job.runsSince! < since)
   }
 
   /** Waiting calls may never get their turn: a spoiled object has to be replaced first, or a method has run for long. */
   get mayHang(): boolean {
     const now = this.#init.services.clock.now()
-    return this.isSpoiled || now - (this.#turn?.runsSince ?? now) >= HANGING_MS
+    return this.isSpoiled || now - (this.#jobs.turn?.runsSince ?? now) >= HANGING_MS
   }
 
   /** Nothing has happened since then, and nothing is going on. Only alarms may be left, which wake the actor in time. */
   isIdleSince(time: number): boolean {
-    const isBusy = this.#load > 0 || this.#execution.running > 0 || this.#pumping
+    const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#pumping
     return this.#jobs.usedAt <= time && !isBusy && this.agenda.isQuiet
   }
 
-  get #load(): number {
-    return this.#jobs.size + this.#streams.size
+  /** Begins with the calls that have waited for it. All records from before are written, or about to be. */
+  serve(): void {
+    const jobs = this.#jobs
+    this.#gate.begin()
+    this.#accepts = 'everything'
+    jobs.touch()
+    for (const job of jobs.takeAll()) {
+      const reply: Reply = (answer) => jobs.answer(job, answer)
+      if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job) // jobs J1
+    }
+    this.agenda.start()
   }
 
+  /** For a call that neither waits nor runs here yet. */
   receive(frame: CallFrame, reply: Reply): void {
-    if (this.#jobs.isOver) return
-    const now = this.#jobs.touch()
-    if (this.#isKnown(frame, reply)) return
-    const refused = this.#refusalOf(frame)
-    if (refused !== undefined) reply(refused)
-    else if (frame.stream === true) this.#streams.run(frame, reply)
-    else this.#accept(jobOf(frame, reply, now))
+    if (!this.#answersAtOnce(frame, reply)) this.#accept(this.#jobs.add(frame, reply))
   }
 
-  cancel(frame: CancelFrame): void {
-    this.#streams.close(frame.token)
-    this.#jobs.cancel(frame)
-  }
-
-  /** False if no such stream runs here. */
-  more(frame: MoreFrame): boolean {
-    return this.#streams.more(frame)
-  }
-
-  /** Finds what a call waits for. Undefined if it is not here, or has returned. */
-  holder({ id, token }: Pick<CancelFrame, 'id' | 'token'>): Holder | undefined {
-    const stream = this.#streams.waitsOf(token)
-    if (stream !== undefined) return { waits: stream, isQueued: false, isStart: false }
-    const job = this.#jobs.find(id)
-    if (job?.runsSince !== undefined) return { waits: job.waits, isQueued: false, isStart: false }
-    const hasBegun = job === undefined || job === this.#turn || job.waits !== undefined
-    return hasBegun ? undefined : { waits: this.#turn?.waits, isQueued: true, isStart: false }
-  }
-
-  /** Does nothing if the call has begun. */
-  refuse(id: CallId, answer: Answer): void {
-    this.#jobs.refuse(id, answer)
-  }
-
-  /** Sends waiting calls back, and begins no more writes. Resolves when nothing runs any more (L8). */
+  /** Begins no more writes; the mailbox must be empty. Resolves when nothing runs any more (L8). */
   async drain(): Promise<void> {
     this.agenda.stop()
-    if (this.#jobs.isOver) return
+    if (this.#isOver) return
     this.#accepts = 'reads'
-    for (const job of this.#jobs.takeQueued()) this.#jobs.answer(job, MOVING)
     this.executor.notify(true)
     await this.#until(() => this.#execution.writing === 0)
     this.#accepts = 'nothing'
-    const over = this.#until(() => this.#execution.running === 0 && this.#streams.size === 0)
+    const over = this.#until(() => this.#execution.running === 0 && this.#jobs.streams().length === 0)
     await within(this.#init.services.clock, over, LAST_READS_MS, undefined)
-    this.#streams.closeAll(MOVING)
+    for (const stream of this.#jobs.streams()) stream.close(MOVING)
     for (const job of this.#jobs.running()) {
       job.runsSince = undefined
       job.cancellation.cancel()
@@ -220,7 +168,7 @@ export class LiveActor {
   #until(isOver: () => boolean): Promise<void> {
     return new Promise((resolve) => {
       this.#returned = () => {
-        if (isOver() || this.#jobs.isOver) resolve()
+        if (isOver() || this.#isOver) resolve()
       }
       this.#returned()
     })
@@ -231,43 +179,44 @@ export class LiveActor {
    * answers the callers of running methods.
    */
   abandon(answer: Answer, begun = answer): void {
-    if (this.#jobs.isOver) return
+    if (this.#isOver) return
     this.giveUp(answer, begun, begun.kind === 'lost')
     this.executor.end()
   }
 
   /** Does the same, except that onDeactivate can still run. */
   giveUp(answer: Answer, begun: Answer, isLost = false): void {
-    if (this.#jobs.isOver) return
+    if (this.#isOver) return
+    this.#isOver = true
     if (this.#execution.running > 0) this.#execution.spoil()
     this.#accepts = 'nothing'
     this.agenda.stop()
     this.#gate.stop()
-    this.#jobs.abandon(answer, begun, isLost)
-    this.#streams.closeAll(begun)
+    this.#jobs.answerAll(answer, begun, isLost)
     this.executor.notify(true)
     this.#returned()
   }
 
-  /** True if the call runs or waits already, or was answered. Then this attempt gets its answer, too. */
-  #isKnown(frame: CallFrame, reply: Reply): boolean {
-    if (frame.stream === true) return this.#streams.more({ token: frame.token, taken: 0, again: true })
-    if (this.#jobs.attach(frame, reply)) return true // L3
-    this.#answeredCalls.raise(frame)
-    return this.#answeredCalls.answer(frame, reply)
+  /** True if the call was answered before, or is refused. */
+  #answersAtOnce(frame: CallFrame, reply: Reply): boolean {
+    if (frame.stream !== true) {
+      this.#answeredCalls.raise(frame)
+      if (this.#answeredCalls.answer(frame, reply)) return true
+    }
+    const refused = this.#refusalOf(frame)
+    if (refused !== undefined) reply(refused)
+    return refused !== undefined
   }
 
   #refusalOf(frame: CallFrame): Answer | undefined {
-    const { info, services } = this.#init
+    const { info } = this.#init
     const { method, system, stream, alarm } = frame
     try {
       checkMethod(info, method, stream ? 'stream' : system ? 'system' : alarm ? 'alarm' : 'call')
     } catch (error) {
       return errorAnswer(error)
     }
-    if (!this.#mayBegin(frame)) return MOVING
-    const hasRoom = this.#load < services.limits.mailboxLimit || (!stream && this.#makeRoom(frame))
-    return hasRoom ? undefined : this.#full(frame)
+    return this.#mayBegin(frame) ? undefined : MOVING
   }
 
   /** L8 */
@@ -282,17 +231,6 @@ export class LiveActor {
     return readOnly.has(method) && !ownState && alarm === undefined
   }
 
-  /** Removes a waiting call of another caller (mailbox M3). */
-  #makeRoom(frame: CallFrame): boolean {
-    const job = this.#jobs.givingWay(frame)
-    if (job !== undefined) this.#jobs.answer(job, this.#full(job.frame))
-    return job !== undefined
-  }
-
-  #full(frame: CallFrame): Answer {
-    return mailboxFull(frame, this.#init.info.name, this.#init.services.limits.mailboxLimit)
-  }
-
   /** An alarm runs like a call, but has no caller that retries it: the agenda has it until there is a record of its run. */
   async #runAlarm(frame: CallFrame, alarm: AlarmEntry): Promise<Answer> {
     const { entry, info, services } = this.#init
@@ -303,18 +241,44 @@ export class LiveActor {
     }
     return new Promise((reply) => {
       if (this.#accepts !== 'everything') reply(MOVING)
-      else this.#accept(jobOf(frame, reply, services.clock.now(), alarm))
+      else this.#accept(this.#jobs.add(frame, reply, alarm))
     })
   }
 
-  #accept(job: Job): void {
-    this.#jobs.add(job)
-    if (this.#runsBeside(job.frame, job.alarm)) {
-      void outside(() => this.#run(job))
-      return
-    }
-    this.#jobs.queue(job)
-    outside(() => this.#pump())
+  /** Undefined: the mailbox had no room for the call. */
+  #accept(job: Job | undefined): void {
+    if (job === undefined) return
+    outside(() => {
+      if (job.frame.stream === true) this.#stream(job)
+      else if (this.#runsBeside(job.frame, job.alarm)) void this.#run(job)
+      else {
+        this.#jobs.queue(job)
+        this.#pump()
+      }
+    })
+  }
+
+  #stream(job: Job): void {
+    const { entry, executor, services } = this.#init
+    const { frame } = job
+    const { base, leave } = this.#gate.view(frame)
+    const gate = leave()
+    gate.catch(() => {}) // the stream takes its outcome itself
+    job.stream = new HostedStream({
+      entry,
+      executor,
+      clock: services.clock,
+      frame,
+      reply: (answer) => tell(job, answer),
+      base,
+      gate,
+      waits: services.waits(frame.actor),
+      ended: () => {
+        this.#jobs.drop(job)
+        this.#returned()
+      },
+    })
+    void job.stream.run()
   }
 
   /** Runs waiting calls, at once as long as no method returns a promise. */
@@ -325,7 +289,7 @@ export class LiveActor {
     const until = clock.now() + TURN_MS
     let later: Later
     try {
-      while (later === undefined && this.#jobs.queued > 0) {
+      while (later === undefined && this.#hasWork) {
         if (clock.now() > until) later = sleep(clock, 0)
         else later = this.#execution.prepare()?.then(() => this.#next()) ?? this.#next()
       }
@@ -334,7 +298,6 @@ export class LiveActor {
     }
     const over = (goesOn: boolean): void => {
       this.#pumping = false
-      this.#turn = undefined
       if (goesOn) this.#pump()
     }
     later?.then(
@@ -343,20 +306,21 @@ export class LiveActor {
     )
   }
 
+  get #hasWork(): boolean {
+    return !this.#isOver && this.#jobs.queued > 0 // jobs J2
+  }
+
   #next(): Later {
-    const job = this.#jobs.next()
+    const job = this.#hasWork ? this.#jobs.next() : undefined
     if (job === undefined) return undefined
     // Its caller has given up. So after a jam, the actor catches up at once.
     // Alarms are not in the table of calls, although the actor may be its own caller there.
     const isExpired = job.alarm === undefined && this.#answeredCalls.isExpired(job.frame.id)
     if (isExpired || this.#init.services.clock.now() > job.deadline) {
-      this.#jobs.answer(job, { kind: 'retry', why: 'it waited too long' })
+      this.#jobs.answer(job, TOO_LATE)
       return undefined
     }
-    this.#turn = job
-    const later = this.#run(job) // L1, own-state O3
-    if (later === undefined) this.#turn = undefined
-    return later
+    return this.#run(job) // L1, own-state O3
   }
 
   #run(job: Job): Later {
@@ -365,8 +329,8 @@ export class LiveActor {
 
   async #runSuspect(job: Job): Promise<void> {
     const { entry, services } = this.#init
-    const setAside = await putOnRecord(this.#init, job, this.#jobs.waiting, () => this.#jobs.isOver)
-    if (this.#jobs.isOver) return
+    const setAside = await putOnRecord(this.#init, job, this.#jobs.waiting, () => this.#isOver)
+    if (this.#isOver) return
     if (!this.#mayBegin(job.frame, job.alarm)) this.#jobs.answer(job, MOVING)
     else if (setAside === undefined) await this.#execution.run(job)
     else {

@@ -8,51 +8,31 @@
 import type { CallerId } from '../../../mesh/ids.ts'
 
 export class Mailbox<Call> {
-  #turns: Map<CallerId, Call[]> | undefined
-  /** Most calls find the mailbox empty, and leave it at once. They need no table. */
-  #only: readonly [CallerId, Call] | undefined
+  /** In the order of their turns, each with at least one waiting call. */
+  readonly #callers = new Map<CallerId, Call[]>()
   #size = 0
 
   get size(): number {
     return this.#size
   }
 
-  /** In the order of their turns, each with at least one waiting call. Made on demand, because there are many empty mailboxes. */
-  get #callers(): Map<CallerId, Call[]> {
-    this.#turns ??= new Map()
-    if (this.#only !== undefined) this.#turns.set(this.#only[0], [this.#only[1]])
-    this.#only = undefined
-    return this.#turns
-  }
-
   *[Symbol.iterator](): Iterator<Call> {
-    if (this.#only !== undefined) yield this.#only[1]
-    else for (const waiting of this.#turns?.values() ?? []) yield* waiting
+    for (const waiting of this.#callers.values()) yield* waiting
   }
 
   push(caller: CallerId, call: Call): void {
-    if (++this.#size === 1) {
-      this.#only = [caller, call]
-      return
-    }
+    this.#size++
     const waiting = this.#callers.get(caller)
     if (waiting === undefined) this.#callers.set(caller, [call])
     else waiting.push(call)
   }
 
   shift(): Call | undefined {
-    const only = this.#only
-    if (only !== undefined) {
-      this.#only = undefined
-      this.#size = 0
-      return only[1]
-    }
-    for (const [caller, waiting] of this.#turns ?? []) {
+    for (const [caller, waiting] of this.#callers) {
       this.#size--
       const call = waiting.shift() // M2
       this.#callers.delete(caller)
       if (waiting.length > 0) this.#callers.set(caller, waiting) // M1
-      if (this.#size === 0) this.#turns = undefined
       return call
     }
     return undefined
@@ -60,7 +40,7 @@ export class Mailbox<Call> {
 
   /** False if the call does not wait here. */
   remove(caller: CallerId, call: Call): boolean {
-    const waiting = this.#size === 0 ? [] : (this.#callers.get(caller) ?? [])
+    const waiting = this.#callers.get(caller) ?? []
     const index = waiting.indexOf(call)
     if (index < 0) return false
     this.#size--

@@ -1,7 +1,7 @@
 // Runs system calls on the log of an actor that has no object. So a restore or a fork works although the actor cannot
 // start, and none of the actor's code sees the state that is replaced.
 //
-//  F1 A repair stays among the waiting calls until the moment of its record. So either it is written here, or an object
+//  F1 A repair stays in the mailbox until the moment of its record. So either it is written here, or an object
 //     gets it like any other call, never both.
 //  F2 A start that began with the former state counts for nothing: it is interrupted in the same step as the record.
 //  F3 Calls keep their order if the actor starts. A repair overtakes earlier calls only if the start fails or is slow.
@@ -12,13 +12,13 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import { isHalted } from '../../../mesh/registry/endings.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { sleep } from '../../timing.ts'
-import { callerGone } from '../call/call-errors.ts'
-import { type CallFrame, type Reply, refusal } from '../messages/frames.ts'
+import { type Reply, refusal } from '../messages/frames.ts'
 import { BECOME, STATE } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
 import type { ActivatorOwner } from './activator.ts'
 import { AnsweredCalls } from './answered-calls.ts'
+import { type Job, type Jobs, tell } from './jobs.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import { OutputGate, once } from './output-gate.ts'
 import type { HomeServices } from './services.ts'
@@ -31,7 +31,6 @@ import {
   withAlarms,
 } from './system-calls.ts'
 import { START } from './trials.ts'
-import type { WaitingCalls } from './waiting-calls.ts'
 
 /** A start that takes longer may hang (F3). */
 export const SLOW_START_MS = 1000
@@ -41,7 +40,7 @@ export interface ActorRepairsInit {
   readonly info: TypeInfo
   readonly services: HomeServices
   readonly log: ActivationLog
-  readonly waiting: WaitingCalls
+  readonly jobs: Jobs
   /** Resolves when the former object, if there was one, has written its last change. */
   readonly lastWords: () => Promise<void> | undefined
   readonly owner: Pick<ActivatorOwner, 'isStaying' | 'checkStaying'>
@@ -63,53 +62,61 @@ export class ActorRepairs {
   }
 
   /** For a call that has just begun to wait. Never rejects. The call is still waiting afterwards if it needs an object. */
-  async run(frame: CallFrame): Promise<void> {
-    const { services, waiting } = this.#init
-    const hasTurn = waiting.size === 1 || waiting.problem !== '' || frame.method === BECOME
+  async run(job: Job): Promise<void> {
+    const { services, jobs } = this.#init
+    const hasTurn = jobs.queued === 1 || jobs.problem !== '' || job.frame.method === BECOME
     if (!hasTurn) await sleep(services.clock, SLOW_START_MS) // F3
     const running = Promise.resolve(this.#running)
-      .then(() => this.#run(frame))
-      .catch((error: unknown) => this.#take(frame)?.(refusal(error)))
+      .then(() => this.#run(job))
+      .catch((error: unknown) => this.#take(job)?.(refusal(error)))
     this.#running = running
     await running
     if (this.#running === running) this.#running = undefined
   }
 
-  async #run(frame: CallFrame): Promise<void> {
-    const { entry, services, log: stored, waiting, lastWords, owner } = this.#init
+  async #run(job: Job): Promise<void> {
+    const { frame } = job
+    const { entry, services, log: stored, jobs, lastWords, owner } = this.#init
     await lastWords()
     await stored.load()
-    if (!waiting.has(frame.token) || this.#isAnswered(frame)) return
-    if (frame.method === STATE) return this.#read(frame)
+    if (!jobs.awaitsObject(job) || this.#isAnswered(job)) return
+    if (frame.method === STATE) return this.#read(job)
     const replacement = await replacementIn(frame, this.#init)
     await services.versions.announce(entry, replacement.stored.version, () => owner.checkStaying()) // apply A9
-    if (!stored.isGivenUp && !this.#isAnswered(frame)) this.#write(frame, replacement)
+    if (!stored.isGivenUp && !this.#isAnswered(job)) this.#write(job, replacement)
   }
 
   /** True if an earlier attempt of the call has taken effect. Then this one gets its answer. */
-  #isAnswered(frame: CallFrame): boolean {
+  #isAnswered(job: Job): boolean {
     const log = this.#init.log.now
     if (log === undefined) return false
     const answered = new AnsweredCalls(this.#partsWith(log), this.#gate(log))
-    return answered.answer(frame, (answer) => this.#init.waiting.refuse(frame, answer))
+    return answered.answer(job.frame, (answer) => this.#init.jobs.answer(job, answer))
   }
 
   /** An actor without a log has no state until its constructor has run. */
-  #read(frame: CallFrame): void {
+  #read(job: Job): void {
     const log = this.#init.log.now
     if (log === undefined) return
     const result = encodeWithin(this.#init.services, toSend(log))
-    const reply = this.#take(frame)
+    const reply = this.#take(job)
     const gate = this.#gate(log)
     if (reply)
-      gate.answer(frame, { kind: 'result', result }, log.sequence, once(gate.confirmed(log.sequence)), reply)
+      gate.answer(
+        job.frame,
+        { kind: 'result', result },
+        log.sequence,
+        once(gate.confirmed(log.sequence)),
+        reply,
+      )
   }
 
-  #write(frame: CallFrame, replacement: Replacement): void {
+  #write(job: Job, replacement: Replacement): void {
     const { services, log: activationLog, replaced } = this.#init
+    const { frame } = job
     const { stored, did } = replacement
     const change = encodeWithin(services, replacing(stored.state))
-    const reply = this.#take(frame) // F1
+    const reply = this.#take(job) // F1
     if (reply === undefined) return
     const log = activationLog.now ?? activationLog.fresh(stored, change.length)
     let patches: Uint8Array | undefined
@@ -143,15 +150,11 @@ export class ActorRepairs {
   }
 
   /** Undefined if the call must not run here any more, or was answered. */
-  #take(frame: CallFrame): Reply | undefined {
-    const { services, waiting, owner } = this.#init
-    const call = owner.isStaying ? waiting.take(frame.token) : undefined
-    if (call === undefined) return undefined
-    // The results of callers that are over were removed. So the call may have run before, and must not run again.
-    if (services.isGone(frame.id.caller)) call.reply(callerGone(frame, 'unknown'))
-    else if (call.arrivedAt + frame.leftMs > services.clock.now()) return call.reply
-    else call.reply({ kind: 'retry', why: 'it waited too long' })
-    return undefined
+  #take(job: Job): Reply | undefined {
+    const { jobs, owner } = this.#init
+    if (!owner.isStaying || !jobs.awaitsObject(job) || !jobs.mayRun(job)) return undefined
+    jobs.drop(job)
+    return (answer) => tell(job, answer)
   }
 
   #partsWith(log: ActorLog): ActorParts {

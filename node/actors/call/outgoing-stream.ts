@@ -273,12 +273,12 @@ export class OutgoingStream implements Waiting, Listener {
 
   #report(again: boolean): void {
     if (this.#opened === undefined) return
-    const { token, boot } = this.#opened
+    const { token, id, boot } = this.#opened
     this.#reported = this.#taken
     this.#unreportedBytes = 0
     const { exchange } = this.#services
     const { key } = this.#init.target
-    exchange.more(peerOfBoot(boot), { kind: 'more', token, actor: key, taken: this.#taken, again })
+    exchange.more(peerOfBoot(boot), { kind: 'more', token, id, actor: key, taken: this.#taken, again })
   }
 
   #keepAlive(): void {

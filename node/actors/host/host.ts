@@ -101,7 +101,7 @@ export class Host {
 
   /** Empty if all calls here are answered, apart from those to actors that cannot start. */
   unfinished(): readonly Unfinished[] {
-    return [...this.#activations.values()].flatMap((activation) => activation.unfinished())
+    return [...this.#activations.values()].flatMap(({ jobs }) => jobs.unfinished())
   }
 
   /** Resolves when all changes so far are written, also those that were put off. */
@@ -116,7 +116,10 @@ export class Host {
 
   /** What the calls of the actors here are doing. */
   *activity(): Iterable<readonly [ActorKey, Activity]> {
-    for (const [key, { activity }] of this.#activations) if (activity !== undefined) yield [key, activity]
+    for (const [key, { jobs }] of this.#activations) {
+      const activity = jobs.activity()
+      if (activity !== undefined) yield [key, activity]
+    }
   }
 
   /** The reads and generators of the app's actors that are running here. A move would interrupt them (live-actor L8). */
@@ -142,8 +145,9 @@ export class Host {
   look(actor: ActorKey): ActivityDetails | undefined {
     const activation = this.#activations.get(actor)
     if (activation === undefined) return undefined
-    const { activity = IDLE, problem, log } = activation
-    return { ...activity, running: activation.runs(), problem, unsaved: log.saved?.unsaved ?? 0 }
+    const { jobs, log } = activation
+    const unsaved = log.saved?.unsaved ?? 0
+    return { ...(jobs.activity() ?? IDLE), running: activation.runs(), problem: jobs.problem, unsaved }
   }
 
   /** Writes what the actor has put off, and waits for a moment until it is durable. */
@@ -154,7 +158,7 @@ export class Host {
   }
 
   problemOf(actor: ActorKey): string {
-    return this.#activations.get(actor)?.problem ?? ''
+    return this.#activations.get(actor)?.jobs.problem ?? ''
   }
 
   savedOf(actor: ActorKey): Saved | undefined {
@@ -203,28 +207,28 @@ export class Host {
   cancel(frame: CancelFrame): void {
     this.#seen.end(frame.token, 'cancelled')
     this.#early.drop(frame.token)
-    this.#activations.get(frame.actor)?.cancel(frame)
+    this.#activations.get(frame.actor)?.jobs.cancel(frame)
   }
 
   /** The run for which a call has to wait. Undefined if the call is not here, or has returned. */
-  holder(call: Pick<CancelFrame, 'actor' | 'id' | 'token'>): Holder | undefined {
-    return this.#activations.get(call.actor)?.holder(call)
+  holder(call: Pick<CancelFrame, 'actor' | 'id'>): Holder | undefined {
+    return this.#activations.get(call.actor)?.jobs.holder(call.id)
   }
 
   /** Refuses a call that is part of a cycle (cycles Z3). */
   refuse(frame: RefuseFrame): void {
     const holder = this.holder(frame)
     if (holder?.isQueued === true && holder.waits?.mark === frame.run)
-      this.#activations.get(frame.actor)?.refuse(frame, refusal(inCycle(frame.cycle)))
+      this.#activations.get(frame.actor)?.jobs.refuse(frame.id, refusal(inCycle(frame.cycle)))
   }
 
   more(frame: MoreFrame, reply: Reply): void {
-    if (this.#early.has(frame.token) || this.#activations.get(frame.actor)?.more(frame) === true) return
+    if (this.#early.has(frame.token) || this.#activations.get(frame.actor)?.jobs.more(frame) === true) return
     reply({ kind: 'retry', why: 'its host does not know it any more' })
   }
 
   mayMove(actor: ActorKey): boolean {
-    return this.#activations.get(actor)?.isBusy !== true
+    return this.#activations.get(actor)?.live?.isBusy !== true
   }
 
   registryChanged(): void {

@@ -103,6 +103,7 @@ export interface CancelFrame {
 export interface MoreFrame {
   readonly kind: 'more'
   readonly token: string
+  readonly id: CallId
   readonly actor: ActorKey
   readonly taken: number
   readonly again: boolean
@@ -178,7 +179,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     leftMs: amount(),
   },
   cancel: { token: name, id, actor },
-  more: { token: name, actor, taken: count, again: flag },
+  more: { token: name, id, actor, taken: count, again: flag },
   answer: { token: name, answer },
   probe: { token: name, found: name, todo: edges, start: edges, seen: links },
   refuse: { token: name, actor, id, run: name, cycle: list(actor) },

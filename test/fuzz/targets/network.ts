@@ -139,7 +139,7 @@ const callFrames = [
     trace: { kind: 'b' },
   },
   { kind: 'cancel', token, id, actor },
-  { kind: 'more', token, actor, taken: 1, again: false },
+  { kind: 'more', token, id, actor, taken: 1, again: false },
   {
     kind: 'probe',
     token,
