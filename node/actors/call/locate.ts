@@ -1,4 +1,4 @@
-// Finds an actor in this peer's copy of the registry, and says what a caller has to do first.
+// Finds an actor in this peer's copy of the registry, and does what a call or a stream needs first if it is not there.
 
 import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
@@ -7,6 +7,8 @@ import { ActorDiedError, type Executed } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { missingRegistryKeepers } from '../../driver/presence.ts'
 import { diedError } from './call-errors.ts'
+import type { CallServices } from './call-services.ts'
+import type { Target } from './target.ts'
 
 export type Located =
   | { readonly kind: 'home'; readonly entry: ActorEntry; readonly home: BootId }
@@ -16,7 +18,9 @@ export type Located =
   /** Stopped or dead. This counts only after catching up with the head (outgoing-call C4). */
   | { readonly kind: 'over'; readonly entry: ActorEntry }
 
-export const NOT_HEARD = 'it was just created, and this peer does not know it yet'
+export type Absent = Extract<Located, { readonly kind: 'missing' | 'over' }>
+
+const NOT_HEARD = 'it was just created, and this peer does not know it yet'
 
 export const HAS_ENDED = 'it was stopped or deleted, and this peer waits for news of that'
 
@@ -43,15 +47,21 @@ function whyNoHome(mesh: MeshHandle, key: ActorKey): string {
 }
 
 /**
- * Catches up with the head. Resolves with the error if the actor is really over, undefined if this peer was behind, and
- * a reason to wait if there was no head to ask.
+ * Creates an actor that is missing, and catches up with the head if it seems to be over. Resolves with the error if it
+ * really is, with a reason to wait, or with undefined if the caller should look again. Throws if it cannot be created.
  */
-export async function confirmOver(
-  mesh: MeshHandle,
-  entry: ActorEntry,
+export async function createOrConfirm(
+  { mesh, creation }: CallServices,
+  target: Target,
+  located: Absent,
   timeoutMs: number,
   executed: Executed,
 ): Promise<ActorDiedError | string | undefined> {
+  if (located.kind === 'missing') {
+    const why = await creation.create(target)
+    return why || (mesh.registry?.actors.has(target.key) ? undefined : NOT_HEARD)
+  }
+  const { entry } = located
   try {
     await mesh.catchUp(timeoutMs)
   } catch {

@@ -38,7 +38,7 @@ import { cancelled, halted, recreated, retriesUsedUp } from './call-errors.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
-import { confirmOver, HAS_ENDED, type Located, locate, NOT_HEARD, notConnected } from './locate.ts'
+import { type Absent, createOrConfirm, HAS_ENDED, type Located, locate, notConnected } from './locate.ts'
 import { Outage, type Outgoing, PAUSE_MOST_MS } from './outage.ts'
 import type { Waiting } from './waits.ts'
 
@@ -295,8 +295,7 @@ export class OutgoingCall implements Waiting, Listener {
       if (this.#attempts === 0) return this.#withdraw() // C8
       if (await this.#askFormerHost(this.#sent)) return
     }
-    if (located.kind === 'missing') return this.#create()
-    if (located.kind === 'over') return this.#believe(located.entry)
+    if (located.kind === 'missing' || located.kind === 'over') return this.#createOrConfirm(located)
     const { entry } = located
     const meant = this.#sent?.incarnation ?? meantLife(this.#init.incarnation)
     if (meant !== undefined && (entry?.incarnation ?? 0) > meant) throw this.#recreated() // C3
@@ -536,12 +535,16 @@ export class OutgoingCall implements Waiting, Listener {
     return this.#unavailable('this peer was cut off and replaced, and is joining the mesh again')
   }
 
-  async #create(): Promise<void> {
+  async #createOrConfirm(located: Absent): Promise<void> {
     const { incarnation = 0, target } = this.#init
-    if (this.#sent !== undefined || incarnation > 0 || this.#isLateFor(target.key)) throw this.#recreated()
-    const why = await this.#services.creation.create(target)
-    const isHere = (): boolean => this.#services.mesh.registry?.actors.has(target.key) === true
-    if (why !== '' || !isHere()) await this.#unavailable(why || NOT_HEARD)
+    const isBound = this.#sent !== undefined || incarnation > 0
+    if (located.kind === 'missing' && (isBound || this.#isLateFor(target.key))) throw this.#recreated()
+    const leftMs = Math.max(1, this.#deadline - this.#services.clock.now())
+    const found = await createOrConfirm(this.#services, target, located, leftMs, this.#executed)
+    if (typeof found === 'string') return this.#unavailable(found)
+    if (found === undefined) return
+    this.#isFinal = true
+    throw found // C4
   }
 
   /** True if the intended incarnation has ended and was forgotten. A creation now would make another one (C3). */
@@ -549,15 +552,6 @@ export class OutgoingCall implements Waiting, Listener {
     const meant = meantLife(this.#init.incarnation)
     const { registry } = this.#services.mesh
     return meant !== undefined && registry !== undefined && nextLife(registry, key).incarnation > meant
-  }
-
-  async #believe(entry: ActorEntry): Promise<void> {
-    const left = Math.max(1, this.#deadline - this.#services.clock.now())
-    const over = await confirmOver(this.#services.mesh, entry, left, this.#executed)
-    if (typeof over === 'string') return this.#unavailable(over)
-    if (over === undefined) return
-    this.#isFinal = true
-    throw over // C4
   }
 
   /** Records the reason, and waits for a change. The pause can be long if a new home or a new link ends the wait (C6). */

@@ -23,7 +23,7 @@ import { cancelled, deleted, halted, lostInStream } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { unlessAborted } from './cancellation.ts'
 import type { Listener } from './exchange.ts'
-import { confirmOver, HAS_ENDED, locate, NOT_HEARD, notConnected } from './locate.ts'
+import { createOrConfirm, HAS_ENDED, locate, notConnected } from './locate.ts'
 import { Outage, type Outgoing } from './outage.ts'
 import type { Waiting } from './waits.ts'
 
@@ -161,30 +161,29 @@ export class OutgoingStream implements Waiting, Listener {
     const left = this.#waitingSince + timeoutMs - clock.now()
     if (left <= 0) throw this.#outage.timedOut(this.#init, 'unknown')
     const located = locate(mesh, target.key)
+    if (located.kind === 'home') return this.#read(located.entry, located.home, left)
+    if (located.kind === 'nowhere') {
+      if (this.#opened !== undefined) this.#lost(located.why)
+      return this.#unavailable(located.why, left)
+    }
     if (located.kind === 'missing') {
       if (this.#opened?.delivered === true && this.#received === 0) await this.#hearFormerHost(left)
       if (this.#openings > 0) throw this.#deleted()
-      const why = await this.#services.creation.create(target)
-      if (why !== '' || !mesh.registry?.actors.has(target.key))
-        await this.#unavailable(why || NOT_HEARD, left)
-    } else if (located.kind === 'over') {
-      const over = await confirmOver(mesh, located.entry, left, 'unknown')
-      if (typeof over === 'string') await this.#unavailable(over, left)
-      else if (over !== undefined) throw over
-    } else if (located.kind === 'nowhere') {
-      if (this.#opened !== undefined) this.#lost(located.why)
-      await this.#unavailable(located.why, left)
-    } else {
-      const { entry, home } = located
-      const at = this.#opened
-      if (at !== undefined && !isSame(at, entry, home)) this.#lost('its host was lost, or it moved')
-      if (this.#refused) {
-        this.#refused = false
-        await this.#signal.wait(Math.min(this.#outage.pause.next(), left))
-      } else if (this.#opened?.delivered !== true && !this.#open(entry, home))
-        await this.#unavailable(notConnected(mesh, home), left)
-      else if (!this.#hasNews()) await this.#signal.wait(left)
     }
+    const found = await createOrConfirm(this.#services, target, located, left, 'unknown')
+    if (typeof found === 'string') await this.#unavailable(found, left)
+    else if (found !== undefined) throw found
+  }
+
+  async #read(entry: ActorEntry, home: BootId, left: number): Promise<void> {
+    const at = this.#opened
+    if (at !== undefined && !isSame(at, entry, home)) this.#lost('its host was lost, or it moved')
+    if (this.#refused) {
+      this.#refused = false
+      await this.#signal.wait(Math.min(this.#outage.pause.next(), left))
+    } else if (this.#opened?.delivered !== true && !this.#open(entry, home))
+      await this.#unavailable(notConnected(this.#services.mesh, home), left)
+    else if (!this.#hasNews()) await this.#signal.wait(left)
   }
 
   /** Waits for the answer to the stream, which may be that it came after the deletion (I2). */
