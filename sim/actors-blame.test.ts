@@ -4,12 +4,17 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { isSetAside } from '../mesh/registry/trials.ts'
+import { STEADY_MS } from '../node/actors/activation/restarts.ts'
 import type { ActorMesh } from './actor-mesh.ts'
-import { code, meshOf } from './actor-stage.ts'
+import { code, meshOf, watch } from './actor-stage.ts'
 import { Ledger, SyncedLedger } from './ledger.ts'
 
 /** Ends the process in which it runs, and records that. */
-const deadly = { is: (_what: string, _name: string): boolean => false, end: (_peer: string): void => {} }
+const deadly = {
+  is: (_what: string, _name: string): boolean => false,
+  end: (_peer: string): void => {},
+  pause: async (): Promise<void> => {},
+}
 
 class Deadly extends Ledger {
   static readonly actorName = 'Ledger'
@@ -28,6 +33,10 @@ class Deadly extends Ledger {
   override all(): ReturnType<Ledger['all']> {
     this.#live('all')
     return super.all()
+  }
+  async later(): Promise<void> {
+    await deadly.pause()
+    this.#live('later')
   }
 }
 
@@ -114,6 +123,39 @@ test('trials B1 B2: a call that ends its hosts is set aside, even if its caller 
   expect(ended.length).toBe(3)
   expect(setAsideOf(at, 'a')).toEqual(['add'])
   expect(await at.call(zero, 'a', 'add', 'a2')).toMatchObject({ size: 2 })
+})
+
+/** After this time at its next home, the registry has forgotten that an actor lost a host (ADR 0034). */
+const FORGOTTEN_MS = STEADY_MS + 3000
+
+test('trials B1 B2: a call that takes seconds to end its host is set aside after three hosts, too', async () => {
+  const { at, ended } = await supervised()
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  await at.place('a', one, 'a1')
+  deadly.is = (what) => what === 'later'
+  deadly.pause = () => new Promise((resolve) => at.mesh.clock.set(FORGOTTEN_MS, resolve))
+  const call = at.send(zero, 'a', 'later')
+  const seen = watch(call)
+  await until(at, 'it is answered', () => seen.settled)
+  expect([await code(call), ended.length]).toEqual(['SET_ASIDE', 3])
+})
+
+test('trials B1 B2: a call that is abandoned, and repeated only after its actor has run steadily, ends three hosts, too', async () => {
+  const { at, ended } = await supervised()
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  await at.place('a', one, 'a1')
+  deadly.is = (what) => what === 'deadly'
+  const answers: string[] = []
+  for (let n = 0; n < 4; n++) {
+    const call = code(at.runtimes.get(zero)!.call('Ledger', 'a', 'add', ['deadly'], { retries: 0 }))
+    const seen = watch(call)
+    await until(at, 'it is answered', () => seen.settled)
+    answers.push(await call)
+    await at.call(zero, 'a', 'size')
+    await at.mesh.clock.run(FORGOTTEN_MS)
+    expect(at.entry('a')!.failures).toBeUndefined()
+  }
+  expect([answers.at(-1), ended.length]).toEqual(['SET_ASIDE', 3])
 })
 
 test('trials B1 B2: an actor that ends its hosts at its start has to wait, until it is killed once; its neighbours continue', async () => {
