@@ -38,17 +38,18 @@ export function calmYamux(): StreamMuxerFactory {
   return factory
 }
 
-/** The method of yamux 8 that opens a stream for the other side. If it throws, the connection ends. */
+/** The method of yamux 8 that opens a stream for the other side. If it throws, the connection ends. It is private, too. */
 interface Opening {
   incomingStream?: (id: number) => void
 }
 
 function limitStreams(muxer: Opening): void {
   const { incomingStream } = muxer
+  if (incomingStream === undefined) return
   const youngUntil = performance.now() + STRANGER_MS
   let opened = 0
   muxer.incomingStream = (id) => {
     if (++opened > STRANGER_STREAMS && performance.now() < youngUntil) throw new Error('too many streams')
-    incomingStream?.call(muxer, id)
+    incomingStream.call(muxer, id)
   }
 }
