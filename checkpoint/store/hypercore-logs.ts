@@ -413,7 +413,11 @@ export class OpenLog {
       const next = this.#waiting[count]
       const signature = next === undefined ? this.#head.signature : seamOf(this.length, next)
       if (signature === null) throw new Error('a log with blocks has no signature')
-      await this.#home.gate.pass(() => this.core.append(run, { signature: Buffer.from(signature) }))
+      const end = this.length - this.#waiting.length + count
+      await this.#home.gate.pass(async () => {
+        // hypercore writes the blocks, and then a note about them. If only the note failed, the blocks are there.
+        if (this.core.length < end) await this.core.append(run, { signature: Buffer.from(signature) })
+      })
       this.#waiting.splice(0, count)
       left -= count
     }

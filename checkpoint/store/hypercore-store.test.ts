@@ -19,7 +19,7 @@ import { join, relative } from 'node:path'
 import { describe, expect, it, vi } from 'vitest'
 import type { LogKey } from '../mesh-types.ts'
 import { describeLogStore } from './conformance.ts'
-import { HypercoreLogs } from './hypercore-logs.ts'
+import { HypercoreLogs, newLog } from './hypercore-logs.ts'
 import { type HypercoreStoreOptions, openHypercoreStore } from './hypercore-store.ts'
 import type { LogStore } from './port.ts'
 import { RemoteDisk } from './test-support/remote-store.ts'
@@ -64,6 +64,41 @@ describe('hypercore store: keys and hypercore itself', () => {
     const secrets = await logs.storedKeyPairs()
     await logs.close()
     expect(secrets).toEqual([null])
+  })
+
+  it('hypercore-logs H4: a copy of a log has every block below its length, and takes more', async () => {
+    const directory = await temporaryDirectory()
+    const { key, keyPair } = newLog()
+    const source = await HypercoreLogs.open(await temporaryDirectory(), {})
+    const length = 32_768 + 11 // more than a page of hypercore's bitfield
+    const blocks = Array.from({ length }, () => bytes('x'))
+    await (await source.create({ key, keyPair })).core.append(blocks, { keyPair })
+    const target = await HypercoreLogs.open(directory, {})
+    await target.copyFrom(source, [key.toString('hex') as LogKey])
+    await Promise.all([source.close(), target.close()])
+    const logs = await HypercoreLogs.open(directory, {})
+    const { core } = (await logs.find(key))!
+    await core.append(bytes('y'), { keyPair })
+    for (let i = 0; i <= length; i += 1) if (!(await core.has(i))) expect.fail(`block ${i} is missing`)
+    expect([await core.has(length + 1), core.contiguousLength]).toEqual([false, length + 1])
+    await logs.close()
+  })
+
+  it('does not append again after a repair, if hypercore failed when it had written the blocks', async () => {
+    const logs = await HypercoreLogs.open(await temporaryDirectory(), {})
+    logs.gate.repair = async () => {}
+    const log = await logs.create(newLog())
+    const append = log.core.append.bind(log.core)
+    vi.spyOn(log.core, 'append').mockImplementationOnce(async (blocks, by) => {
+      await append(blocks, by)
+      throw Object.assign(new Error('Corruption: block checksum mismatch'), { code: 'EIO' })
+    })
+    for (const text of ['first', 'second']) {
+      log.append(bytes(text))
+      await log.settle()
+    }
+    expect((await log.read(0, 3, 100)).map(String)).toEqual(['first', 'second'])
+    await logs.close()
   })
 
   it('prints nothing, not even when it refuses a block', async () => {

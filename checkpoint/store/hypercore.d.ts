@@ -94,6 +94,8 @@ declare module 'hypercore' {
       blocks: Buffer | readonly Buffer[],
       by: { readonly keyPair: KeyPair } | { readonly signature: Buffer },
     ): Promise<{ length: number }>
+    /** True if the block is stored, as far as the core has read. */
+    has(index: number): Promise<boolean>
     close(): Promise<void>
   }
 
