@@ -99,9 +99,9 @@ test('messages of the node have their reason, and the place in the app', async (
   const { run, node, options } = await started()
   const err = new TypeError('n is undefined')
   err.stack = `${err}\n    at mend (/app/node_modules/tool/a.js:1:2)\n    at Cart.add (file:///app/cart.js:9:11)\n    at node:internal/timers:1:2`
-  options.logger?.warn({ actor: 'Cart/ada', err }, 'code of an actor failed outside of its calls')
+  options.logger?.warn({ actor: 'Cart/ada', err }, 'nobody caught an error of this actor')
   expect(run.out()).toContain(
-    'warning: Cart/ada: code of an actor failed outside of its calls: n is undefined (at Cart.add (file:///app/cart.js:9:11))\n',
+    'warning: Cart/ada: nobody caught an error of this actor: n is undefined (at Cart.add (file:///app/cart.js:9:11))\n',
   )
   await node.close()
 })

@@ -40,21 +40,25 @@ test.each([[null], [undefined], ['ready'], [{ t: 'ask' }], [{ t: 'done', run: 1 
 test.each([
   [null, 'null'],
   [undefined, 'undefined'],
-  ['a text', "'a text'"],
-  [{ toString: 1 }, '{ toString: 1 }'],
-])('%s, thrown outside of a call, ends its worker only', async (value, text) => {
-  const actor = node.actor(Hostile, 'thrower')
-  const error = await failure(actor.with({ retries: 0 }).throwOutside(value))
-  expect(error).toMatchObject({ code: 'ACTOR_UNAVAILABLE' })
-  expect(String(error)).toContain(`ended by an error outside of its calls: ${text}`)
-  expect(await actor.post('again')).toBe('posted')
-})
+  ['a text', 'a text'],
+  [{ toString: 1 }, 'something unreadable'],
+])(
+  '%s, thrown in a worker where nobody catches it, is reported, and the method continues',
+  async (value, text) => {
+    const actor = node.actor(Hostile, text)
+    const errors: unknown[] = []
+    const end = node.on('actor:error', ({ error }) => errors.push(String(error)))
+    expect([await actor.throwOutside(value), await actor.throwOutside(value)]).toEqual([1, 2])
+    end()
+    expect(errors).toEqual(Array(4).fill(expect.stringContaining(text)))
+  },
+)
 
 test('an actor with a state does not end because a worker cannot load its module', async () => {
   const actor = node.actor(Fragile, 'x')
   expect(await actor.post('here')).toBe('posted')
   vi.stubEnv('HOSTILE_MODULE', 'broken')
-  await failure(actor.with({ retries: 0 }).throwOutside('its one restart'))
+  await failure(actor.with({ retries: 0 }).exit())
   await expect
     .poll(() => actor.status()?.cause, { timeout: 20_000 })
     .toMatch(/hostile\.ts can't be loaded in a worker: RangeError: not today/)

@@ -133,6 +133,7 @@ export type {
   SendOutcome,
 } from './api/node.ts'
 export type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
+export { snapshot } from './api/snapshot.ts'
 export type { ActorName, ActorStatus, PeerRef, Risk } from './api/status.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
 export { createNode, restoreBackup } from './on-demand.ts'

@@ -230,8 +230,6 @@ describe('the end of a worker affects only its actor, which continues from its l
 
   test.each([
     ['exit', 'exit code 3'],
-    ['throw', 'TypeError: outside'],
-    ['reject', 'nobody waits for me'],
     ['memory', 'ran out of memory (64 MB of heap)'],
   ] as const)('%s', async (how, cause) => {
     const actor = isolated(`crash-${how}`)

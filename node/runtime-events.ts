@@ -26,6 +26,12 @@ export interface RuntimeEvents {
     readonly epoch: number
     readonly reason: StopReason
   }) => void
+  /** Nobody has caught an error of the actor's code. */
+  readonly strayed?: (event: {
+    readonly actor: ActorKey
+    readonly epoch: number
+    readonly error: unknown
+  }) => void
   readonly sendFailed?: (event: SendFailed) => void
   readonly alarmFailed?: (event: AlarmFailed) => void
 }

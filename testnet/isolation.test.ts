@@ -35,7 +35,7 @@ test('a worker awaits nothing: the other actors of its peer still answer', async
   expect(await busy).toBe(2)
 })
 
-test.each(['loop', 'exit', 'throw', 'memory'] as const)(
+test.each(['loop', 'exit', 'memory'] as const)(
   'a worker ends by %s: its actor continues on the same peer, whose other actors answer all the time',
   async (how) => {
     const net = await createTestnet(3, { actors, teardown: onTestFinished })

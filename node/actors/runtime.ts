@@ -43,7 +43,6 @@ import { DeadLetters, deadLetterStoreOn } from './dead-letters.ts'
 import { Ending } from './ending.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
 import type { LocalExecutorInit } from './execute/local-executor.ts'
-import { watchStrayErrors } from './execute/stray-errors.ts'
 import { headStart } from './host/head-start.ts'
 import { type Home, makeHome } from './host/home.ts'
 import { Inspection } from './inspection.ts'
@@ -119,7 +118,6 @@ export class Runtime {
   readonly #pause: () => Promise<void>
   readonly #openExecutor: OpenExecutor
   readonly #harness: Harness | undefined
-  readonly #unwatch = watchStrayErrors()
   #home: Home
   #closed = false
 
@@ -412,7 +410,6 @@ export class Runtime {
   close(): void {
     if (this.#closed) return
     this.#closed = true
-    this.#unwatch()
     this.#home.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
     this.#client.look()
   }

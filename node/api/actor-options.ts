@@ -82,8 +82,8 @@ export interface ActorOptionsInput {
    */
   readonly idleMs?: number
   /**
-   * `'worker'`: each actor runs in its own worker thread. An endless loop, `process.exit`, an error outside of a call
-   * or a full heap ends only this thread. The actor then starts again from its log, which counts as a failed start
+   * `'worker'`: each actor runs in its own worker thread. An endless loop, `process.exit` or a full heap ends only this
+   * thread. The actor then starts again from its log, which counts as a failed start
    * (`maxRestarts`), and running calls are retried (`maxTaskRetries`). The thread loads the class from its module: the
    * one given to `--actors`, or `worker`.
    */

@@ -9,7 +9,7 @@ import type { CallOptions } from './call-options.ts'
 import { StateError } from './errors.ts'
 import type { ActorHistory, ForkOptions, HistoryOptions, RestoreOptions } from './history.ts'
 import type { KeyValueStore } from './kv.ts'
-import { runningCall } from './running-call.ts'
+import { callOfActor } from './running-call.ts'
 import { scheduleOf } from './schedule.ts'
 import type { Schedule } from './schedule-types.ts'
 import type { ActorStatus } from './status.ts'
@@ -76,8 +76,8 @@ export abstract class Actor<State extends object = {}> {
    * returns, before it is answered. For methods of types with a relaxed `checkpoint`.
    */
   protected checkpoint(): Promise<void> {
-    const call = runningCall()
-    if (call?.owner === this) return call.pass()
+    const call = callOfActor(this)
+    if (call !== undefined) return call.pass()
     return Promise.reject(
       new StateError(
         `checkpoint of ${this.context.key} was called outside of its methods (in a timer, a callback or after the method returned). Await it inside the method`,

@@ -296,6 +296,11 @@ export interface NodeEvents {
   readonly 'actor:passivated': ActorHere
   /** The actor is not on this peer any more. */
   readonly 'actor:stopped': ActorHere & { readonly reason: 'moved' | 'stopped' | 'dead' }
+  /**
+   * Nobody caught an error of an actor on this peer: in a timer, a callback, or a promise without a handler. The actor
+   * and its running calls continue. `error` is the thrown value, or a copy if the actor runs in a worker.
+   */
+  readonly 'actor:error': ActorHere & { readonly error: unknown }
   readonly 'head:changed': { readonly head: PeerRef | null; readonly term: number }
   /** The others considered this peer lost: it dropped its actors and continues as if newly started. */
   readonly fenced: { readonly boot: string }

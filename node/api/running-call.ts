@@ -49,6 +49,13 @@ export function runningCall(): RunningCall | undefined {
   return call?.open ? call : undefined
 }
 
+/** The key of a method of every actor's context, which finds the call of its object (actors/execute/open-calls.ts). */
+export const OWN_CALL = Symbol('own call')
+
+/** The call of that actor to which the running code belongs, also in a callback that has another asynchronous context. */
+export const callOfActor = ({ context }: { readonly context: object }): RunningCall | undefined =>
+  (context as { [OWN_CALL](): RunningCall | undefined })[OWN_CALL]()
+
 const nobody = new AsyncResource('ActorMesh')
 const begin = (): AsyncResource => new AsyncResource('ActorCall')
 

@@ -2,16 +2,17 @@
 
 import { StateError } from './errors.ts'
 import { checkNames } from './option-names.ts'
-import { type AlarmsView, type AlarmTime, runningCall } from './running-call.ts'
+import { type AlarmsView, type AlarmTime, callOfActor } from './running-call.ts'
 import type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './schedule-types.ts'
 
 type Method = string | ((...args: never[]) => unknown)
+type Owner = { readonly context: object }
 
 class ActorSchedule {
-  readonly #owner: object
+  readonly #owner: Owner
   readonly #options: ScheduleOptions
 
-  constructor(owner: object, options: ScheduleOptions) {
+  constructor(owner: Owner, options: ScheduleOptions) {
     this.#owner = owner
     this.#options = options
   }
@@ -53,8 +54,8 @@ class ActorSchedule {
   }
 
   #draft(): AlarmsView {
-    const call = runningCall()
-    if (call?.owner !== this.#owner)
+    const call = callOfActor(this.#owner)
+    if (call === undefined)
       throw new StateError(
         "this.schedule was used outside of the actor's calls (in its constructor, a timer or a callback). Use it in a method, before that returns",
       )
@@ -62,5 +63,5 @@ class ActorSchedule {
   }
 }
 
-export const scheduleOf = <A extends object>(owner: A): Schedule<A> =>
+export const scheduleOf = <A extends Owner>(owner: A): Schedule<A> =>
   new ActorSchedule(owner, {}) as Schedule<A>

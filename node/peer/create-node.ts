@@ -5,6 +5,7 @@ import { hostname } from 'node:os'
 import { resolve } from 'node:path'
 import { peerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
+import { watchStrayErrors } from '../actors/execute/stray-errors.ts'
 import { Runtime } from '../actors/runtime.ts'
 import { fileOf } from '../actors/type/modules.ts'
 import { checkLabels, checkResources } from '../actors/type/placement.ts'
@@ -48,7 +49,8 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
   const warnFile = (text: string) => logger.warn(text)
   const dataDir = resolve(options.dataDir)
   const watch = watchDisk(storeIn(dataDir), settings.diskTimeoutMs)
-  const undo: (() => unknown)[] = [() => watch.stop()]
+  const unwatch = watchStrayErrors()
+  const undo: (() => unknown)[] = [unwatch, () => watch.stop()]
   try {
     const opening = openDataDirectory(dataDir, {
       disk: watch,
@@ -234,6 +236,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         await finishFiles().catch(() => {})
         await store.close().catch(() => {})
         watch.stop()
+        unwatch() // Last, because the end of the runtime rejects calls that actors may have left behind.
       },
     })
     const whyNotReady = () => node?.whyNotReady

@@ -24,6 +24,7 @@ export const FENCED_TEXT =
 const MAX_LISTED = 5
 
 const EVENTS: Readonly<Record<keyof NodeEvents, true>> = {
+  'actor:error': true,
   'actor:passivated': true,
   'actor:recovered': true,
   'actor:started': true,
@@ -85,6 +86,7 @@ export class NodeEventSource {
       alarmFailed: ({ actor, id, method, attempt, willRetry, error }) =>
         this.emit('alarm:failed', { ...nameOf(actor), id, method, attempt, willRetry, error }),
       started: ({ restored, ...event }) => this.emit('actor:started', { ...here(event), restored }),
+      strayed: ({ error, ...event }) => this.emit('actor:error', { ...here(event), error }),
       passivated: (event) => this.emit('actor:passivated', here(event)),
       stopped: ({ reason, ...event }) => this.emit('actor:stopped', { ...here(event), reason }),
     }

@@ -2,6 +2,7 @@
 
 import { EventEmitter } from 'node:events'
 import { type PeerId, peerId } from '../../mesh/ids.ts'
+import { watchStrayErrors } from '../../node/actors/execute/stray-errors.ts'
 import { namesOf } from '../../node/actors/type/type-names.ts'
 import type { ActorClass } from '../../node/api/actor.ts'
 import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
@@ -57,6 +58,7 @@ class InProcessMesh implements TestMesh {
   /** The type of every class that a peer has had. */
   readonly #types = new Map<ActorClass, string>()
   readonly #listeners = new EventEmitter().setMaxListeners(0)
+  readonly #unwatch = watchStrayErrors()
   #node!: MeshNode
   #sides = 0
   #closing: Promise<void> | undefined
@@ -110,7 +112,12 @@ class InProcessMesh implements TestMesh {
 
   static async start(settings: Settings): Promise<TestMesh> {
     const mesh = new InProcessMesh(settings)
-    await mesh.#time.during('fault', mesh.#start())
+    try {
+      await mesh.#time.during('fault', mesh.#start())
+    } catch (error) {
+      await mesh.close()
+      throw error
+    }
     return mesh
   }
 
@@ -225,6 +232,7 @@ class InProcessMesh implements TestMesh {
     for (const node of this.#running()) node.crash()
     await this.#time.ended()
     endDates(this.#time)
+    this.#unwatch()
   }
 
   #started(machine: Machine, peer: SimPeer): void {

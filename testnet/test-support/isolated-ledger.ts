@@ -27,7 +27,7 @@ class Ledger extends Actor<{ tokens: string[] }> {
     return { peer, boot, thread: threadId, restored }
   }
   /** In the first object of the actor, this call never returns, or ends the thread. */
-  fail(how: 'loop' | 'exit' | 'throw' | 'memory', token: string): number {
+  fail(how: 'loop' | 'exit' | 'memory', token: string): number {
     if (!this.context.restored) failBy(how)
     return this.add(token)
   }
@@ -61,14 +61,8 @@ export class Neighbour extends Actor<{ count: number }> {
   }
 }
 
-function failBy(how: 'loop' | 'exit' | 'throw' | 'memory'): void {
+function failBy(how: 'loop' | 'exit' | 'memory'): void {
   if (how === 'exit') process.exit(9)
-  if (how === 'throw') {
-    setTimeout(() => {
-      throw new TypeError('outside of any call')
-    }, 0)
-    return
-  }
   const hoard: unknown[] = []
   for (;;) if (how === 'memory') hoard.push(new Array(10_000).fill({ a: 1 }))
 }

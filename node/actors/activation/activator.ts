@@ -283,8 +283,7 @@ export class Activator {
   /** Makes an object from the stored state, or from what its constructor sets. It does not serve yet. */
   async #make({ info, init, restored }: Origin, { signal, check }: Attempt): Promise<LiveActor> {
     const { entry, services, log: stored, jobs, owner } = this.#init
-    const strayed = (error: unknown): void =>
-      services.warn(entry, 'code of an actor failed outside of its calls', error)
+    const strayed = (error: unknown): void => services.strayed(entry, error)
     const executor = await services.openExecutor({
       info,
       context: services.context(entry, restored),

@@ -36,6 +36,8 @@ export interface HomeServices {
   readonly clock: Clock
   /** Reports an error that no caller gets. */
   readonly warn: (entry: ActorEntry, text: string, error: unknown) => void
+  /** Reports an error of the actor's code that nobody has caught. */
+  readonly strayed: (entry: ActorEntry, error: unknown) => void
   readonly context: (entry: ActorEntry, restored: boolean) => Context
   readonly openExecutor: OpenExecutor
   /** The committed registry refuses this caller's calls for ever. */

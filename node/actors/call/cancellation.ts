@@ -1,7 +1,7 @@
 // Cancelled calls: an AbortSignal at the caller, and the running call's own signal at the host.
 
 import { CallCancelledError } from '../../api/errors.ts'
-import { outside } from '../../api/running-call.ts'
+import { runAs, type Strayed } from '../../api/running-call.ts'
 
 /** A signal that is aborted as soon as one of these is; undefined if there is none. */
 export const anySignal = (one?: AbortSignal, other?: AbortSignal): AbortSignal | undefined =>
@@ -30,6 +30,8 @@ export async function unlessAborted<T>(
 export class Cancellation {
   #controller: AbortController | undefined
   #cancelled = false
+  /** Gets the errors of the signal's listeners, which are code of the actor. */
+  strayed: Strayed | undefined
   #listeners: (() => void)[] | undefined
 
   get signal(): AbortSignal {
@@ -41,7 +43,7 @@ export class Cancellation {
   cancel(): void {
     if (this.#cancelled) return
     this.#cancelled = true
-    outside(() => this.#controller?.abort(reason()))
+    runAs({ open: false, strayed: this.strayed }, () => this.#controller?.abort(reason()))
     for (const heard of this.#listeners ?? []) heard()
   }
 

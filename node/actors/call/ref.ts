@@ -2,7 +2,7 @@
 // state, an argument or a result, it is stored as the actor that it means, without the options of `with`.
 
 import { Reference, type Referent } from '../../../checkpoint/records/reference.ts'
-import { actorKey } from '../../../mesh/ids.ts'
+import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { BadInputError } from '../../api/errors.ts'
@@ -33,6 +33,19 @@ export const NOT_METHODS: ReadonlySet<string> = new Set([
   '__proto__',
 ])
 
+/** Runs the start of a call or a send. `awaited`: the actor whose answer it needs; undefined for a send. */
+type Through = <T>(work: () => T, awaited: ActorKey | undefined) => T
+const THROUGH = Symbol('through')
+
+/** The same reference, whose calls and sends start inside `through`. */
+export const madeThrough = (ref: AnyRef, through: Through): AnyRef => Reflect.get(ref, THROUGH)(through)
+
+const passing = (invoke: Invoke, key: ActorKey, through: Through): Invoke => ({
+  ...invoke,
+  call: (...call) => through(() => invoke.call(...call), key),
+  send: (...send) => through(() => invoke.send(...send), undefined),
+})
+
 export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions = {}): AnyRef {
   const key = actorKey(referent.type, referent.name)
   const methods = new Map<string, unknown>([
@@ -48,6 +61,8 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
     get(target, name) {
       if (name === Symbol.toStringTag) return `actor ${key}`
       if (name === Symbol.toPrimitive) return () => `[actor ${key}]`
+      if (name === THROUGH)
+        return (through: Through) => makeRef(referent, passing(invoke, key, through), options)
       if (typeof name === 'symbol') return Reflect.get(target, name)
       if (NOT_METHODS.has(name)) return undefined
       let method = methods.get(name)

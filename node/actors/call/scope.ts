@@ -119,6 +119,7 @@ export class CallScope implements RunningCall {
 
   /** Aborted when the call is cancelled. */
   get signal(): AbortSignal {
+    this.#cancellation.strayed = this.strayed
     return this.#cancellation.signal
   }
 

@@ -1,9 +1,13 @@
 // The implementation of `this.context`.
 
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
-import type { ActorContext } from '../../api/actor.ts'
+import type { ActorContext, AnyRef } from '../../api/actor.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
+import { OWN_CALL } from '../../api/running-call.ts'
+import { madeThrough } from '../call/ref.ts'
+import { besideCalls, type CallScope } from '../call/scope.ts'
 import { callIdOf, signalOf } from './instance.ts'
+import { callOf, namedCall, writingCall } from './open-calls.ts'
 
 /** The facts about an actor's home, as plain data. */
 export interface ContextData {
@@ -28,8 +32,8 @@ export class Context implements ActorContext, ContextData {
   readonly restarts: number
   readonly restored: boolean
   readonly epoch: number
-  readonly actor: ActorContext['actor']
   readonly kv: KeyValueStore
+  readonly #actor: ActorContext['actor']
 
   constructor(data: ContextData, { actor, kv }: Pick<ActorContext, 'actor' | 'kv'>) {
     this.meshId = data.meshId
@@ -41,9 +45,36 @@ export class Context implements ActorContext, ContextData {
     this.restarts = data.restarts
     this.restored = data.restored
     this.epoch = data.epoch
-    this.actor = actor
+    this.#actor = actor
     this.kv = kv
     Object.freeze(this)
+  }
+
+  get actor(): ActorContext['actor'] {
+    return ((type: string, name: string, ...init: unknown[]): AnyRef => {
+      const ref = this.#actor(type, name, ...init)
+      if (namedCall(this) !== undefined) return ref
+      return madeThrough(ref, (work, awaited) => this.#fromCallback(work, awaited))
+    }) as ActorContext['actor']
+  }
+
+  /**
+   * The calls of a callback belong to the method that its actor is running, and never to the actor whose context it
+   * has inherited. A call of the actor itself waits its turn: that is how callbacks of no method reach the state.
+   */
+  #fromCallback<T>(work: () => T, awaited: ActorKey | undefined): T {
+    if (namedCall(this) !== undefined) return work()
+    const call = awaited === this.key ? undefined : writingCall(this)
+    return call === undefined ? besideCalls(work) : call.run(work)
+  }
+
+  /** For another object of the same life, which is made from the log. */
+  static restored(context: Context): Context {
+    return new Context({ ...context, restored: true }, { actor: context.#actor, kv: context.kv })
+  }
+
+  [OWN_CALL](): CallScope | undefined {
+    return callOf(this)
   }
 
   get signal(): AbortSignal {
@@ -54,6 +85,3 @@ export class Context implements ActorContext, ContextData {
     return callIdOf(this, this.meshId)
   }
 }
-
-/** For another object of the same life, which is made from the log. */
-export const asRestored = (context: Context): Context => new Context({ ...context, restored: true }, context)

@@ -94,7 +94,7 @@ export interface ExecutorInit {
   readonly signal: AbortSignal | undefined
   /** The executor was lost (I3), perhaps before it was opened. Never called after `end`. */
   readonly lost: (executor: Executor, cause: string) => void
-  /** Reports an error that nobody can catch, perhaps long after the end of the object. */
+  /** Reports an error of the object's code that nobody has caught, perhaps long after its end (stray-errors.ts). */
   readonly strayed: (error: unknown) => void
 }
 

@@ -6,9 +6,10 @@ import type { ActorContext, AnyActor } from '../../api/actor.ts'
 import { construct } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import type { Strayed } from '../../api/running-call.ts'
-import { besideCalls, type CallScope, currentScope } from '../call/scope.ts'
+import { besideCalls, type CallScope } from '../call/scope.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Draft } from './draft.ts'
+import { callOf } from './open-calls.ts'
 import { ownInitial } from './own-state.ts'
 
 export interface Instance {
@@ -64,16 +65,16 @@ export function callIdOf(context: ActorContext, meshId: string): string {
 }
 
 function scopeOf(context: ActorContext, wanted: 'signal' | 'callId'): CallScope {
-  const scope = currentScope()
-  if (scope !== undefined && (scope.owner as AnyActor).context === context) return scope
+  const scope = callOf(context)
+  if (scope !== undefined) return scope
   throw new StateError(
     `the ${wanted} of ${context.key} was used outside of its calls. Take it while the method runs: const { ${wanted} } = this.context`,
   )
 }
 
 function draftOf(actor: AnyActor): Draft {
-  const scope = currentScope()
-  if (scope?.owner === actor && scope.draft instanceof Draft) return scope.draft
+  const draft = callOf(actor.context)?.draft
+  if (draft instanceof Draft) return draft
   const { key, type, name } = actor.context
   throw new StateError(
     `the state of ${key} was used outside of its calls (in a timer, a callback or after the method returned), where changes are not kept. Await the work inside the method. Instead of a timer, write this.schedule.every(ms, this.method). In a callback, call a method: this.context.actor(${type}, ${JSON.stringify(name)}).method()`,

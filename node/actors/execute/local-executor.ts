@@ -1,5 +1,4 @@
-// The executor in this thread. It has an object of the class, and runs each method on a draft of the state. It is lost
-// if the object causes an error that nobody can catch (stray-errors.ts).
+// The executor in this thread. It has an object of the class, and runs each method on a draft of the state.
 
 import type { Patches } from 'mutative'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
@@ -10,11 +9,10 @@ import { StateError, UnknownMethodError } from '../../api/errors.ts'
 import type { Strayed } from '../../api/running-call.ts'
 import { passedOn } from '../call/call-errors.ts'
 import { besideCalls, CallScope, type CallState } from '../call/scope.ts'
-import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
+import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
-import { makeStatesCloneable } from './clones.ts'
-import { asRestored, type Context } from './context.ts'
+import { Context } from './context.ts'
 import { Draft } from './draft.ts'
 import {
   type Done,
@@ -30,6 +28,7 @@ import {
 import { type Instance, makeInstance } from './instance.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
 import { OpaqueGuard } from './opaque-guard.ts'
+import { closeCall, openCall } from './open-calls.ts'
 import { loadOwn, OwnCallState } from './own-state.ts'
 
 /** Limits that all executors of a peer share. */
@@ -38,12 +37,8 @@ export interface ExecutorLimits {
   readonly makeRef: MakeRef
 }
 
-type Faults = Pick<ExecutorInit, 'lost' | 'strayed'>
-
-export interface LocalExecutorInit extends Omit<ExecutorInit, keyof Faults | 'signal'> {
+export interface LocalExecutorInit extends Omit<ExecutorInit, 'lost' | 'signal'> {
   readonly limits: ExecutorLimits
-  /** Undefined in a worker, where an uncaught error ends the thread. */
-  readonly faults?: Faults
 }
 
 type Methods = Readonly<Record<string, ((...args: unknown[]) => unknown) | undefined>>
@@ -57,22 +52,17 @@ export class LocalExecutor implements Executor {
   readonly #limits: ExecutorLimits
   /** Undefined for classes with their own fields, which get no part of the log's state (own-state O1). */
   readonly #guard: OpaqueGuard | undefined
-  readonly #faults: Faults | undefined
+  readonly #strayed: Strayed
   #instance: AnyActor
-  /** Gets the uncaught errors of the present object. Those of former objects are only logged. */
-  #strayed: Strayed | undefined
-  /** Ends the wait for a running hook. */
-  #failHook: ((error: ExecutorLost) => void) | undefined
   #over: ExecutorLost | undefined
 
   /** Throws errors of the constructor, or UnserialisableValue if the initial state cannot be stored. */
   constructor(init: LocalExecutorInit) {
-    makeStatesCloneable()
     this.#info = init.info
     this.#context = init.context
     this.#args = init.init
     this.#limits = init.limits
-    this.#faults = init.faults
+    this.#strayed = init.strayed
     this.#guard = init.info.ownState ? undefined : new OpaqueGuard()
     const { actor, initial } = this.#make(this.#context)
     this.#instance = actor
@@ -85,7 +75,7 @@ export class LocalExecutor implements Executor {
   }
 
   async renew({ state }: Version): Promise<void> {
-    const { actor } = this.#make(asRestored(this.#context))
+    const { actor } = this.#make(Context.restored(this.#context))
     this.#load(actor, state)
     this.#instance = actor
   }
@@ -95,7 +85,7 @@ export class LocalExecutor implements Executor {
     const draft = this.#draft(work.base.state)
     const scope = this.#scope(work, draft)
     try {
-      const returned = scope.run(() => this.#called(work))
+      const returned = scope.run(() => this.#call(work))
       if (isPromise(returned)) return this.#returnedLater(work, scope, draft, returned)
       return this.#returned(work, scope, draft, returned)
     } catch (error) {
@@ -120,7 +110,7 @@ export class LocalExecutor implements Executor {
     const { maxBytes } = this.#limits
     const result = kind === 'hook' ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
-    scope.open = false
+    closeCall(scope)
     const patches = draft.finish(base.state)
     if (kind === 'read') refuseChange(this.#info, method, patches)
     this.#guard?.check()
@@ -130,11 +120,9 @@ export class LocalExecutor implements Executor {
   }
 
   #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): Outcome {
-    const isLost = this.#over !== undefined && error === this.#over
-    const frame = isLost ? undefined : this.#thrown(method, error)
+    const frame = this.#thrown(method, error)
     draft.discard() // comes last, because the error may contain a part of the state
-    scope.open = false
-    if (frame === undefined) throw error // executor I3
+    closeCall(scope)
     return { error: frame }
   }
 
@@ -177,26 +165,17 @@ export class LocalExecutor implements Executor {
 
   #make(context: Context): Instance {
     const args = this.#args.length === 0 ? [] : (decodeUser(this.#args, this.#limits.makeRef) as unknown[])
-    const strayed: Strayed = (error) => this.#hearStray(error, strayed)
-    if (this.#faults !== undefined) this.#strayed = strayed
     return makeInstance(this.#info, context, args, this.#strayed)
-  }
-
-  #hearStray(error: unknown, strayed: Strayed): void {
-    this.#faults?.strayed(error)
-    if (strayed !== this.#strayed || this.#over !== undefined) return
-    const cause = `its code failed outside of its calls: ${textOf(error)}`
-    this.#over = new ExecutorLost(cause)
-    this.#failHook?.(this.#over)
-    this.#faults?.lost(this, cause)
   }
 
   #load(actor: AnyActor, state: object): void {
     besideCalls(() => loadOwn(this.#info.name, actor, state, this.#limits.makeRef), this.#strayed)
   }
 
-  #scope({ scope }: Invocation, draft: CallState): CallScope {
-    return new CallScope(scope, this.#instance, draft, this.#strayed)
+  #scope({ scope: init, kind, base }: Invocation, draft: CallState): CallScope {
+    const scope = new CallScope(init, this.#instance, draft, this.#strayed)
+    openCall({ scope, kind, base: base.state })
+    return scope
   }
 
   #draft(state: object): CallState {
@@ -206,15 +185,6 @@ export class LocalExecutor implements Executor {
   /** Turns an error that is thrown synchronously into a rejection. */
   async #callLater(call: () => unknown): Promise<unknown> {
     return call()
-  }
-
-  /** If the object is lost, nobody waits for its methods any more. But somebody waits for a hook, so its promise rejects. */
-  #called(work: Invocation): unknown {
-    if (work.kind !== 'hook') return this.#call(work)
-    const lost = new Promise<never>((_resolve, reject) => {
-      this.#failHook = reject
-    })
-    return Promise.race([this.#call(work), lost])
   }
 
   #call({ kind, method, args }: Invocation): unknown {
@@ -302,7 +272,7 @@ class LocalGeneratorRun implements GeneratorRun {
   }
 
   #close(): void {
-    this.#init.scope.open = false
+    closeCall(this.#init.scope)
     this.#init.draft.discard()
   }
 }

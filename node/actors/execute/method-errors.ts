@@ -14,6 +14,11 @@ export function refuseChange(info: TypeInfo, method: string, patches: Uint8Array
 
 /** Adds advice for the user to an error that only says where and what. */
 export function explain(info: TypeInfo, method: string, error: unknown): unknown {
+  if (isA(error, DOMException) && error.name === 'DataCloneError')
+    return new DOMException(
+      `${error.message} If it is a part of this.state, copy it with snapshot(value) from actor-mesh`,
+      error.name,
+    )
   if (!isA(error, UnserialisableValue)) return error
   const message = `${info.name}.${method}: ${error.message}, which can't be stored: keep plain data there (objects, arrays, Map, Set, Date, BigInt, typed arrays)`
   return new UnserialisableStateError(message, error.path)

@@ -1,74 +1,72 @@
-// Errors in an actor's code that nobody can catch (thrown in a timer or a callback, or a rejection without a handler),
-// and `process.exit`. Node.js ends the process for each of them. But only this actor is to blame. So its object ends,
-// or its call fails, and the process continues.
+// Errors in an actor's code that nobody catches: thrown in a timer or a callback, or a rejection without a handler.
+// Node.js would end the process for them, with all its actors, and the next home would run the same code. So they are
+// only reported. The asynchronous context in which Node.js announces an error tells whose it is.
 //
-//  X1 All other errors belong to the app: they reach its listeners, or end the process, exactly as without this
-//     package. A listener here would change the reaction of Node.js, so `process.emit` is wrapped instead.
+//  X1 The app's listeners hear every error, and its own errors have the effect that they have without this package.
+//     A listener changes that effect just by being there: Node.js then ends no process, and error trackers and test
+//     runners count the listeners to find out whether somebody else handles the error. So the listeners here are never
+//     the only ones for an error of the app, and are not there while the app's listeners hear it.
 
-import { executionAsyncResource } from 'node:async_hooks'
 import { outside } from '../../api/running-call.ts'
 import { currentStrayed } from '../call/scope.ts'
 
-const STRAY: ReadonlySet<unknown> = new Set(['uncaughtException', 'unhandledRejection'])
-let isWatching = false
-/** Number of open runtimes in this thread. */
-let inUse = 0
+/** One for each open node and test mesh in this thread. */
+const watchers = new Set<object>()
 
-/**
- * Begins to watch for one runtime. Returns the function that ends that. Later errors of its actors are still recognized
- * as theirs.
- */
+/** Watches until the returned function is called. The last one takes all listeners away. */
 export function watchStrayErrors(): () => void {
-  watch()
-  inUse++
-  return () => {
-    inUse--
+  const unwatch = (): void => {
+    if (watchers.delete(unwatch) && watchers.size === 0) listen('off')
   }
+  if (watchers.add(unwatch).size === 1) listen('on')
+  return unwatch
 }
 
-function watch(): void {
-  if (isWatching) return
-  isWatching = true
-  const emit = process.emit as (...event: unknown[]) => boolean
-  process.emit = function (this: NodeJS.Process, ...event: unknown[]): boolean {
-    const strayed = STRAY.has(event[0]) ? currentStrayed() : undefined
-    if (strayed === undefined) return Reflect.apply(emit, this, event) // X1
-    endTimer()
-    outside(() => strayed(event[1]))
-    return true
-  } as typeof process.emit
-  const { exit } = process
-  process.exit = function (this: NodeJS.Process, ...code: Parameters<typeof exit>): never {
-    if (inUse === 0 || currentStrayed() === undefined) return Reflect.apply(exit, this, code) // X1
-    throw new Error(
-      `process.exit(${code.join()}) was called by an actor, and would end all actors of its peer. Throw an error instead, or close the node first`,
-    )
-  } as typeof exit
-  watchMicrotasks()
+function listen(how: 'on' | 'off'): void {
+  process[how]('uncaughtExceptionMonitor', hearUncaught)
+  for (const event of ['newListener', 'removeListener']) process[how](event, listenersChange)
+  surround()
 }
 
-/**
- * Node.js 22 leaves the context of a microtask before it reports an error, and so do later versions with
- * `--no-async-context-frame`. A tick keeps its context.
- */
-function watchMicrotasks(): void {
-  const { queueMicrotask: queue } = globalThis
-  globalThis.queueMicrotask = (task) => {
-    if (currentStrayed() === undefined || typeof task !== 'function') return queue(task) // X1
-    queue(() => {
-      try {
-        task()
-      } catch (error) {
-        process.nextTick(() => {
-          throw error
-        })
-      }
-    })
-  }
+/** Returns whether the error is an actor's. */
+function report(error: unknown): boolean {
+  const strayed = currentStrayed()
+  // A logger that throws here would end the process.
+  if (strayed !== undefined) outside(async () => strayed(error)).catch(() => {})
+  return strayed !== undefined
 }
 
-/** Stops an interval, which would otherwise throw again and again, long after its object has ended. */
-function endTimer(): void {
-  const resource = executionAsyncResource()
-  if (resource.constructor?.name === 'Timeout') clearInterval(resource as NodeJS.Timeout)
+/** A monitor changes nothing. It runs just before the listeners, so it can add one for this error alone (X1). */
+function hearUncaught(error: unknown): void {
+  surround() // The error may come from the app's listener for rejections, so that the one after it has not run.
+  if (report(error) && !process.hasUncaughtExceptionCaptureCallback())
+    process.once('uncaughtException', () => {})
 }
+
+// A rejection becomes an uncaught error only if nobody listens for rejections. So as long as the app does, two listeners
+// surround the app's. For a rejection of the app, the first takes both away (X1). Node.js still calls the second, which
+// puts them back in time for the next rejection.
+
+function hearRejection(reason: unknown): void {
+  if (!report(reason)) stepAside()
+}
+
+function stepAside(): void {
+  process.off('unhandledRejection', hearRejection).off('unhandledRejection', surround)
+}
+
+function surround(): void {
+  stepAside()
+  if (watchers.size > 0 && process.listeners('unhandledRejection').some(isOfApp))
+    process.prependListener('unhandledRejection', hearRejection).on('unhandledRejection', surround)
+}
+
+/** Node.js announces a listener before it adds it, and rejections only after all microtasks. */
+function listenersChange(event: unknown, listener: object): void {
+  if (event === 'unhandledRejection' && isOfApp(listener)) void Promise.resolve().then(surround)
+}
+
+/** Another copy of this package in the process must not take these listeners for the app's. */
+const OURS = Symbol.for('actor-mesh: listener')
+for (const listener of [hearRejection, surround]) Object.assign(listener, { [OURS]: true })
+const isOfApp = (listener: object): boolean => !(OURS in listener)

@@ -87,6 +87,8 @@ export function makeHome(init: HomeInit): Home {
       reachable,
     )
   const wakeUps = new WakeUps(clock, (actor) => host.wake(actor))
+  const warn = ({ key }: ActorEntry, text: string, error: unknown): void =>
+    logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
   const host: Host = new Host({
     boot,
     wakeUps,
@@ -101,7 +103,11 @@ export function makeHome(init: HomeInit): Home {
     slicing: { ...init.limits, pause: init.pause },
     makeRef: init.makeRef,
     cipher: init.cipher,
-    warn: ({ key }, text, error) => logger.warn({ actor: key, err: plainError(toFrame(error)) }, text),
+    warn,
+    strayed: (entry, error) => {
+      events.strayed?.({ actor: entry.key, epoch: entry.epoch, error })
+      warn(entry, 'nobody caught an error of this actor', error)
+    },
     context,
     openExecutor: init.openExecutor,
     isGone: (caller) => isOver(mesh.registry, caller),

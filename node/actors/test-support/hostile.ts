@@ -11,17 +11,23 @@ const isolation = { worker: import.meta.url }
 
 export class Hostile extends Actor<{ n: number }> {
   static readonly options: ActorOptionsInput = { isolation }
+  #throws = 0
   override state = { n: 0 }
   /** Posts like a library that takes every worker for its own. */
   post(message: unknown): string {
     parentPort!.postMessage(message)
     return 'posted'
   }
-  async throwOutside(value: unknown): Promise<void> {
+  async throwOutside(value: unknown): Promise<number> {
     setTimeout(() => {
       throw value
     }, 0)
-    await new Promise(() => {})
+    void Promise.reject(value)
+    await new Promise((resolve) => setTimeout(resolve, 5))
+    return ++this.#throws
+  }
+  exit(): void {
+    process.exit(1)
   }
   fail(what: string): void {
     this.state.n += 100

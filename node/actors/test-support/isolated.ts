@@ -165,12 +165,10 @@ export class Isolated extends Actor<Kept> {
   spin(): void {
     for (;;);
   }
-  async crash(how: 'exit' | 'throw' | 'reject' | 'memory'): Promise<void> {
+  async crash(how: 'exit' | 'memory'): Promise<void> {
     this.state.count += 1000
     await this.context.actor(Plain, 'crashes').add(1)
     if (how === 'exit') process.exit(3)
-    if (how === 'throw') setTimeout(() => fail('outside'), 0)
-    if (how === 'reject') void Promise.reject(new Error('nobody waits for me'))
     const hoard: unknown[] = []
     while (how === 'memory') {
       // Large ones: small ones can reach the limit while garbage is collected, where Node.js ends the whole process.
@@ -188,12 +186,8 @@ export class Isolated extends Actor<Kept> {
     return count * 100 + marker
   }
   crashLater(): void {
-    setTimeout(() => fail('later'), 20)
+    setTimeout(() => process.exit(1), 20)
   }
-}
-
-function fail(text: string): never {
-  throw new TypeError(text)
 }
 
 /** The same class in the peer's own thread. */

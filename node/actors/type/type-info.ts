@@ -7,7 +7,6 @@ import type { ActorOptionsInput, InstanceOptions } from '../../api/actor-options
 import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
-import { erasedIn } from './erased-words.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { type KeptHistory, keptHistoryOf } from './kept-history.ts'
 import { checkLabels, placementOf } from './placement.ts'
@@ -72,8 +71,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     throw new BadInputError(`${name} is a name of the mesh's own. Set static actorName to another one`)
   const input = type.options ?? {}
   checkNames(input, OPTIONS, `${name}.options`)
-  const declared = methodsOf(type)
-  const all = [...declared.keys()]
+  const all = [...methodsOf(type)]
   const allMethods = new Set(all.filter((method) => !HOOKS.has(method)))
   const methods = new Set([...allMethods].filter((method) => !method.startsWith('_')))
   for (const method of REF_MEMBERS)
@@ -92,7 +90,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     type,
     options: registryOptions(name, input),
     version: versionOf(name, type),
-    methods: new Set([...methods].filter((method) => declared.get(method) === 'anybody')),
+    methods,
     allMethods,
     hooks: new Set(all.filter((method) => HOOKS.has(method))),
     readOnly,
@@ -237,19 +235,13 @@ function limit(type: string, option: string, value: number, least: number): numb
   )
 }
 
-/**
- * The methods of the class and of its bases below Actor, each with who may call it, as far as TypeScript's keywords are
- * known.
- */
-function methodsOf(type: ActorClass): ReadonlyMap<string, 'anybody' | 'the class'> {
-  const methods = new Map<string, 'anybody' | 'the class'>()
+/** The methods of the class and of its bases below Actor. */
+function methodsOf(type: ActorClass): ReadonlySet<string> {
+  const methods = new Set<string>()
   let prototype: object = type.prototype
   while (prototype !== Actor.prototype && prototype !== Object.prototype) {
-    const isErased = erasedIn(prototype.constructor)
-    for (const [key, { value }] of Object.entries(Object.getOwnPropertyDescriptors(prototype))) {
-      if (typeof value === 'function' && key !== 'constructor' && !methods.has(key))
-        methods.set(key, isErased(value) ? 'the class' : 'anybody')
-    }
+    for (const [key, { value }] of Object.entries(Object.getOwnPropertyDescriptors(prototype)))
+      if (typeof value === 'function' && key !== 'constructor') methods.add(key)
     prototype = Object.getPrototypeOf(prototype) as object
   }
   return methods

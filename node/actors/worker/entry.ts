@@ -35,6 +35,7 @@ export {
   WrongSecretError,
 } from '../../api/errors.ts'
 export { TIME_BOUNDS_MS } from '../../api/figures.ts'
+export { snapshot } from '../../api/snapshot.ts'
 export { wait } from '../../api/wait.ts'
 
 /** A module may start a node when it is loaded in the main thread, but not in an actor's worker. */

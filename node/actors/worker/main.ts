@@ -26,6 +26,11 @@ const beat = (): void => void Atomics.add(start.beats, 0, 1)
 beat()
 setInterval(beat, start.beatMs)
 
+// This thread has only one actor, so every error in it is that actor's. It is reported as in the peer's own thread.
+const strayed = (error: unknown): void =>
+  port.postMessage({ t: 'strayed', error: toFrame(error) } satisfies FromWorker)
+process.on('uncaughtException', strayed).on('unhandledRejection', strayed)
+
 /** Blocks the event loop until the other thread has answered, which it does at once. */
 function ask(question: Question): AnswerTo {
   const { lock, answers } = start.questions

@@ -109,6 +109,8 @@ export type FromWorker =
   /** The object, or its replacement, has begun with the state. */
   | { readonly t: 'begun' }
   | { readonly t: 'broken'; readonly error: ErrorFrame }
+  /** Nobody has caught an error in the thread. */
+  | { readonly t: 'strayed'; readonly error: ErrorFrame }
   | { readonly t: 'done'; readonly run: number; readonly outcome: Outcome }
   | { readonly t: 'step'; readonly run: number; readonly step: Step }
   | { readonly t: 'ended'; readonly run: number }

@@ -25,9 +25,9 @@ export function executorOpener({ types, makeRef, executor, ...settings }: OpenEx
   const generators = new Map(types.all.map((info) => [info.name, info.generators]))
   const limits = { maxBytes: settings.maxBytes, makeRef }
   return async (init) => {
-    if (executor !== undefined) return executor({ ...init, limits, faults: init })
+    if (executor !== undefined) return executor({ ...init, limits })
     const { isolation } = init.info
-    if (isolation === undefined) return new LocalExecutor({ ...init, limits, faults: init })
+    if (isolation === undefined) return new LocalExecutor({ ...init, limits })
     return openWorkerExecutor(init, isolation, { ...settings, generators })
   }
 }

@@ -109,5 +109,5 @@ function causeOf(error: unknown, memoryMb: number | undefined): string {
   if (known && 'code' in known && known.code === 'ERR_WORKER_OUT_OF_MEMORY')
     return `its worker ran out of memory${memoryMb === undefined ? '' : ` (${memoryMb} MB of heap)`}: give it a larger memoryMb, or keep less`
   const text = known ? `${known.name}: ${known.message}` : inspect(error)
-  return `its worker ended by an error outside of its calls: ${text}`
+  return `its worker ended by an error: ${text}`
 }

@@ -196,6 +196,8 @@ class WorkerExecutor implements Executor {
         return this.#taken()?.resolve()
       case 'broken':
         return this.#taken()?.reject(thrownBy(message.error))
+      case 'strayed':
+        return this.#init.strayed(plainError(message.error))
       case 'done':
         return this.#done(message.run, message.outcome)
       case 'step':

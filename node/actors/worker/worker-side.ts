@@ -49,7 +49,8 @@ export class WorkerSide {
     const { actor, kv, makeRef } = this.#peer
     const context = new Context(start.context, { actor: actor as ActorContext['actor'], kv })
     const { maxBytes, init } = start
-    this.#executor = new LocalExecutor({ info, context, init, limits: { maxBytes, makeRef } })
+    const strayed = (error: unknown): void => post({ t: 'strayed', error: toFrame(error) }, [])
+    this.#executor = new LocalExecutor({ info, context, init, strayed, limits: { maxBytes, makeRef } })
   }
 
   get initial(): Uint8Array {

@@ -1,0 +1,53 @@
+// Plain copies of a state. `structuredClone` refuses proxies, and `this.state` is one.
+
+import { types } from 'node:util'
+import { classHere, isMap, isSet, typeOf } from '../../checkpoint/realms.ts'
+
+/**
+ * Returns a deep copy of `this.state`, of a part of it, or of a value that contains such parts. The copy is plain data:
+ * changing it does not change the state, and it stays usable after the call. Call it while the method runs.
+ *
+ *     this.state.undo.push(snapshot(this.state.page))
+ *
+ * It copies objects, arrays, Map, Set, Date and binary data. References to actors, functions and objects of other
+ * classes stay the same objects.
+ */
+export function snapshot<T>(value: T): T {
+  return copyOf(value, new Map()) as T
+}
+
+/** `copies`: by their originals, so that circles end. */
+function copyOf(value: unknown, copies: Map<object, unknown>): unknown {
+  if (typeof value !== 'object' || value === null) return value
+  if (copies.has(value)) return copies.get(value)
+  const inner = (part: unknown): unknown => copyOf(part, copies)
+  const begin = <Copy>(copy: Copy): Copy => {
+    copies.set(value, copy)
+    return copy
+  }
+  if (isMap(value)) {
+    const copy = begin(new Map())
+    for (const [key, item] of value) copy.set(inner(key), inner(item))
+    return copy
+  }
+  if (isSet(value)) {
+    const copy = begin(new Set())
+    for (const item of value) copy.add(inner(item))
+    return copy
+  }
+  if (types.isDate(value)) return new Date(value.getTime())
+  if (types.isTypedArray(value)) return Uint8Array.prototype.slice.call(value) // Buffer's own `slice` copies nothing.
+  if (types.isArrayBuffer(value)) return value.slice(0)
+  const type = classHere(typeOf(value))
+  if (type !== Object && type !== Array && type !== undefined) return value
+  const copy = begin(Array.isArray(value) ? new Array(value.length) : {})
+  // An assignment to `__proto__` would set the prototype.
+  for (const [key, item] of Object.entries(value))
+    Object.defineProperty(copy, key, {
+      value: inner(item),
+      writable: true,
+      enumerable: true,
+      configurable: true,
+    })
+  return copy
+}
