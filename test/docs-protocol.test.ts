@@ -1,5 +1,4 @@
-// Checks that docs/internals/protocol.md and its chapters match the code: each message, command and frame with its fields, and
-// each rule. So they can be used to write a second implementation.
+// Checks that docs/internals/protocol.md and its chapters have the same messages, commands, frames and rules as the code.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -21,91 +20,28 @@ const documents = ['docs/internals/protocol.md', ...filesIn('docs/internals/prot
 }))
 const everything = documents.map(({ text }) => text).join('\n')
 
-/** Fields by the name of their type, sorted. `?` marks optional ones. */
-type Shapes = Record<string, readonly string[]>
+/** The messages, commands or frames that have a heading in these chapters. */
+const headingsIn = (isWanted: (chapter: string) => boolean): readonly string[] =>
+  documents
+    .filter(({ path }) => isWanted(basename(path, '.md')))
+    .flatMap(({ text }) => [...text.matchAll(/^### `([a-z]\w*)`$/gm)].map((match) => match[1]!))
+    .sort()
 
-const checked = (members: Readonly<Record<string, object>>): Shapes =>
-  Object.fromEntries(
-    Object.entries(members).map(([kind, fields]) => [
-      kind,
-      Object.entries<object>({ ...fields })
-        .map(([name, read]) => ('isOptional' in read ? `${name}?` : name))
-        .sort(),
-    ]),
-  )
-
-/** The members of an interface, including inherited ones from the same text. */
-function membersOf(source: string, name: string): readonly string[] {
-  const declared = new RegExp(`interface ${name}(?: extends (\\w+))? \\{\\n([\\s\\S]*?)\\n\\}`).exec(source)
-  const own = [...(declared?.[2] ?? '').matchAll(/^ {2}(?:readonly )?(\w+\??):/gm)].map((match) => match[1]!)
-  return [...(declared?.[1] ? membersOf(source, declared[1]) : []), ...own]
-}
-
-/** Headings with the fields of a type, as `name { field, other? }`. */
-const headings = documents.flatMap(({ path, text }) =>
-  [...text.matchAll(/^### `(\w+) \{ ?(.*?) ?\}`\n([\s\S]*?)(?=^#|$(?![\s\S]))/gm)].map(
-    ([, name, fields, body]) => ({
-      chapter: basename(path, '.md'),
-      name: name!,
-      fields: fields === '' ? [] : fields!.split(', ').sort(),
-      explained: `${text.slice(0, text.indexOf('\n### '))}${body}`,
-    }),
-  ),
-)
-const described = (wanted: (heading: (typeof headings)[number]) => boolean): Shapes =>
-  Object.fromEntries(headings.filter(wanted).map(({ name, fields }) => [name, fields]))
-const isType = ({ name }: { name: string }): boolean => /^[A-Z]/.test(name)
-
-test('every message between two peers, with its fields', () => {
-  const documented = described((each) => !isType(each) && !['commands', 'calls'].includes(each.chapter))
-  expect(documented).toEqual(checked(messages))
+test('every message between two peers', () => {
+  const documented = headingsIn((chapter) => !['commands', 'calls'].includes(chapter))
+  expect(documented).toEqual(Object.keys(messages).sort())
 })
 
-test('every command of the registry, with its fields', () => {
-  const documented = described((each) => !isType(each) && each.chapter === 'commands')
-  expect(documented).toEqual(checked(commands))
+test('every command of the registry', () => {
+  expect(headingsIn((chapter) => chapter === 'commands')).toEqual(Object.keys(commands).sort())
 })
 
-test('every frame about calls, with its fields', () => {
+test('every frame about calls', () => {
   const source = ['node/actors/messages/frames.ts', 'node/actors/messages/cycle-frames.ts']
     .map(read)
     .join('\n')
-  const frames = [...source.matchAll(/interface (\w+)[^{]*\{\n {2}readonly kind: '(\w+)'/g)].map(
-    ([, name, t]) => [
-      t!,
-      membersOf(source, name!)
-        .filter((member) => member !== 'kind')
-        .sort(),
-    ],
-  )
-  expect(described((each) => !isType(each) && each.chapter === 'calls')).toEqual(Object.fromEntries(frames))
-})
-
-test('the facts, and what else has a heading with its fields', () => {
-  const sources = filesIn('mesh').filter((path) => path.endsWith('.ts'))
-  const source = sources.map(read).join('\n')
-  const types = headings.filter(isType)
-  for (const { name, fields } of types) expect(fields, name).toEqual([...membersOf(source, name)].sort())
-  const needed = [
-    'Fact',
-    'PeerDescription',
-    'Pointer',
-    'StoreFacts',
-    'LogFacts',
-    'RegistryState',
-    'IssuedCommand',
-  ]
-  expect(types.map(({ name }) => name)).toEqual(expect.arrayContaining(needed))
-})
-
-test('every field has a description', () => {
-  const missing = headings.flatMap(({ name, fields, explained }) =>
-    fields
-      .map((field) => field.replace('?', ''))
-      .filter((field) => !new RegExp(`\`${field}\\b`).test(explained))
-      .map((field) => `${name}.${field}`),
-  )
-  expect(missing).toEqual([])
+  const frames = [...source.matchAll(/interface \w+[^{]*\{\n {2}readonly kind: '(\w+)'/g)]
+  expect(headingsIn((chapter) => chapter === 'calls')).toEqual(frames.map((match) => match[1]!).sort())
 })
 
 /** The names in the first column of a table with that title. */
@@ -152,7 +88,7 @@ test('the protocol version', () => {
 
 test('which messages may take a detour', () => {
   const [, listed = ''] = /`message` is one of (.*)\./.exec(everything) ?? []
-  const kinds = Object.keys(checked(messages))
+  const kinds = Object.keys(messages)
   expect([...listed.matchAll(/`(\w+)`/g)].map((match) => match[1]!).sort()).toEqual(
     kinds.filter((kind) => isRelayable({ kind } as MeshMessage)).sort(),
   )

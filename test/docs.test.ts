@@ -67,12 +67,8 @@ test.each(documents)('%s names files that exist', (path) => {
 
 const CITED = /`([\w./-]+\.test\.ts)` ((?:“[^”]+”[,\s]*)+)/g
 
-test.each([
-  ['docs/guarantees.md', 20],
-  ['docs/found-bugs.md', 15],
-  ['docs/guide/from-ray.md', 50],
-])('%s cites tests by the titles they have', (path, least) => {
-  const cited = [...read(path).matchAll(CITED)]
+test('from-ray.md cites tests by the titles they have', () => {
+  const cited = [...read('docs/guide/from-ray.md').matchAll(CITED)]
   const missing = cited.flatMap(([, file, titles]) => {
     const source = read(file!)
     return [...titles!.matchAll(/“([^”]+)”/g)]
@@ -81,7 +77,7 @@ test.each([
       .map((title) => `${file}: ${title}`)
   })
   expect(missing).toEqual([])
-  expect(cited.length).toBeGreaterThan(least)
+  expect(cited.length).toBeGreaterThan(50)
 })
 
 test('from-ray.md has no empty cell, and a test in every row', () => {

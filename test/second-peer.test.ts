@@ -1,4 +1,4 @@
-// Shows that docs/internals/protocol.md is enough to write another peer (second-peer.ts).
+// Shows that docs/internals/protocol.md and the types are enough to write another peer (second-peer.ts).
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'

@@ -1,5 +1,5 @@
-// A peer that was written only from docs/internals/protocol.md and its chapters, and uses nothing of the project. It shows that
-// they are enough to join a mesh, read its registry and call an actor.
+// A peer that follows docs/internals/protocol.md and its chapters, and uses nothing of the project. It shows that
+// they suffice, with the types, to join a mesh, read its registry and call an actor.
 
 import { createHash, createHmac, randomBytes } from 'node:crypto'
 import { noise } from '@libp2p/noise'

@@ -1,5 +1,5 @@
 // Reads the planted bugs from catalogue/, which has a file for each area and a paragraph for each bug
-// (docs/internals/mutants.md).
+// (docs/internals/simulator.md).
 
 import { readdirSync, readFileSync } from 'node:fs'
 import type { Detector, Hunk, Mutant } from './mutant.ts'

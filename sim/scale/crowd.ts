@@ -1,5 +1,5 @@
 // The cost of a mesh's size: traffic, detection times and false deaths. Runs the real membership (mesh/membership) of
-// many peers in virtual time. At the beginning, all peers know each other and have open links. docs/internals/scale.md says what
+// many peers in virtual time. At the beginning, all peers know each other and have open links. docs/internals/simulator.md says what
 // is left out.
 
 import type { PeerId } from '../../mesh/ids.ts'

@@ -1,4 +1,4 @@
-// `npm run sim:scale`: the cost of a mesh's size for each of its peers. docs/internals/scale.md explains the results.
+// `npm run sim:scale`: the cost of a mesh's size for each of its peers. docs/internals/simulator.md explains the results.
 
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander'
 import { Crowd, type CrowdCost, type CrowdResult, type Range } from './crowd.ts'

@@ -1,4 +1,4 @@
-// `npm run fuzz -- --for 2h [--only target] [--seed n]`; see docs/internals/fuzzing.md. Exits with 1 if it found a fault.
+// `npm run fuzz -- --for 2h [--only target] [--seed n]`; see docs/internals/simulator.md. Exits with 1 if it found a fault.
 
 import { randomInt } from 'node:crypto'
 import { parseArgs } from 'node:util'
