@@ -18,7 +18,7 @@ const BEFORE_REGEX = /(?:^|[(,=:[!&|?{};+\-*%<>~^]|\b(?:return|typeof|case|in|of
 /** Replaces comments, or comments and the content of strings, by spaces. Lines and columns stay the same. */
 export function blank(text: string, what: 'comments' | 'comments and strings'): string {
   const strings = what === 'comments and strings'
-  const out = [...text]
+  const out = text.split('')
   const wipe = (from: number, to: number): void => {
     for (let i = from; i < to; i++) if (out[i] !== '\n') out[i] = ' '
   }

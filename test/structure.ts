@@ -347,5 +347,8 @@ function codeOf(text: string): string {
 /** The text with spaces in place of everything except its comments. */
 function commentsOf(text: string): string {
   const code = codeOf(text)
-  return [...text].map((char, i) => (char === code[i] && char !== '\n' ? ' ' : char)).join('')
+  return text
+    .split('')
+    .map((char, i) => (char === code[i] && char !== '\n' ? ' ' : char))
+    .join('')
 }

@@ -1,4 +1,4 @@
 // What require('actor-mesh/otel') gives: the same module as an import, or a sentence where Node.js is too old.
 
 require('../node-version.cjs')
-module.exports = require('../../dist/node/otel/index.js')
+module.exports = require('./otel-as-module')

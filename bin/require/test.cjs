@@ -1,4 +1,4 @@
 // What require('actor-mesh/test') gives: the same module as an import, or a sentence where Node.js is too old.
 
 require('../node-version.cjs')
-module.exports = require('../../dist/testnet/in-process/index.js')
+module.exports = require('./test-as-module')

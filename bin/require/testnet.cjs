@@ -1,4 +1,4 @@
 // What require('actor-mesh/testnet') gives: the same module as an import, or a sentence where Node.js is too old.
 
 require('../node-version.cjs')
-module.exports = require('../../dist/testnet/index.js')
+module.exports = require('./testnet-as-module')
