@@ -7,7 +7,7 @@ WORKDIR /app
 COPY package.json package-lock.json actor-mesh-*.tgz ./
 RUN npm ci --omit=dev
 # The addons have binaries for many platforms, which are two thirds of node_modules.
-RUN find node_modules -path '*/prebuilds/*' -prune ! -name "linux-$(node -p process.arch)" -exec rm -r {} +
+RUN find node_modules -path '*/prebuilds/*' -prune ! -name "linux*$(node -p process.arch)*" -exec rm -r {} +
 
 # The image gets Node, the libraries that it and the addons load, and BusyBox for "sh", "cat" and "kubectl cp".
 WORKDIR /image

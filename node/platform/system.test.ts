@@ -17,6 +17,7 @@ test.each([
   ['2.34 or newer', refused("version `GLIBC_2.34' not found"), linux('2.31')],
   ['install libatomic1', refused('libatomic.so.1: cannot open shared object file'), linux('2.36')],
   ['does not load: file too short', refused('file too short'), linux('2.36')],
+  ['inside a bundle', Object.assign(new Error('Cannot find addon'), { candidates: [] }), linux('2.36')],
   ['no binary for linux-x64', missing, linux('2.36')],
 ])('an addon that does not load is explained: %s', (says, error, system) => {
   expect(whyNotLoaded(error, system)).toContain(says)

@@ -30,7 +30,12 @@ export function glibcProblem({ platform, glibc }: System): string | undefined {
 }
 
 /** Undefined unless `error` comes from require-addon, with which the addons find and load their binaries. */
-export function whyNotLoaded(error: NodeJS.ErrnoException, system: System): string | undefined {
+export function whyNotLoaded(
+  error: NodeJS.ErrnoException & { readonly candidates?: readonly URL[] },
+  system: System,
+): string | undefined {
+  // It had nowhere to look, because the addon's code was taken out of its package.
+  if (error.candidates?.length === 0) return IN_A_BUNDLE
   if (error.code === 'ADDON_NOT_FOUND')
     return (
       glibcProblem(system) ??

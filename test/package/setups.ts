@@ -147,7 +147,7 @@ export const SETUPS: readonly Setup[] = [
     edit: 'mesh.js',
     note: 'the count continues after an edit',
   },
-  { ...withNext('Next.js, not external', {}), note: 'Turbopack finds the files in `node_modules`' },
+  { ...withNext('Next.js, not external', {}), refusal: BUNDLED },
   {
     name: 'vitest',
     tools: ['vitest@5.1.1'],
