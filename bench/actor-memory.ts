@@ -4,9 +4,9 @@
 import { decode, encode } from '../checkpoint/records/codec.ts'
 import { ActorTable } from '../mesh/registry/actor-table.ts'
 import type { ActorEntry } from '../mesh/registry/types.ts'
-import { FakeMesh } from '../node/actors/test-support/fake-mesh.ts'
 import { Actor } from '../node/api/actor.ts'
 import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import { RuntimeMesh } from '../testnet/in-process/test-support/runtime-mesh.ts'
 
 const ACTORS = Number(process.argv[2] ?? 10_000)
 const AT_A_TIME = 500
@@ -32,12 +32,12 @@ const heap = async (): Promise<number> => {
   return process.memoryUsage().heapUsed
 }
 
-const mesh = new FakeMesh()
-const { runtime } = await mesh.start('a', [Cell])
-await mesh.start('b', [])
+const mesh = new RuntimeMesh()
+const { runtime } = await mesh.add('a', [Cell])
+await mesh.add('b', [])
 for (let at = 0; at < ACTORS; at += AT_A_TIME) {
   const calls = Array.from({ length: AT_A_TIME }, (_, n) => runtime.ref(Cell, `cell-${at + n}`).set(at + n))
-  await mesh.clock.until(Promise.all(calls))
+  await mesh.await(Promise.all(calls))
 }
 await mesh.clock.run(1000)
 const { live } = runtime

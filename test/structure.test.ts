@@ -68,6 +68,7 @@ test.each<[string, (files: readonly SourceFile[]) => Violation[], readonly Sourc
   ],
   ['node needs testnet', checkImportDirection, [at('node/x.ts', "import { a } from '../testnet/index.ts'")]],
   ['a test of node does', checkImportDirection, [at('node/x.test.ts', "import '../testnet/index.ts'")]],
+  ['more than its tests', checkImportDirection, [at('node/x.ts', "import '../testnet/in-process/mesh.ts'")]],
   [
     'checkpoint needs node',
     checkImportDirection,

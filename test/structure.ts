@@ -15,6 +15,9 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   cli: ['mesh', 'checkpoint', 'node', 'testnet', 'cli'],
 }
 
+/** Tests of node/ may import these too, so that they need no simulated mesh, clock or randomness of their own. */
+const SIMULATION = /^testnet\/(in-process\/|random\.ts$)/
+
 /**
  * The same inside these folders. A subfolder may import those in its list, and everything that they may import. Files
  * directly in the folder may import all.
@@ -78,7 +81,7 @@ const IMPURE: readonly (readonly [RegExp, string])[] = [
   [/\bconsole\b|\bglobalThis\b|\bprocess\.(env|argv|on|nextTick|hrtime|pid|stdout|exit)\b/, 'no environment'],
 ]
 
-const isTest = (path: string): boolean => /\.test\.ts$|\/test-support\/|\.testing\.ts$/.test(path)
+const isTest = (path: string): boolean => /\.test\.ts$|\/test-support\//.test(path)
 const isCode = (path: string): boolean => /\.(ts|mts|js|mjs)$/.test(path)
 const folderOf = (path: string): string => (path.includes('/') ? path.slice(0, path.indexOf('/')) : '')
 const isPackage = (specifier: string): boolean => !specifier.startsWith('.') && !specifier.startsWith('/')
@@ -111,6 +114,7 @@ export function checkImportDirection(files: readonly SourceFile[]): Violation[] 
     return importsOf(text)
       .filter((specifier) => !isPackage(specifier))
       .map((specifier) => resolveImport(path, specifier))
+      .filter((target) => !(folderOf(path) === 'node' && isTest(path) && SIMULATION.test(target)))
       .filter((target) => !allowed.includes(folderOf(target)))
       .map((target) => ({ rule: 'import direction', path, detail: `imports ${target}` }))
   })

@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
+import { beforeEach, describe, expect, test } from 'vitest'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
-import { FakeMesh } from './test-support/fake-mesh.ts'
 
 /** The data of an app for each of its requests. */
 const request = new AsyncLocalStorage<string>()
@@ -21,27 +21,26 @@ class Shop extends Actor<{ orders: number }> {
 }
 
 describe("the app's AsyncLocalStorage and actors on the same peer", () => {
-  let mesh: FakeMesh
+  let mesh: RuntimeMesh
   const shop = () => mesh.node('a').runtime.ref(Shop, 'x')
   beforeEach(async () => {
-    mesh = new FakeMesh()
-    await mesh.start('a', [Shop])
-    await mesh.clock.until(shop().order())
+    mesh = runtimeMesh()
+    await mesh.add('a', [Shop])
+    await mesh.await(shop().order())
   })
-  afterEach(() => mesh.node('a').runtime.close())
 
   test('neither its caller nor the next call sees the store that a method has entered', async () => {
     const [entering, after] = request.run('mine', () => [shop().enter(), request.getStore()])
     expect(after).toBe('mine')
     const next = shop().request()
-    await mesh.clock.until(Promise.all([entering]))
-    expect(await mesh.clock.until(next)).toBe('none')
+    await mesh.await(Promise.all([entering]))
+    expect(await mesh.await(next)).toBe('none')
   })
 
   test('a method sees no caller’s request', async () => {
     const first = request.run('first', () => shop().order())
     const second = request.run('second', () => shop().request())
-    await mesh.clock.until(first)
-    expect(await mesh.clock.until(second)).toBe('none')
+    await mesh.await(first)
+    expect(await mesh.await(second)).toBe('none')
   })
 })

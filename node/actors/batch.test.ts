@@ -1,45 +1,38 @@
 // Calls that start together, for example with Promise.all, travel together and are written together.
 
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
+import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ServiceFrame } from '../ports.ts'
 import { ChunkReader, Lane } from '../transport/chunks.ts'
 import { encodeService } from '../transport/codec.ts'
 import { BATCH_BYTES } from '../transport/limits.ts'
 import { FrameQueue } from '../transport/links/frame-queue.ts'
-import { FakeMesh, hostOf } from './test-support/fake-mesh.ts'
 import { Counter } from './test-support/types.ts'
 
 const CALLS = 100
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
 
 test(`${CALLS} calls of one tick leave in one write of their link, and their changes in a few blocks`, async () => {
-  const mesh = new FakeMesh(1)
-  opened.push(mesh)
-  await mesh.start('a', [])
-  for (const name of ['b', 'c', 'd']) await mesh.start(name, [Counter])
+  const mesh = runtimeMesh(1)
+  await mesh.add('a', [])
+  for (const name of ['b', 'c', 'd']) await mesh.add(name, [Counter])
   const { runtime, peer } = mesh.node('a')
   const counter = runtime.ref(Counter, 'x')
-  await mesh.clock.until(counter.increment())
+  await mesh.await(counter.increment())
   const frames: ServiceFrame[] = []
   const send = peer.sendService.bind(peer)
   peer.sendService = (to, frame) => {
     frames.push(frame)
     return send(to, frame)
   }
-  const [journal] = mesh.journalsOf(hostOf(mesh, 'Counter/x'))
-  const before = journal!.acknowledged
+  const blocks = () => mesh.blocksOf(mesh.hostOf('Counter/x'))
+  const before = await blocks()
   mesh.latencyMs = 0 // as over one link: what was sent together arrives together
-  const answers = await mesh.clock.until(
-    Promise.all(Array.from({ length: CALLS }, () => counter.increment())),
-  )
+  const answers = await mesh.await(Promise.all(Array.from({ length: CALLS }, () => counter.increment())))
   expect(answers).toEqual(Array.from({ length: CALLS }, (_, index) => index + 2))
   expect(frames).toHaveLength(CALLS)
 
   // The first change is written at once. Later ones wait until it has arrived, and are written together.
-  expect(journal!.acknowledged - before).toBeLessThanOrEqual(CALLS / 20)
+  expect((await blocks()) - before).toBeLessThanOrEqual(CALLS / 20)
 
   const queue = new FrameQueue()
   for (const frame of frames) queue.push(Lane.service, encodeService(frame)!)

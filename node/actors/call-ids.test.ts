@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
-import { FakeMesh, hostOf } from './test-support/fake-mesh.ts'
 
 /** The IDs that each method saw, also in runs that did not count. */
 const seen: string[] = []
@@ -27,17 +27,14 @@ class Payment extends Actor<{ paid: number }> {
   }
 }
 
-const opened: FakeMesh[] = []
 afterEach(() => {
   seen.length = 0
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
 })
 
-async function start(): Promise<FakeMesh> {
-  const mesh = new FakeMesh(1)
-  opened.push(mesh)
-  await mesh.start('app', [])
-  for (const name of ['a', 'b', 'c', 'd']) await mesh.start(name, [Payment])
+async function start(): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(1)
+  await mesh.add('app', [])
+  for (const name of ['a', 'b', 'c', 'd']) await mesh.add(name, [Payment])
   return mesh
 }
 
@@ -51,10 +48,10 @@ test.each(['pay', 'payThrough'] as const)(
         ? runtime.ref(Payment, 'x').pay(1_000_000)
         : runtime.ref(Payment, 'between').payThrough('x')
     const first = call()
-    await mesh.clock.untilTrue(() => seen.length === 1)
-    mesh.crash(hostOf(mesh, 'Payment/x'))
-    expect(await mesh.clock.until(first)).toBe(1)
-    expect(await mesh.clock.until(call())).toBe(2)
+    await mesh.untilTrue(() => seen.length === 1)
+    mesh.crash(mesh.hostOf('Payment/x'))
+    expect(await mesh.await(first)).toBe(1)
+    expect(await mesh.await(call())).toBe(2)
     expect(seen).toHaveLength(3)
     expect(seen[0]).toMatch(/^[0-9a-f]{32}$/)
     expect(seen[1]).toBe(seen[0])
@@ -62,15 +59,15 @@ test.each(['pay', 'payThrough'] as const)(
   },
 )
 
-test('an alarm that failed is retried with the same ID', async () => {
+test('alarms M5: the retry of an alarm that failed is a new call, with another ID', async () => {
   const mesh = await start()
-  await mesh.clock.until(mesh.node('app').runtime.ref(Payment, 'x').payLater())
-  await mesh.clock.untilTrue(() => seen.length === 2)
-  expect(seen[1]).toBe(seen[0])
+  await mesh.await(mesh.node('app').runtime.ref(Payment, 'x').payLater())
+  await mesh.untilTrue(() => seen.length === 2)
+  expect(seen[1]).not.toBe(seen[0])
 })
 
 test('a generator has no call ID, and the error says where there is one', async () => {
   const mesh = await start()
   const items = mesh.node('app').runtime.ref(Payment, 'x').generate()[Symbol.asyncIterator]()
-  await expect(mesh.clock.until(items.next())).rejects.toThrow('Use it in a method that returns')
+  await expect(mesh.await(items.next())).rejects.toThrow('Use it in a method that returns')
 })

@@ -1,8 +1,8 @@
 import { afterEach, describe, expect, test } from 'vitest'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import { CallCancelledError, StateError } from '../api/errors.ts'
 import type { ServiceFrame } from '../ports.ts'
-import { FakeMesh, hostOf } from './test-support/fake-mesh.ts'
 
 interface Steps {
   steps: string[]
@@ -73,17 +73,14 @@ class Worker extends Actor<Steps> {
   }
 }
 
-const opened: FakeMesh[] = []
 afterEach(() => {
   seen.length = 0
   gates.clear()
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
 })
 
-async function threePeers(seed = 1): Promise<FakeMesh> {
-  const mesh = new FakeMesh(seed)
-  opened.push(mesh)
-  for (const name of ['a', 'b', 'c']) await mesh.start(name, [Worker])
+async function threePeers(seed = 1): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(seed)
+  for (const name of ['a', 'b', 'c']) await mesh.add(name, [Worker])
   return mesh
 }
 
@@ -97,11 +94,11 @@ const failure = async (call: Promise<unknown>): Promise<CallCancelledError> => {
 }
 
 /** A peer that is not the host of `Worker/x`. */
-const callerOf = (mesh: FakeMesh, actor = 'Worker/x'): string =>
-  ['a', 'b', 'c'].find((name) => name !== hostOf(mesh, actor))!
+const callerOf = (mesh: RuntimeMesh, actor = 'Worker/x'): string =>
+  ['a', 'b', 'c'].find((name) => name !== mesh.hostOf(actor))!
 
 /** Records every service frame that the peer sends from now on. */
-function tap(mesh: FakeMesh, name: string): { readonly to: string; readonly frame: ServiceFrame }[] {
+function tap(mesh: RuntimeMesh, name: string): { readonly to: string; readonly frame: ServiceFrame }[] {
   const { peer } = mesh.node(name)
   const sent: { to: string; frame: ServiceFrame }[] = []
   const send = peer.sendService.bind(peer)
@@ -136,41 +133,41 @@ describe('cancelled calls', () => {
     early.abort()
     expect((await failure(call)).executed).toBe('no')
     await mesh.clock.run(1000)
-    expect(await mesh.clock.until(runtime.ref(Worker, 'x').read())).toEqual([])
+    expect(await mesh.await(runtime.ref(Worker, 'x').read())).toEqual([])
     expect(runtime.pending).toBe(0)
   })
 
   test('live-actor L5: a call that waits in the mailbox is dropped there and never runs, and rejects at once', async () => {
     const mesh = await threePeers()
     const x = mesh.node('a').runtime.ref(Worker, 'x')
-    await mesh.clock.until(x.read())
+    await mesh.await(x.read())
     const from = mesh.node(callerOf(mesh)).runtime.ref(Worker, 'x')
     const running = from.step('first', 'first')
     const giveUp = new AbortController()
     const waiting = from.with({ signal: giveUp.signal }).step('second')
     const third = from.step('third')
     await mesh.clock.run(50)
-    const before = mesh.clock.now()
+    const before = mesh.clock.now
     giveUp.abort()
     expect((await failure(waiting)).executed).toBe('unknown')
-    expect(mesh.clock.now()).toBe(before)
+    expect(mesh.clock.now).toBe(before)
     await mesh.clock.run(50)
     gate('first').resolve()
-    expect(await mesh.clock.until(Promise.all([running, third]))).toEqual([1, 2])
-    expect(await mesh.clock.until(x.read())).toEqual(['first', 'third'])
+    expect(await mesh.await(Promise.all([running, third]))).toEqual([1, 2])
+    expect(await mesh.await(x.read())).toEqual(['first', 'third'])
     expect(seen).not.toContain('x begins second')
   })
 
   test('a running call sees its signal aborted, and its throw undoes its change', async () => {
     const mesh = await threePeers()
     const x = mesh.node('a').runtime.ref(Worker, 'x')
-    await mesh.clock.until(x.step('before'))
+    await mesh.await(x.step('before'))
     const giveUp = new AbortController()
     const call = failure(x.with({ signal: giveUp.signal }).heed('during'))
-    await mesh.clock.untilTrue(() => seen.includes('x heeds'))
+    await mesh.untilTrue(() => seen.includes('x heeds'))
     giveUp.abort()
-    await mesh.clock.until(call)
-    expect(await mesh.clock.until(x.read())).toEqual(['before'])
+    await mesh.await(call)
+    expect(await mesh.await(x.read())).toEqual(['before'])
     expect(seen).toContain('x is told')
   })
 
@@ -179,17 +176,17 @@ describe('cancelled calls', () => {
     const { runtime } = mesh.node('a')
     const giveUp = new AbortController()
     const call = failure(runtime.ref(Worker, 'x').with({ signal: giveUp.signal }).delegate('y', 'job'))
-    await mesh.clock.untilTrue(() => seen.includes('y heeds'))
+    await mesh.untilTrue(() => seen.includes('y heeds'))
     giveUp.abort()
-    await mesh.clock.until(call)
-    await mesh.clock.untilTrue(() => seen.includes('y is told'))
+    await mesh.await(call)
+    await mesh.untilTrue(() => seen.includes('y is told'))
     expect(seen).toContain('x caught CallCancelledError')
-    expect(await mesh.clock.until(runtime.ref(Worker, 'y').read())).toEqual(['durable job'])
+    expect(await mesh.await(runtime.ref(Worker, 'y').read())).toEqual(['durable job'])
   })
 
   test('guarantees G3: a late copy of a cancelled call is not run, whether it waited or ran', async () => {
     const mesh = await threePeers()
-    await mesh.clock.until(mesh.node('a').runtime.ref(Worker, 'x').read())
+    await mesh.await(mesh.node('a').runtime.ref(Worker, 'x').read())
     const caller = callerOf(mesh)
     const { runtime, peer } = mesh.node(caller)
     const x = runtime.ref(Worker, 'x')
@@ -206,16 +203,16 @@ describe('cancelled calls', () => {
     peer.sendService(sent[0]!.to as never, sent[0]!.frame)
     await mesh.clock.run(50)
     gate('first').resolve()
-    await mesh.clock.until(blocking)
+    await mesh.await(blocking)
     await mesh.clock.run(1000)
     peer.sendService(sent[0]!.to as never, sent[0]!.frame)
     await mesh.clock.run(1000)
-    expect(await mesh.clock.until(x.read())).toEqual(['first'])
+    expect(await mesh.await(x.read())).toEqual(['first'])
   })
 
   test('a copy that arrives after its cancellation, and a repeated one, are the same call', async () => {
     const mesh = await threePeers()
-    await mesh.clock.until(mesh.node('a').runtime.ref(Worker, 'x').read())
+    await mesh.await(mesh.node('a').runtime.ref(Worker, 'x').read())
     const caller = callerOf(mesh)
     const { runtime, peer } = mesh.node(caller)
     const x = runtime.ref(Worker, 'x')
@@ -231,22 +228,22 @@ describe('cancelled calls', () => {
     await waiting
     await mesh.clock.run(50)
     gate('first').resolve()
-    await mesh.clock.until(blocking)
-    expect(await mesh.clock.until(x.read())).toEqual(['first'])
+    await mesh.await(blocking)
+    expect(await mesh.await(x.read())).toEqual(['first'])
   })
 
   test('the number of a cancelled call is closed, so floors rise and results are removed', async () => {
     const mesh = await threePeers()
-    await mesh.clock.until(mesh.node('a').runtime.ref(Worker, 'x').read())
+    await mesh.await(mesh.node('a').runtime.ref(Worker, 'x').read())
     const caller = callerOf(mesh)
     const x = mesh.node(caller).runtime.ref(Worker, 'x')
     const giveUp = new AbortController()
     const call = failure(x.with({ signal: giveUp.signal }).heed('one'))
-    await mesh.clock.untilTrue(() => seen.includes('x heeds'))
+    await mesh.untilTrue(() => seen.includes('x heeds'))
     giveUp.abort()
-    await mesh.clock.until(call)
+    await mesh.await(call)
     const sent = tap(mesh, caller)
-    await mesh.clock.until(x.step('two'))
+    await mesh.await(x.step('two'))
     const { id, floors } = sent[0]!.frame.body as { id: { n: number }; floors: { own: number; all: number } }
     expect(floors).toEqual({ own: id.n, all: id.n })
   })
@@ -254,51 +251,50 @@ describe('cancelled calls', () => {
   test('a call that waits for its actor to be restored is dropped there', async () => {
     const mesh = await threePeers()
     const { runtime } = mesh.node('a')
-    await mesh.clock.until(runtime.ref(Worker, 'x').step('one'))
+    await mesh.await(runtime.ref(Worker, 'x').step('one'))
     broken = true
-    mesh.crash(hostOf(mesh, 'Worker/x'))
+    mesh.crash(mesh.hostOf('Worker/x'))
     const left = ['a', 'b', 'c'].filter((name) => mesh.nodes.has(name as never))
-    await mesh.clock.untilTrue(() => left.includes(hostOf(mesh, 'Worker/x')))
-    const from = mesh.node(left.find((name) => name !== hostOf(mesh, 'Worker/x'))!)
+    await mesh.untilTrue(() => left.includes(mesh.hostOf('Worker/x')))
+    const from = mesh.node(left.find((name) => name !== mesh.hostOf('Worker/x'))!)
     const giveUp = new AbortController()
     const call = failure(from.runtime.ref(Worker, 'x').with({ signal: giveUp.signal }).step('two'))
     await mesh.clock.run(100)
     giveUp.abort()
-    await mesh.clock.until(call)
+    await mesh.await(call)
     broken = false
     await mesh.clock.run(5000)
-    expect(await mesh.clock.until(from.runtime.ref(Worker, 'x').read())).toEqual(['one'])
+    expect(await mesh.await(from.runtime.ref(Worker, 'x').read())).toEqual(['one'])
   })
 
   test('if a replaced host abandons a nested call, its successor keeps the same call', async () => {
-    const mesh = new FakeMesh(3)
-    opened.push(mesh)
-    for (const name of ['a', 'b', 'c', 'd', 'e']) await mesh.start(name, name === 'a' ? [] : [Worker])
+    const mesh = runtimeMesh(3)
+    for (const name of ['a', 'b', 'c', 'd', 'e']) await mesh.add(name, name === 'a' ? [] : [Worker])
     const { runtime } = mesh.node('a')
     const x = runtime.ref('Worker', 'x')
     const y = runtime.ref('Worker', 'y')
-    await mesh.clock.until(Promise.all([x['read']!(), y['read']!()]))
-    const first = hostOf(mesh, 'Worker/x')
-    expect(hostOf(mesh, 'Worker/y')).not.toBe(first)
+    await mesh.await(Promise.all([x['read']!(), y['read']!()]))
+    const first = mesh.hostOf('Worker/x')
+    expect(mesh.hostOf('Worker/y')).not.toBe(first)
     const answer = x['impatient']!('y')
-    await mesh.clock.untilTrue(() => seen.includes('y heeds'))
+    await mesh.untilTrue(() => seen.includes('y heeds'))
     mesh.fence(first) // x runs again elsewhere, and joins the running call of y
-    const moved = (): boolean => hostOf(mesh, 'Worker/x') !== ''
-    await mesh.clock.untilTrue(moved)
+    const moved = (): boolean => mesh.hostOf('Worker/x') !== ''
+    await mesh.untilTrue(moved)
     await mesh.clock.run(500)
     gate(`patience of ${first}`).resolve() // only the old execution abandons the call
     await mesh.clock.run(500)
     expect(seen).not.toContain('y is told')
-    gate(`patience of ${hostOf(mesh, 'Worker/x')}`).resolve()
-    expect(await mesh.clock.until(answer)).toBe('CallCancelledError')
-    await mesh.clock.untilTrue(() => seen.includes('y is told'))
-    expect(await mesh.clock.until(x['read']!())).toEqual(['gave up'])
+    gate(`patience of ${mesh.hostOf('Worker/x')}`).resolve()
+    expect(await mesh.await(answer)).toBe('CallCancelledError')
+    await mesh.untilTrue(() => seen.includes('y is told'))
+    expect(await mesh.await(x['read']!())).toEqual(['gave up'])
   })
 
   test('the signal belongs to the running call, and there is none outside of calls', async () => {
     const mesh = await threePeers()
     const x = mesh.node('a').runtime.ref(Worker, 'x')
-    await mesh.clock.until(x.leak())
+    await mesh.await(x.leak())
     expect(leaked).toThrow(StateError)
   })
 })

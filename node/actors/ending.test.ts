@@ -1,8 +1,8 @@
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
+import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import { ActorDiedError } from '../api/errors.ts'
 import type { Runtime } from './runtime.ts'
-import { FakeMesh } from './test-support/fake-mesh.ts'
 
 type How = 'stop' | 'delete'
 /** Actors that use the node of their app to end actors. */
@@ -26,22 +26,18 @@ class Order extends Actor<{ items: number }> {
   }
 }
 
-const mesh = new FakeMesh(1)
-afterEach(() => {
-  for (const node of mesh.nodes.values()) node.runtime.close()
-})
-
 test('an actor that ends itself, or is ended by one that it called, returns first', async () => {
-  for (const name of ['a', 'b', 'c']) await mesh.start(name, [Order])
+  const mesh = runtimeMesh()
+  for (const name of ['a', 'b', 'c']) await mesh.add(name, [Order])
   runtime = mesh.node('a').runtime
   for (const how of ['stop', 'delete'] as const) {
     const own = runtime.ref(Order, `${how} own`)
-    await mesh.clock.until(own.add())
-    expect(await mesh.clock.until(own.finish(how))).toBe(2)
-    const next = mesh.clock.until(own.add())
+    await mesh.await(own.add())
+    expect(await mesh.await(own.finish(how))).toBe(2)
+    const next = mesh.await(own.add())
     if (how === 'stop') await expect(next).rejects.toBeInstanceOf(ActorDiedError)
     else expect(await next).toBe(1)
     const other = runtime.ref(Order, `${how} other`)
-    expect(await mesh.clock.until(other.letOtherFinish(how))).toBe(`${how} other ended`)
+    expect(await mesh.await(other.letOtherFinish(how))).toBe(`${how} other ended`)
   }
 })

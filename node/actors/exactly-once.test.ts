@@ -1,11 +1,11 @@
 // Random calls from several peers while hosts crash, return, are cut off, fenced and rolled, and actors move. A plain
 // model checks the result: an answered call has its effect once, and a failed one once or never.
 
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../mesh/ids.ts'
+import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
+import { seededRandom } from '../../testnet/random.ts'
 import { Actor } from '../api/actor.ts'
-import { FakeMesh } from './test-support/fake-mesh.ts'
-import { seeded } from './test-support/seeded.ts'
 import { Trouble } from './test-support/trouble.ts'
 
 interface LedgerState {
@@ -41,11 +41,6 @@ const NAMES = ['a', 'b', 'c', 'd', 'e']
 const ACTORS = ['one', 'two', 'three']
 const CALLERS = ['a', 'b']
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-
 interface Made {
   readonly id: string
   readonly target: string
@@ -57,11 +52,10 @@ interface Made {
 }
 
 async function run(seed: number): Promise<void> {
-  const random = seeded(seed * 7919)
+  const random = seededRandom(seed * 7919)
   const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!
-  const mesh = new FakeMesh(seed)
-  opened.push(mesh)
-  for (const name of NAMES) await mesh.start(name, [Ledger])
+  const mesh = runtimeMesh(seed)
+  for (const name of NAMES) await mesh.add(name, [Ledger])
   const made: Made[] = []
   const running: Promise<void>[] = []
   const thrown: string[] = []
@@ -90,7 +84,7 @@ async function run(seed: number): Promise<void> {
       id,
       target,
       passedBy,
-      startedAt: mesh.clock.now(),
+      startedAt: mesh.clock.now,
       outcome: 'open',
       endedAt: Infinity,
       position: 0,
@@ -106,7 +100,7 @@ async function run(seed: number): Promise<void> {
         (position) => {
           one.outcome = 'done'
           one.position = position
-          one.endedAt = mesh.clock.now()
+          one.endedAt = mesh.clock.now
         },
         () => {
           one.outcome = 'failed'
@@ -116,7 +110,7 @@ async function run(seed: number): Promise<void> {
   }
 
   const actors = ACTORS.map((name) => `Ledger/${name}` as ActorKey)
-  const trouble = new Trouble({ mesh, random, peers: NAMES, callers: CALLERS, actors, types: [Ledger] })
+  const trouble = new Trouble({ mesh, random, peers: NAMES, callers: CALLERS, actors })
 
   for (let step = 0; step < 120; step++) {
     if (random() < 0.8) call()
@@ -124,11 +118,11 @@ async function run(seed: number): Promise<void> {
     await mesh.clock.run(random() * 12)
   }
   await trouble.end()
-  await mesh.clock.until(Promise.all(running))
+  await mesh.await(Promise.all(running))
 
   const state = new Map<string, Awaited<ReturnType<Ledger['read']>>>()
   for (const name of ACTORS)
-    state.set(name, await mesh.clock.until(mesh.node('a').runtime.ref(Ledger, name).read()))
+    state.set(name, await mesh.await(mesh.node('a').runtime.ref(Ledger, name).read()))
   for (const { id, target, outcome, position, passedBy } of made) {
     const { counts, order } = state.get(target)!
     const times = counts.get(id)?.count ?? 0

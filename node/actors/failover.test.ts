@@ -1,23 +1,23 @@
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../mesh/ids.ts'
+import {
+  type NodeInit,
+  type RuntimeMesh,
+  type RuntimeNode,
+  runtimeMesh,
+} from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import { ActorUnavailableError } from '../api/errors.ts'
-import { FakeMesh, type FakeNode, hostOf } from './test-support/fake-mesh.ts'
 import { Counter, Relay, Store } from './test-support/types.ts'
 
 const types = [Counter, Store, Relay]
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
 
-async function peers(names: string, seed = 1): Promise<FakeMesh> {
-  const mesh = new FakeMesh(seed)
-  opened.push(mesh)
-  for (const name of names) await mesh.start(name, types)
+async function peers(names: string, seed = 1, init: NodeInit = {}): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(seed)
+  for (const name of names) await mesh.add(name, types, init)
   return mesh
 }
-const other = (mesh: FakeMesh, not: string): FakeNode =>
+const other = (mesh: RuntimeMesh, not: string): RuntimeNode =>
   [...mesh.nodes.values()].find((node) => node.peer.self !== not)!
 const failure = (promise: Promise<unknown>): Promise<unknown> =>
   promise.then(
@@ -29,19 +29,19 @@ const failure = (promise: Promise<unknown>): Promise<unknown> =>
 
 describe('failover', () => {
   test('guarantees G1: a host crashes; every acknowledged call is there, and the next call says restored', async () => {
-    const mesh = await peers('abcd')
+    const recovered: object[] = []
+    const mesh = await peers('abcd', 1, { events: { recovered: (event) => recovered.push(event) } })
     const call = (name: string) => mesh.node(name).runtime.ref(Counter, 'x', 100)
-    await mesh.clock.until(call('a').increment(1))
-    await mesh.clock.until(call('a').note('before'))
-    const host = hostOf(mesh, 'Counter/x')
+    await mesh.await(call('a').increment(1))
+    await mesh.await(call('a').note('before'))
+    const host = mesh.hostOf('Counter/x')
     mesh.crash(host)
     const { runtime, peer } = other(mesh, host)
     const counter = runtime.ref(Counter, 'x', 100)
-    expect(await mesh.clock.until(counter.increment(1))).toBe(102)
-    expect(await mesh.clock.until(counter.note('after'))).toEqual(['before', 'after'])
-    const where = await mesh.clock.until(counter.where())
+    expect(await mesh.await(counter.increment(1))).toBe(102)
+    expect(await mesh.await(counter.note('after'))).toEqual(['before', 'after'])
+    const where = await mesh.await(counter.where())
     expect(where).toMatchObject({ restored: true, restarts: 1, epoch: 2 })
-    const recovered = [...mesh.nodes.values()].flatMap((node) => node.recovered)
     expect(recovered).toEqual([expect.objectContaining({ actor: 'Counter/x', epoch: 2, sequence: 3 })])
     expect(peer.registry).toBeDefined()
   })
@@ -49,7 +49,7 @@ describe('failover', () => {
   test('an idle actor is restored, copied and trimmed in the background, and old journals are retired', async () => {
     const mesh = await peers('abcd')
     for (let index = 0; index < 30; index++) {
-      await mesh.clock.until(mesh.node('a').runtime.ref(Counter, `n${index}`, index).increment(1))
+      await mesh.await(mesh.node('a').runtime.ref(Counter, `n${index}`, index).increment(1))
     }
     mesh.crash('b')
     await mesh.clock.run(5000)
@@ -58,7 +58,7 @@ describe('failover', () => {
       expect({ key: entry.key, sources: entry.sources }).toEqual({ key: entry.key, sources: [] })
     for (const journal of journals.values()) expect(boots.get(journal.boot)?.status).toBe('live')
     for (let index = 0; index < 30; index++) {
-      expect(await mesh.clock.until(mesh.node('c').runtime.ref(Counter, `n${index}`).get())).toBe(index + 1)
+      expect(await mesh.await(mesh.node('c').runtime.ref(Counter, `n${index}`).get())).toBe(index + 1)
     }
   })
 
@@ -66,22 +66,22 @@ describe('failover', () => {
     for (let seed = 1; seed < 20; seed++) {
       const mesh = await peers('abcd', seed)
       const { runtime } = mesh.node('a')
-      await mesh.clock.until(runtime.ref(Counter, 'x').increment(1))
-      const host = hostOf(mesh, 'Counter/x')
+      await mesh.await(runtime.ref(Counter, 'x').increment(1))
+      const host = mesh.hostOf('Counter/x')
       if (host === 'a') continue
       const calls = Array.from({ length: 5 }, () => runtime.ref(Counter, 'x').increment(1))
       await mesh.clock.run(mesh.random() * 15)
       mesh.crash(host)
-      expect(await mesh.clock.until(Promise.all(calls))).toEqual([2, 3, 4, 5, 6])
-      expect(await mesh.clock.until(runtime.ref(Counter, 'x').get())).toBe(6)
+      expect(await mesh.await(Promise.all(calls))).toEqual([2, 3, 4, 5, 6])
+      expect(await mesh.await(runtime.ref(Counter, 'x').get())).toBe(6)
     }
   })
 
   test('guarantees G2: a host that is cut off answers neither writes nor reads nor errors, and its successor continues', async () => {
     const mesh = await peers('abcd')
-    await mesh.clock.until(mesh.node('a').runtime.ref(Counter, 'x').increment(1))
-    const host = hostOf(mesh, 'Counter/x')
-    mesh.isolate(host)
+    await mesh.await(mesh.node('a').runtime.ref(Counter, 'x').increment(1))
+    const host = mesh.hostOf('Counter/x')
+    mesh.abandon(host)
     const cutOff = mesh.node(host).runtime
     const outcomes = [
       cutOff.ref(Counter, 'x').increment(100),
@@ -96,20 +96,20 @@ describe('failover', () => {
     )
     let settled = 0
     for (const outcome of outcomes) void outcome.then(() => settled++)
-    expect(await mesh.clock.until(other(mesh, host).runtime.ref(Counter, 'x').increment(1))).toBe(2)
+    expect(await mesh.await(other(mesh, host).runtime.ref(Counter, 'x').increment(1))).toBe(2)
     expect(settled).toBe(0)
-    mesh.heal()
+    mesh.network.heal()
     // The cut-off peer is fenced. Its calls have IDs of its dead boot, so they are refused or time out.
-    expect(await mesh.clock.until(Promise.all(outcomes))).toEqual(['failed', 'failed', 'failed', 'failed'])
-    expect(await mesh.clock.until(mesh.node(host).runtime.ref(Counter, 'x').get())).toBe(2)
+    expect(await mesh.await(Promise.all(outcomes))).toEqual(['failed', 'failed', 'failed', 'failed'])
+    expect(await mesh.await(mesh.node(host).runtime.ref(Counter, 'x').get())).toBe(2)
   })
 
   test('guarantees G5: nothing of an unacknowledged change is seen: not by a reader, a thrower or another actor', async () => {
     const mesh = await peers('abc')
     const { runtime } = mesh.node('a')
-    await mesh.clock.until(runtime.ref(Counter, 'x').increment(1))
-    await mesh.clock.until(runtime.ref(Relay, 'r').forward('y', 1))
-    for (const log of mesh.logs.values()) for (const { peer } of log.keepers) log.slow.add(peer)
+    await mesh.await(runtime.ref(Counter, 'x').increment(1))
+    await mesh.await(runtime.ref(Relay, 'r').forward('y', 1))
+    mesh.lose(['append'])
     const write = runtime.ref(Counter, 'x').increment(10)
     await mesh.clock.run(20)
     const seen: string[] = []
@@ -130,10 +130,10 @@ describe('failover', () => {
     ]
     await mesh.clock.run(500)
     expect(seen).toEqual([])
-    for (const log of mesh.logs.values()) log.slow.clear()
-    await mesh.clock.until(Promise.all(all))
+    mesh.lose([])
+    await mesh.await(Promise.all(all))
     expect(seen.slice().sort()).toEqual(['read', 'relay', 'relay again', 'throw', 'write'])
-    expect(await mesh.clock.until(runtime.ref(Counter, 'y').get())).toBe(3)
+    expect(await mesh.await(runtime.ref(Counter, 'y').get())).toBe(3)
   })
 
   test('a false alarm: the host is fenced and gets a new boot, and the call continues with its ID', async () => {
@@ -142,9 +142,9 @@ describe('failover', () => {
     for (let round = 0; round < 5; round++) {
       const call = runtime.ref(Counter, 'x').increment(1)
       await mesh.clock.run(mesh.random() * 10)
-      const host = hostOf(mesh, 'Counter/x')
+      const host = mesh.hostOf('Counter/x')
       if (host !== '' && host !== 'a') mesh.fence(host)
-      expect(await mesh.clock.until(call)).toBe(round + 1)
+      expect(await mesh.await(call)).toBe(round + 1)
     }
   })
 
@@ -152,42 +152,42 @@ describe('failover', () => {
     for (let seed = 1; seed < 25; seed++) {
       const mesh = await peers('abcde', seed)
       const { runtime } = mesh.node('a')
-      await mesh.clock.until(runtime.ref(Relay, 'r').twice('c', 1))
-      const host = hostOf(mesh, 'Relay/r')
-      if (host === 'a' || hostOf(mesh, 'Counter/c') === host) continue
+      await mesh.await(runtime.ref(Relay, 'r').twice('c', 1))
+      const host = mesh.hostOf('Relay/r')
+      if (host === 'a' || mesh.hostOf('Counter/c') === host) continue
       const call = runtime.ref(Relay, 'r').forward('c', 10)
       await mesh.clock.run(2 + mesh.random() * 25)
       mesh.crash(host)
-      expect(await mesh.clock.until(call)).toBe(12)
-      expect(await mesh.clock.until(runtime.ref(Counter, 'c').get())).toBe(12)
+      expect(await mesh.await(call)).toBe(12)
+      expect(await mesh.await(runtime.ref(Counter, 'c').get())).toBe(12)
     }
   })
 
   test('a roll: the next write is a snapshot, idle actors are copied, and the old journal is removed', async () => {
     const mesh = await peers('abc')
     for (let index = 0; index < 10; index++)
-      await mesh.clock.until(mesh.node('a').runtime.ref(Counter, `n${index}`).increment(1))
-    const host = hostOf(mesh, 'Counter/n0')
+      await mesh.await(mesh.node('a').runtime.ref(Counter, `n${index}`).increment(1))
+    const host = mesh.hostOf('Counter/n0')
     const [before] = mesh.journalsOf(host)
-    await mesh.clock.until(mesh.roll(host))
+    await mesh.await(mesh.roll(host))
     await mesh.clock.run(3000)
     expect(mesh.registry.journals.has(before!.key)).toBe(false)
     mesh.crash(host)
     for (let index = 0; index < 10; index++) {
-      expect(await mesh.clock.until(other(mesh, host).runtime.ref(Counter, `n${index}`).increment(1))).toBe(2)
+      expect(await mesh.await(other(mesh, host).runtime.ref(Counter, `n${index}`).increment(1))).toBe(2)
     }
   })
 
   test('retries: 0 fails a call whose host was lost instead of repeating it', async () => {
     const mesh = await peers('abcd')
     const { runtime } = mesh.node('a')
-    await mesh.clock.until(runtime.ref(Counter, 'x').increment(1))
-    const host = hostOf(mesh, 'Counter/x')
+    await mesh.await(runtime.ref(Counter, 'x').increment(1))
+    const host = mesh.hostOf('Counter/x')
     expect(host).not.toBe('a')
     const call = runtime.ref(Counter, 'x').with({ retries: 0 }).slowly(1, 1_000_000)
     await mesh.clock.run(5)
     mesh.crash(host)
-    const error = (await mesh.clock.until(failure(call))) as ActorUnavailableError
+    const error = (await mesh.await(failure(call))) as ActorUnavailableError
     expect(error).toBeInstanceOf(ActorUnavailableError)
     expect(error.executed).toBe('unknown')
   })
@@ -208,12 +208,11 @@ describe('failover', () => {
         throw new Error(`run ${runs}`)
       }
     }
-    const mesh = new FakeMesh()
-    opened.push(mesh)
-    for (const name of ['a', 'b', 'c']) await mesh.start(name, [Once])
+    const mesh = runtimeMesh()
+    for (const name of ['a', 'b', 'c']) await mesh.add(name, [Once])
     const caller = [...mesh.nodes.values()][0]!
-    await mesh.clock.until(caller.runtime.ref(Once, 'x').slow())
-    const host = hostOf(mesh, 'Once/x')
+    await mesh.await(caller.runtime.ref(Once, 'x').slow())
+    const host = mesh.hostOf('Once/x')
     const from = other(mesh, host)
     const frames: unknown[] = []
     const { sendService } = from.peer
@@ -230,9 +229,9 @@ describe('failover', () => {
     const slow = from.runtime.ref(Once, 'x').slow()
     await mesh.clock.run(100) // the copies arrive while it runs
     resolve()
-    expect(await mesh.clock.until(slow)).toBe(2)
+    expect(await mesh.await(slow)).toBe(2)
     expect(runs).toBe(1)
-    const error = (await mesh.clock.until(failure(from.runtime.ref(Once, 'x').fail()))) as Error
+    const error = (await mesh.await(failure(from.runtime.ref(Once, 'x').fail()))) as Error
     sendService.call(from.peer, mesh.node(host).peer.self, { service: 'call', body: frames.at(-1) })
     await mesh.clock.run(100)
     expect({ runs, message: error.message, frames: frames.length }).toEqual({
@@ -246,21 +245,19 @@ describe('failover', () => {
     const mesh = await peers('abcdef', 3)
     const { runtime } = mesh.node('a')
     const big = new Uint8Array(5 * 1024 * 1024).map((_, index) => index % 251)
-    await mesh.clock.until(runtime.ref(Store, 's').put('big', big))
-    await mesh.clock.until(runtime.ref(Store, 's').put('small', 'after'))
+    await mesh.await(runtime.ref(Store, 's').put('big', big))
+    await mesh.await(runtime.ref(Store, 's').put('small', 'after'))
     for (let round = 0; round < 4; round++) {
       const { epoch } = mesh.registry.actors.get('Store/s' as ActorKey)!
       const keepers = new Set(
-        [...mesh.logs.values()].flatMap((log) => log.keepers.map((keeper) => keeper.peer)),
+        [...mesh.registry.journals.values()].flatMap((log) => log.keepers.map((keeper) => keeper.peer)),
       )
       const to = [...mesh.nodes.keys()].find((name) => !keepers.has(name)) ?? mesh.node('b').peer.self
-      await mesh.clock.until(
-        mesh.node('a').peer.command({ kind: 'move', actor: 'Store/s' as ActorKey, epoch, to }),
-      )
-      await mesh.clock.untilTrue(() => hostOf(mesh, 'Store/s') === to || round > 2)
-      const back = await mesh.clock.until(runtime.ref(Store, 's').get('big'))
+      await mesh.await(mesh.node('a').peer.command({ kind: 'move', actor: 'Store/s' as ActorKey, epoch, to }))
+      await mesh.untilTrue(() => mesh.hostOf('Store/s') === to || round > 2)
+      const back = await mesh.await(runtime.ref(Store, 's').get('big'))
       expect(Buffer.compare(back as Uint8Array, big)).toBe(0)
-      expect(await mesh.clock.until(runtime.ref(Store, 's').get('small'))).toBe('after')
+      expect(await mesh.await(runtime.ref(Store, 's').get('small'))).toBe('after')
     }
   })
 })

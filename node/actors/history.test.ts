@@ -1,12 +1,13 @@
 // Histories, restores and forks of actors, while hosts are lost.
 
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { actorKey, peerId } from '../../mesh/ids.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorRef } from '../api/actor.ts'
 import { Actor } from '../api/actor.ts'
 import type { ActorOptionsInput } from '../api/actor-options.ts'
 import { BadInputError, type MeshError } from '../api/errors.ts'
-import { FakeMesh, hostOf } from './test-support/fake-mesh.ts'
+import { sleep } from '../timing.ts'
 
 class Diary extends Actor<{ lines: string[] }> {
   static readonly options: ActorOptionsInput = { readOnly: ['all'] }
@@ -61,30 +62,25 @@ class Dated extends Actor<{ days: string[] }> {
   }
 }
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-async function peers(names: string, seed = 1): Promise<FakeMesh> {
-  const mesh = new FakeMesh(seed)
-  opened.push(mesh)
-  for (const name of names) await mesh.start(name, [Diary, Fields])
+async function peers(names: string, seed = 1): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(seed)
+  for (const name of names) await mesh.add(name, [Diary, Fields])
   return mesh
 }
-const diary = (mesh: FakeMesh, at: string, name = 'x'): ActorRef<Diary> =>
+const diary = (mesh: RuntimeMesh, at: string, name = 'x'): ActorRef<Diary> =>
   mesh.node(at).runtime.ref(Diary, name)
-const host = (mesh: FakeMesh, name = 'x'): string => hostOf(mesh, `Diary/${name}`)
-const others = (mesh: FakeMesh, ...but: string[]): string[] =>
+const host = (mesh: RuntimeMesh, name = 'x'): string => mesh.hostOf(`Diary/${name}`)
+const others = (mesh: RuntimeMesh, ...but: string[]): string[] =>
   [...mesh.nodes.keys()].filter((id) => !but.includes(id))
 
 describe('history', () => {
   test('lists what made each record, newest first, from every peer', async () => {
     const mesh = await peers('abcd')
-    await mesh.clock.until(diary(mesh, 'a').write('one'))
-    await mesh.clock.until(diary(mesh, 'b').arm())
+    await mesh.await(diary(mesh, 'a').write('one'))
+    await mesh.await(diary(mesh, 'b').arm())
     await mesh.clock.run(200)
     for (const at of 'abcd') {
-      const { records, missing, unreadable } = await mesh.clock.until(diary(mesh, at).history())
+      const { records, missing, unreadable } = await mesh.await(diary(mesh, at).history())
       expect({ missing, unreadable }).toEqual({ missing: [], unreadable: [] })
       expect(records.map(({ record, kind, method, caller }) => [record, kind, method, caller])).toEqual([
         [5, 'alarm', 'write', undefined],
@@ -105,13 +101,11 @@ describe('history', () => {
     const mesh = await peers('abc')
     const total = 300
     for (let n = 0; n < total; n += 10)
-      await mesh.clock.until(
-        Promise.all(Array.from({ length: 10 }, (_, i) => diary(mesh, 'a').write(`${n + i}`))),
-      )
+      await mesh.await(Promise.all(Array.from({ length: 10 }, (_, i) => diary(mesh, 'a').write(`${n + i}`))))
     const seen: number[] = []
     let snapshots = 0
     for (let before: number | undefined; before !== 1; before = seen.at(-1)!) {
-      const page = await mesh.clock.until(
+      const page = await mesh.await(
         diary(mesh, 'b').history({ limit: 7, ...(before !== undefined && { before }) }),
       )
       expect(page).toMatchObject({ missing: [], unreadable: [] })
@@ -128,25 +122,24 @@ describe('history', () => {
 
   test('guarantees R10: a host that is cut off lists only acknowledged records', async () => {
     const mesh = await peers('abcd')
-    await mesh.clock.until(diary(mesh, 'a').write('one'))
+    await mesh.await(diary(mesh, 'a').write('one'))
     const home = host(mesh)
-    const log = mesh.journalsOf(home)[0]!
-    for (const keeper of log.keepers) if (keeper.peer !== home) log.slow.add(keeper.peer)
+    mesh.lose(['append'], home)
     const lost = diary(mesh, home).write('lost')
     lost.catch(() => {})
     await mesh.clock.run(200)
-    const { records } = await mesh.clock.until(diary(mesh, home).history())
+    const { records } = await mesh.await(diary(mesh, home).history())
     expect(records.map(({ record }) => record)).toEqual([2, 1])
   })
 
   test('continues over several hosts, and names the records that were removed with their journals', async () => {
     const mesh = await peers('abcde')
-    for (const line of ['1', '2', '3']) await mesh.clock.until(diary(mesh, 'a').write(line))
+    for (const line of ['1', '2', '3']) await mesh.await(diary(mesh, 'a').write(line))
     const first = host(mesh)
     const [at] = others(mesh, first)
     mesh.crash(first)
-    await mesh.clock.until(diary(mesh, at!).write('4'))
-    const soon = await mesh.clock.until(diary(mesh, at!).history())
+    await mesh.await(diary(mesh, at!).write('4'))
+    const soon = await mesh.await(diary(mesh, at!).history())
     expect(soon.records.find(({ kind }) => kind === 'call')).toMatchObject({
       method: 'write',
       caller: at,
@@ -156,31 +149,31 @@ describe('history', () => {
     for (const { from, to } of soon.missing) for (let n = from; n <= to; n++) numbers.add(n)
     expect(numbers.size).toBe(soon.records[0]!.record)
     // Its state is copied, so nobody needs the journal of the lost host any more.
-    await mesh.clock.untilTrue(() => {
+    await mesh.untilTrue(() => {
       const { actors, journals } = mesh.node(at!).peer.registry!
       const isCopied = actors.get(actorKey('Diary', 'x'))!.sources.length === 0
       return isCopied && [...journals.values()].every(({ status }) => status.kind === 'open')
     })
-    const later = await mesh.clock.until(diary(mesh, at!).history())
+    const later = await mesh.await(diary(mesh, at!).history())
     expect(later.missing.at(-1)!.from).toBe(1)
     expect(later.records.length).toBeGreaterThan(0)
-    await expect(mesh.clock.until(diary(mesh, at!).restore({ record: 2 }))).rejects.toThrow('is not kept')
+    await expect(mesh.await(diary(mesh, at!).restore({ record: 2 }))).rejects.toThrow('is not kept')
   })
 
   test('names the parts that cannot be read at present', async () => {
     const mesh = await peers('abcde')
-    await mesh.clock.until(diary(mesh, 'a').write('one'))
+    await mesh.await(diary(mesh, 'a').write('one'))
     const home = host(mesh)
     const [at] = others(mesh, home)
-    mesh.isolate(home, false)
-    const { records, missing, unreadable } = await mesh.clock.until(diary(mesh, at!).history())
+    mesh.isolate(home)
+    const { records, missing, unreadable } = await mesh.await(diary(mesh, at!).history())
     expect({ records, missing }).toEqual({ records: [], missing: [] })
     expect(unreadable).toEqual([expect.stringContaining(`is open at ${home}`)])
   })
 
   test('fails at a closed node, like everything else', async () => {
     const mesh = await peers('abc')
-    await mesh.clock.until(diary(mesh, 'a').write('one'))
+    await mesh.await(diary(mesh, 'a').write('one'))
     const closed = diary(mesh, 'b')
     mesh.node('b').runtime.close()
     const asked = [closed.history(), closed.restore({ record: 1 }), closed.fork('y'), closed.all()]
@@ -193,25 +186,25 @@ describe('history', () => {
 
   test('is refused for missing actors and wrong options', async () => {
     const mesh = await peers('abc')
-    await expect(mesh.clock.until(diary(mesh, 'a', 'nobody').history())).rejects.toThrow(
+    await expect(mesh.await(diary(mesh, 'a', 'nobody').history())).rejects.toThrow(
       'there is no actor Diary/nobody',
     )
-    await mesh.clock.until(diary(mesh, 'a').write('one'))
-    await expect(mesh.clock.until(diary(mesh, 'a').history({ limit: 0 }))).rejects.toThrow('limit is 0')
-    await expect(mesh.clock.until(diary(mesh, 'a').history({ before: 1.5 }))).rejects.toThrow(BadInputError)
+    await mesh.await(diary(mesh, 'a').write('one'))
+    await expect(mesh.await(diary(mesh, 'a').history({ limit: 0 }))).rejects.toThrow('limit is 0')
+    await expect(mesh.await(diary(mesh, 'a').history({ before: 1.5 }))).rejects.toThrow(BadInputError)
   })
 })
 
 describe('restore', () => {
   test('writes an earlier state as a new record, and erases nothing', async () => {
     const mesh = await peers('abcd')
-    for (const line of ['one', 'two', 'three']) await mesh.clock.until(diary(mesh, 'a').write(line))
-    expect(await mesh.clock.until(diary(mesh, 'b').restore({ record: 3 }))).toBe(5)
-    expect(await mesh.clock.until(diary(mesh, 'c').all())).toEqual(['one', 'two'])
-    expect(await mesh.clock.until(diary(mesh, 'c').write('other'))).toBe(3)
-    expect(await mesh.clock.until(diary(mesh, 'b').restore({ record: 4 }))).toBe(7)
-    expect(await mesh.clock.until(diary(mesh, 'c').all())).toEqual(['one', 'two', 'three'])
-    const { records, unreadable } = await mesh.clock.until(diary(mesh, 'd').history())
+    for (const line of ['one', 'two', 'three']) await mesh.await(diary(mesh, 'a').write(line))
+    expect(await mesh.await(diary(mesh, 'b').restore({ record: 3 }))).toBe(5)
+    expect(await mesh.await(diary(mesh, 'c').all())).toEqual(['one', 'two'])
+    expect(await mesh.await(diary(mesh, 'c').write('other'))).toBe(3)
+    expect(await mesh.await(diary(mesh, 'b').restore({ record: 4 }))).toBe(7)
+    expect(await mesh.await(diary(mesh, 'c').all())).toEqual(['one', 'two', 'three'])
+    const { records, unreadable } = await mesh.await(diary(mesh, 'd').history())
     expect(unreadable).toEqual([])
     expect(records.map(({ kind, method }) => `${kind} ${method}`)).toEqual([
       'restore 4',
@@ -228,72 +221,71 @@ describe('restore', () => {
   test('guarantees G3: happens once, whenever the host dies', async () => {
     for (let seed = 1; seed <= 12; seed++) {
       const mesh = await peers('abcde', seed)
-      for (const line of ['one', 'two', 'three']) await mesh.clock.until(diary(mesh, 'a').write(line))
+      for (const line of ['one', 'two', 'three']) await mesh.await(diary(mesh, 'a').write(line))
       const home = host(mesh)
       const [at] = others(mesh, home)
       const restoring = diary(mesh, at!).restore({ record: 2 })
       const next = diary(mesh, at!).write('next')
-      mesh.later(seed * 2, () => mesh.crash(home))
-      const outcome = await mesh.clock.until(restoring.then(String, (error: Error) => error))
-      await mesh.clock.until(next)
+      mesh.clock.set(seed * 2, () => mesh.crash(home))
+      const outcome = await mesh.await(restoring.then(String, (error: Error) => error))
+      await mesh.await(next)
       // If the journal was removed, the record may be gone. Then nothing was changed.
       const before = outcome instanceof BadInputError ? ['one', 'two', 'three'] : ['one']
-      expect(await mesh.clock.until(diary(mesh, at!).all())).toEqual([...before, 'next'])
+      expect(await mesh.await(diary(mesh, at!).all())).toEqual([...before, 'next'])
     }
   })
 
   test('a record that was never written is refused', async () => {
     const mesh = await peers('abc')
-    await mesh.clock.until(diary(mesh, 'a').write('one'))
+    await mesh.await(diary(mesh, 'a').write('one'))
     for (const record of [0, 3, 99, Number.NaN])
-      await expect(mesh.clock.until(diary(mesh, 'a').restore({ record }))).rejects.toMatchObject({
+      await expect(mesh.await(diary(mesh, 'a').restore({ record }))).rejects.toMatchObject({
         code: 'BAD_INPUT',
       })
-    expect(await mesh.clock.until(diary(mesh, 'a').all())).toEqual(['one'])
+    expect(await mesh.await(diary(mesh, 'a').all())).toEqual(['one'])
   })
 })
 
 test('a state in the fields of a class can be restored and copied, too', async () => {
   const mesh = await peers('abc')
   const fields = mesh.node('a').runtime.ref(Fields, 'x')
-  for (const line of ['one', 'two']) await mesh.clock.until(fields.write(line))
-  await mesh.clock.until(fields.restore({ record: 2 }))
-  expect(await mesh.clock.until(fields.all())).toEqual(['one'])
-  expect(await mesh.clock.until(fields.write('other'))).toBe(2)
-  await mesh.clock.until(fields.fork('copy', { record: 3 }))
+  for (const line of ['one', 'two']) await mesh.await(fields.write(line))
+  await mesh.await(fields.restore({ record: 2 }))
+  expect(await mesh.await(fields.all())).toEqual(['one'])
+  expect(await mesh.await(fields.write('other'))).toBe(2)
+  await mesh.await(fields.fork('copy', { record: 3 }))
   const copy = mesh.node('b').runtime.ref(Fields, 'copy')
-  expect(await mesh.clock.until(copy.all())).toEqual(['one', 'two'])
-  expect(await mesh.clock.until(copy.write('three'))).toBe(3)
+  expect(await mesh.await(copy.all())).toEqual(['one', 'two'])
+  expect(await mesh.await(copy.write('three'))).toBe(3)
 })
 
 test('a state of an older version is migrated when it is restored or copied', async () => {
   const mesh = await peers('a')
-  for (const line of ['one', 'two']) await mesh.clock.until(diary(mesh, 'a').write(line))
-  for (const name of 'bc') await mesh.start(name, [Dated])
+  for (const keeper of 'kl') await mesh.add(keeper, [])
+  for (const line of ['one', 'two']) await mesh.await(diary(mesh, 'a').write(line))
+  for (const name of 'bc') await mesh.add(name, [Dated])
   const { key: actor, epoch } = mesh.registry.actors.get(actorKey('Diary', 'x'))!
   // The actor moves to a peer with the newer class. Its old home and journal remain.
   mesh
     .node('a')
     .peer.command({ kind: 'move', actor, epoch, to: peerId('b') })
     .catch(() => {})
-  await mesh.clock.untilTrue(() => mesh.registry.actors.get(actor)!.home?.startsWith('b/') === true)
+  await mesh.untilTrue(() => mesh.registry.actors.get(actor)!.home?.startsWith('b/') === true)
   const ref = mesh.node('b').runtime.ref(Dated, 'x')
-  expect(await mesh.clock.until(ref.all())).toEqual(['day of one', 'day of two'])
-  await mesh.clock.until(ref.restore({ record: 2 }))
-  expect(await mesh.clock.until(ref.all())).toEqual(['day of one'])
-  await mesh.clock.until(ref.fork('copy', { record: 3 }))
+  expect(await mesh.await(ref.all())).toEqual(['day of one', 'day of two'])
+  await mesh.await(ref.restore({ record: 2 }))
+  expect(await mesh.await(ref.all())).toEqual(['day of one'])
+  await mesh.await(ref.fork('copy', { record: 3 }))
   for (
     let tries = 0;
     tries < 20 && !mesh.registry.actors.get(actorKey('Diary', 'copy'))!.home?.startsWith('b/');
     tries++
   ) {
     const { key, epoch: now } = mesh.registry.actors.get(actorKey('Diary', 'copy'))!
-    await mesh.clock.until(
-      mesh.node('b').peer.command({ kind: 'move', actor: key, epoch: now, to: peerId('b') }),
-    )
+    await mesh.await(mesh.node('b').peer.command({ kind: 'move', actor: key, epoch: now, to: peerId('b') }))
     await mesh.clock.run(1000)
   }
-  expect(await mesh.clock.until(mesh.node('b').runtime.ref(Dated, 'copy').all())).toEqual([
+  expect(await mesh.await(mesh.node('b').runtime.ref(Dated, 'copy').all())).toEqual([
     'day of one',
     'day of two',
   ])
@@ -303,15 +295,15 @@ describe('fork', () => {
   test('makes a new, independent actor with the present state, or with that of a record', async () => {
     const mesh = await peers('abcd')
     const origin = mesh.node('a').runtime.ref(Diary, 'x', 'zero')
-    for (const line of ['one', 'two']) await mesh.clock.until(origin.write(line))
-    await mesh.clock.until(diary(mesh, 'b').fork('now'))
-    await mesh.clock.until(diary(mesh, 'c').fork('then', { record: 2 }))
-    await mesh.clock.until(diary(mesh, 'a').write('three'))
-    await mesh.clock.until(diary(mesh, 'a', 'then').write('other'))
-    expect(await mesh.clock.until(diary(mesh, 'd', 'now').all())).toEqual(['zero', 'one', 'two'])
-    expect(await mesh.clock.until(diary(mesh, 'd', 'then').all())).toEqual(['zero', 'one', 'other'])
-    expect(await mesh.clock.until(origin.all())).toEqual(['zero', 'one', 'two', 'three'])
-    const { records } = await mesh.clock.until(diary(mesh, 'd', 'then').history())
+    for (const line of ['one', 'two']) await mesh.await(origin.write(line))
+    await mesh.await(diary(mesh, 'b').fork('now'))
+    await mesh.await(diary(mesh, 'c').fork('then', { record: 2 }))
+    await mesh.await(diary(mesh, 'a').write('three'))
+    await mesh.await(diary(mesh, 'a', 'then').write('other'))
+    expect(await mesh.await(diary(mesh, 'd', 'now').all())).toEqual(['zero', 'one', 'two'])
+    expect(await mesh.await(diary(mesh, 'd', 'then').all())).toEqual(['zero', 'one', 'other'])
+    expect(await mesh.await(origin.all())).toEqual(['zero', 'one', 'two', 'three'])
+    const { records } = await mesh.await(diary(mesh, 'd', 'then').history())
     expect(records.map(({ kind, method }) => [kind, method])).toEqual([
       ['call', 'write'],
       ['fork', 'Diary/x at record 2'],
@@ -321,42 +313,36 @@ describe('fork', () => {
 
   test('refuses a used name, and a missing actor', async () => {
     const mesh = await peers('abc')
-    await mesh.clock.until(diary(mesh, 'a').write('one'))
-    await mesh.clock.until(diary(mesh, 'a', 'y').write('why'))
-    await expect(mesh.clock.until(diary(mesh, 'b').fork('y'))).rejects.toThrow(
-      'because an actor has this name',
-    )
-    await expect(mesh.clock.until(diary(mesh, 'b').fork('x'))).rejects.toThrow(
-      'because an actor has this name',
-    )
-    await expect(mesh.clock.until(diary(mesh, 'b', 'z').fork('new'))).rejects.toThrow(
-      'there is no actor Diary/z',
-    )
-    await expect(mesh.clock.until(diary(mesh, 'b').fork('new', { record: 9 }))).rejects.toThrow('is not kept')
+    await mesh.await(diary(mesh, 'a').write('one'))
+    await mesh.await(diary(mesh, 'a', 'y').write('why'))
+    await expect(mesh.await(diary(mesh, 'b').fork('y'))).rejects.toThrow('because an actor has this name')
+    await expect(mesh.await(diary(mesh, 'b').fork('x'))).rejects.toThrow('because an actor has this name')
+    await expect(mesh.await(diary(mesh, 'b', 'z').fork('new'))).rejects.toThrow('there is no actor Diary/z')
+    await expect(mesh.await(diary(mesh, 'b').fork('new', { record: 9 }))).rejects.toThrow('is not kept')
     expect(mesh.registry.actors.has(actorKey('Diary', 'new'))).toBe(false)
-    expect(await mesh.clock.until(diary(mesh, 'c', 'y').all())).toEqual(['why'])
+    expect(await mesh.await(diary(mesh, 'c', 'y').all())).toEqual(['why'])
   })
 
   test('another actor that gets the name of the copy meanwhile is not mistaken for it', async () => {
     const outcomes = new Set<string>()
     for (let seed = 1; seed <= 12; seed++) {
       const mesh = await peers('abc', seed)
-      await mesh.clock.until(diary(mesh, 'a').write('one'))
-      const forking = diary(mesh, 'a')
+      await mesh.await(diary(mesh, 'a').write('one'))
+      const forking = diary(mesh, 'c')
         .fork('copy')
         .then(
           () => 'done',
           ({ code }: MeshError) => code,
         )
       const actor = actorKey('Diary', 'copy')
-      await mesh.clock.untilTrue(() => mesh.registry.actors.has(actor))
+      await mesh.untilTrue(() => mesh.registry.actors.has(actor))
       const { incarnation } = mesh.registry.actors.get(actor)!
-      await mesh.clock.until(mesh.node('b').peer.command({ kind: 'delete', actor, incarnation }))
-      await mesh.clock.untilTrue(() => mesh.registry.actors.get(actor)?.incarnation !== incarnation)
-      const write = (): Promise<number> => mesh.clock.until(diary(mesh, 'b', 'copy').write('mine'))
+      await mesh.await(mesh.node('a').peer.command({ kind: 'delete', actor, incarnation }))
+      await mesh.untilTrue(() => mesh.registry.actors.get(actor)?.incarnation !== incarnation)
+      const write = (): Promise<number> => mesh.await(diary(mesh, 'b', 'copy').write('mine'))
       await write().catch(write) // the first attempt may have met the copy
-      outcomes.add(await mesh.clock.until(forking))
-      expect(await mesh.clock.until(diary(mesh, 'c', 'copy').all())).toEqual(['mine'])
+      outcomes.add(await mesh.await(forking))
+      expect(await mesh.await(diary(mesh, 'c', 'copy').all())).toEqual(['mine'])
     }
     expect([...outcomes].filter((outcome) => outcome !== 'done')).not.toEqual([])
   })
@@ -364,47 +350,47 @@ describe('fork', () => {
   test('fork-state N1: the first state that callers of the copy see is that of the original, whenever hosts die', async () => {
     for (let seed = 1; seed <= 16; seed++) {
       const mesh = await peers('abcde', seed)
-      for (const line of ['one', 'two']) await mesh.clock.until(diary(mesh, 'a').write(line))
+      for (const line of ['one', 'two']) await mesh.await(diary(mesh, 'a').write(line))
       const [at, doomed] = others(mesh, host(mesh))
       const forking = diary(mesh, at!).fork('copy')
       const seen: string[][] = []
       // Another caller, which cannot wait for it.
       const early = (async (): Promise<void> => {
-        await mesh.clock.untilTrue(() => mesh.registry.actors.has(actorKey('Diary', 'copy')))
+        while (!mesh.registry.actors.has(actorKey('Diary', 'copy'))) await sleep(mesh.node(at!).clock, 1)
         seen.push([...(await diary(mesh, at!, 'copy').with({ timeoutMs: 60_000 }).all())])
       })()
-      mesh.later(4 + seed * 2, () => {
+      mesh.clock.set(4 + seed * 4, () => {
         const home = mesh.registry.actors.get(actorKey('Diary', 'copy'))?.home
         const victim = home?.split('/')[0] ?? doomed!
         if (victim !== at && mesh.nodes.has(peerId(victim))) mesh.crash(victim)
       })
-      await mesh.clock.until(forking)
-      await mesh.clock.until(early)
+      await mesh.await(forking)
+      await mesh.await(early)
       expect(seen).toEqual([['one', 'two']])
-      expect(await mesh.clock.until(diary(mesh, at!, 'copy').write('three'))).toBe(3)
+      expect(await mesh.await(diary(mesh, at!, 'copy').write('three'))).toBe(3)
     }
   })
 
   test('fork-state N2: a copy without its creator answers nothing, says why, and is abandoned', async () => {
     const mesh = await peers('abcde')
-    await mesh.clock.until(diary(mesh, 'a').write('one'))
+    await mesh.await(diary(mesh, 'a').write('one'))
     const [maker, at] = others(mesh, host(mesh))
     void diary(mesh, maker!)
       .fork('copy')
       .catch(() => {})
-    await mesh.clock.untilTrue(() => mesh.registry.actors.has(actorKey('Diary', 'copy')))
+    await mesh.untilTrue(() => mesh.registry.actors.has(actorKey('Diary', 'copy')))
     mesh.crash(maker!)
     const waiting = diary(mesh, at!, 'copy').with({ timeoutMs: 3000 }).all()
-    const answer = await mesh.clock.until(waiting.catch((error: Error) => error))
+    const answer = await mesh.await(waiting.catch((error: Error) => error))
     expect(answer).toMatchObject({
       code: 'ACTOR_UNAVAILABLE',
       why: expect.stringContaining('a copy of Diary/x'),
     })
-    await mesh.clock.untilTrue(
+    await mesh.untilTrue(
       () => mesh.registry.actors.get(actorKey('Diary', 'copy'))!.status.kind === 'dead',
       90_000,
     )
-    await mesh.clock.until(diary(mesh, at!).fork('copy'))
-    expect(await mesh.clock.until(diary(mesh, at!, 'copy').all())).toEqual(['one'])
+    await mesh.await(diary(mesh, at!).fork('copy'))
+    expect(await mesh.await(diary(mesh, at!, 'copy').all())).toEqual(['one'])
   })
 })

@@ -1,11 +1,11 @@
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { encode } from '../../checkpoint/records/codec.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import type { ActorOptionsInput } from '../api/actor-options.ts'
 import { ActorError, MeshError } from '../api/errors.ts'
 import { readFrame } from './messages/frames.ts'
 import { fromFrame, toFrame } from './messages/remote-error.ts'
-import { FakeMesh } from './test-support/fake-mesh.ts'
 import { ODD } from './test-support/odd.ts'
 
 const noRef = (): undefined => undefined
@@ -46,14 +46,9 @@ class Odd extends Actor<{ n: number; starts: number }> {
 }
 let failing = 0
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-async function peers(): Promise<FakeMesh> {
-  const mesh = new FakeMesh()
-  opened.push(mesh)
-  for (const name of 'abc') await mesh.start(name, [Odd])
+async function peers(): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh()
+  for (const name of 'abc') await mesh.add(name, [Odd])
   return mesh
 }
 const failure = (work: Promise<unknown>): Promise<unknown> =>
@@ -74,26 +69,25 @@ describe.each(Object.keys(ODD))('%s', (what) => {
   test('ends the call that threw it, and does not block later calls', async () => {
     const mesh = await peers()
     const odd = mesh.node('a').runtime.ref(Odd, 'x')
-    await mesh.clock.until(odd.add())
-    const { now } = mesh.clock
-    const began = now.call(mesh.clock)
+    await mesh.await(odd.add())
+    const began = mesh.clock.now
     const items = async (): Promise<void> => {
       for await (const item of odd.items(what)) expect(item).toBe(1)
     }
     const wrong = [odd.fail(what), odd.reject(what), odd.look(what), items()].map(failure)
     const behind = odd.add()
-    for (const error of await mesh.clock.until(Promise.all(wrong))) expect(error).toBeInstanceOf(MeshError)
-    expect(await mesh.clock.until(behind)).toBe(2)
-    expect(now.call(mesh.clock) - began).toBeLessThan(1000)
+    for (const error of await mesh.await(Promise.all(wrong))) expect(error).toBeInstanceOf(MeshError)
+    expect(await mesh.await(behind)).toBe(2)
+    expect(mesh.clock.now - began).toBeLessThan(1000)
   })
 
   test('is the reason of a failed start, and the next start is attempted', async () => {
     const mesh = await peers()
     failing = 2
     const { runtime } = mesh.node('a')
-    expect(await mesh.clock.until(runtime.ref(Odd, `start ${what}`).add())).toBe(1)
+    expect(await mesh.await(runtime.ref(Odd, `start ${what}`).add())).toBe(1)
     expect(failing).toBe(-1)
-    const never = await mesh.clock.until(failure(runtime.ref(Odd, 'never', what).add()))
+    const never = await mesh.await(failure(runtime.ref(Odd, 'never', what).add()))
     expect(never).toMatchObject({
       code: 'ACTOR_DIED',
       message: expect.stringContaining('its constructor failed'),
@@ -107,8 +101,8 @@ test.each(['a getter that throws', 'an error that was revoked', 'a function'])(
     const mesh = await peers()
     const odd = mesh.node('a').runtime.ref(Odd, 'x')
     const given = failure(odd.give(what))
-    expect(await mesh.clock.until(odd.add())).toBe(1)
-    expect(await mesh.clock.until(given)).toBeInstanceOf(MeshError)
+    expect(await mesh.await(odd.add())).toBe(1)
+    expect(await mesh.await(given)).toBeInstanceOf(MeshError)
   },
 )
 

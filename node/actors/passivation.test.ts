@@ -1,9 +1,9 @@
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { ActorKey } from '../../mesh/ids.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import type { ActorOptionsInput } from '../api/actor-options.ts'
 import { ActorError } from '../api/errors.ts'
-import { FakeMesh, hostOf } from './test-support/fake-mesh.ts'
 import { Counter } from './test-support/types.ts'
 
 const IDLE_MS = 1000
@@ -39,32 +39,27 @@ class Sleeper extends Actor<{ count: number; text: string }> {
   }
 }
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-async function peers(names: string, seed = 1): Promise<FakeMesh> {
+async function peers(names: string, seed = 1): Promise<RuntimeMesh> {
   made = 0
-  const mesh = new FakeMesh(seed)
-  opened.push(mesh)
-  for (const name of names) await mesh.start(name, [Sleeper, Counter])
+  const mesh = runtimeMesh(seed)
+  for (const name of names) await mesh.add(name, [Sleeper, Counter])
   return mesh
 }
-const host = (mesh: FakeMesh, name: string) => mesh.node(hostOf(mesh, `Sleeper/${name}`)).runtime
-const asleep = (mesh: FakeMesh, name: string): Promise<void> =>
-  mesh.clock.untilTrue(() => host(mesh, name).passive === 1 && host(mesh, name).live === 0)
+const host = (mesh: RuntimeMesh, name: string) => mesh.node(mesh.hostOf(`Sleeper/${name}`)).runtime
+const asleep = (mesh: RuntimeMesh, name: string): Promise<void> =>
+  mesh.untilTrue(() => host(mesh, name).passive === 1 && host(mesh, name).live === 0)
 
 test('passive P1: an idle actor leaves memory, and the next call reads it back from this disk', async () => {
   const mesh = await peers('abc')
   const ref = mesh.node('a').runtime.ref(Sleeper, 'x')
-  await mesh.clock.until(ref.increment(5))
-  await mesh.clock.until(ref.increment(2))
+  await mesh.await(ref.increment(5))
+  await mesh.await(ref.increment(2))
   await asleep(mesh, 'x')
   expect(made).toBe(1)
   const { epoch } = mesh.registry.actors.get('Sleeper/x' as ActorKey)!
-  expect(await mesh.clock.until(ref.peek())).toBe(7)
+  expect(await mesh.await(ref.peek())).toBe(7)
   await asleep(mesh, 'x')
-  expect(await mesh.clock.until(ref.increment(1))).toBe(8)
+  expect(await mesh.await(ref.increment(1))).toBe(8)
   expect(made).toBe(3)
   expect(mesh.registry.actors.get('Sleeper/x' as ActorKey)).toMatchObject({ epoch, restarts: 0 })
 })
@@ -72,19 +67,19 @@ test('passive P1: an idle actor leaves memory, and the next call reads it back f
 test('passive P1: no actor is passivated while a call runs', async () => {
   const mesh = await peers('abc')
   const ref = mesh.node('a').runtime.ref(Sleeper, 'x')
-  await mesh.clock.until(ref.increment(1))
+  await mesh.await(ref.increment(1))
   mesh.latencyMs = 400
   const slow = ref.slowly('c', 10)
   await mesh.clock.run(3 * IDLE_MS)
   expect(host(mesh, 'x').passive).toBe(0)
-  expect(await mesh.clock.until(slow)).toBe(2)
+  expect(await mesh.await(slow)).toBe(2)
   expect(made).toBe(1)
 })
 
 test('passive P2: errors and results from before a passivation are still the answers to retries after it', async () => {
   const mesh = await peers('abc')
-  await mesh.clock.until(mesh.node('a').runtime.ref(Sleeper, 'x').increment(1))
-  const { peer, runtime } = mesh.node(['b', 'c'].find((each) => each !== hostOf(mesh, 'Sleeper/x'))!)
+  await mesh.await(mesh.node('a').runtime.ref(Sleeper, 'x').increment(1))
+  const { peer, runtime } = mesh.node(['b', 'c'].find((each) => each !== mesh.hostOf('Sleeper/x'))!)
   const ref = runtime.ref(Sleeper, 'x')
   const frames: { to: string; frame: Parameters<typeof peer.sendService>[1] }[] = []
   const send = peer.sendService.bind(peer)
@@ -92,44 +87,44 @@ test('passive P2: errors and results from before a passivation are still the ans
     if ((frame.body as { kind?: string }).kind === 'call') frames.push({ to, frame })
     return send(to, frame)
   }
-  await expect(mesh.clock.until(ref.fail())).rejects.toBeInstanceOf(ActorError)
+  await expect(mesh.await(ref.fail())).rejects.toBeInstanceOf(ActorError)
   await asleep(mesh, 'x')
   for (const { to, frame } of frames) send(to as never, frame)
   await mesh.clock.run(100)
   expect(made).toBe(2)
-  expect(await mesh.clock.until(ref.increment(0))).toBe(1)
+  expect(await mesh.await(ref.increment(0))).toBe(1)
   await asleep(mesh, 'x')
   // The floor is above these calls by now, so they are refused in every life of the object.
   for (const { to, frame } of frames) send(to as never, frame)
   await mesh.clock.run(100)
-  expect(await mesh.clock.until(ref.peek())).toBe(1)
+  expect(await mesh.await(ref.peek())).toBe(1)
 })
 
 test('a passivated actor is recovered when its host dies', async () => {
   const mesh = await peers('abcd')
-  await mesh.clock.until(mesh.node('a').runtime.ref(Sleeper, 'x').increment(3))
+  await mesh.await(mesh.node('a').runtime.ref(Sleeper, 'x').increment(3))
   await asleep(mesh, 'x')
-  const victim = hostOf(mesh, 'Sleeper/x')
+  const victim = mesh.hostOf('Sleeper/x')
   mesh.crash(victim)
   const other = ['a', 'b', 'c', 'd'].find((name) => name !== victim)!
-  expect(await mesh.clock.until(mesh.node(other).runtime.ref(Sleeper, 'x').increment(1))).toBe(4)
+  expect(await mesh.await(mesh.node(other).runtime.ref(Sleeper, 'x').increment(1))).toBe(4)
 })
 
 test('a passivated actor moves and stops like any other', async () => {
   const mesh = await peers('abc')
   const { runtime, peer } = mesh.node('a')
-  await mesh.clock.until(runtime.ref(Sleeper, 'x').increment(3))
+  await mesh.await(runtime.ref(Sleeper, 'x').increment(3))
   await asleep(mesh, 'x')
-  const from = hostOf(mesh, 'Sleeper/x')
+  const from = mesh.hostOf('Sleeper/x')
   const to = ['a', 'b', 'c'].find((name) => name !== from)!
   const { epoch } = mesh.registry.actors.get('Sleeper/x' as ActorKey)!
   void peer.command({ kind: 'move', actor: 'Sleeper/x' as ActorKey, epoch, to: mesh.node(to).peer.self })
-  await mesh.clock.untilTrue(() => hostOf(mesh, 'Sleeper/x') === to)
+  await mesh.untilTrue(() => mesh.hostOf('Sleeper/x') === to)
   expect(made).toBe(1)
-  expect(await mesh.clock.until(runtime.ref(Sleeper, 'x').increment(1))).toBe(4)
+  expect(await mesh.await(runtime.ref(Sleeper, 'x').increment(1))).toBe(4)
   await asleep(mesh, 'x')
   expect(mesh.node(from).runtime.passive).toBe(0)
-  await mesh.clock.until(runtime.stop('Sleeper', 'x'))
+  await mesh.await(runtime.stop('Sleeper', 'x'))
   await mesh.clock.run(100)
   expect(mesh.node(to).runtime.passive).toBe(0)
 })
@@ -138,11 +133,11 @@ test('a roll copies a passivated actor without making an object, so old journals
   const mesh = await peers('abc')
   const { runtime } = mesh.node('a')
   for (let index = 0; index < 20; index++)
-    await mesh.clock.until(runtime.ref(Sleeper, `x${index}`).increment(index))
+    await mesh.await(runtime.ref(Sleeper, `x${index}`).increment(index))
   await mesh.clock.run(3 * IDLE_MS)
   for (const name of 'abc') expect(mesh.node(name).runtime.live).toBe(0)
   const before = made
-  for (const name of 'abc') await mesh.clock.until(mesh.roll(name))
+  for (const name of 'abc') await mesh.await(mesh.roll(name))
   await mesh.clock.run(3 * IDLE_MS)
   expect(made).toBe(before)
   const open = [...mesh.registry.journals.values()].filter(({ status }) => status.kind === 'open')
@@ -150,24 +145,24 @@ test('a roll copies a passivated actor without making an object, so old journals
   expect(mesh.registry.journals.size).toBe(open.length)
   for (const name of 'abc') expect(mesh.node(name).runtime.live).toBe(0)
   for (let index = 0; index < 20; index++)
-    expect(await mesh.clock.until(runtime.ref(Sleeper, `x${index}`).peek())).toBe(index)
+    expect(await mesh.await(runtime.ref(Sleeper, `x${index}`).peek())).toBe(index)
 })
 
 test('a state of many parts is read back, and its next change is a delta', async () => {
   const mesh = await peers('abc')
   const ref = mesh.node('a').runtime.ref(Sleeper, 'x')
   const size = 3_000_000
-  await mesh.clock.until(ref.write('x'.repeat(size)))
+  await mesh.await(ref.write('x'.repeat(size)))
   await asleep(mesh, 'x')
-  expect(await mesh.clock.until(ref.length())).toBe(size)
+  expect(await mesh.await(ref.length())).toBe(size)
   await asleep(mesh, 'x')
-  const log = mesh.journalsOf(hostOf(mesh, 'Sleeper/x'))[0]!
-  const before = log.acknowledged
-  await mesh.clock.until(ref.increment())
-  expect(log.acknowledged - before).toBe(1)
-  mesh.crash(hostOf(mesh, 'Sleeper/x'))
+  const blocks = () => mesh.blocksOf(mesh.hostOf('Sleeper/x'))
+  const before = await blocks()
+  await mesh.await(ref.increment())
+  expect((await blocks()) - before).toBe(1)
+  mesh.crash(mesh.hostOf('Sleeper/x'))
   const left = [...mesh.nodes.keys()][0]!
-  expect(await mesh.clock.until(mesh.node(left).runtime.ref(Sleeper, 'x').length())).toBe(size)
+  expect(await mesh.await(mesh.node(left).runtime.ref(Sleeper, 'x').length())).toBe(size)
 })
 
 test('random calls around passivations: each takes effect once, in order', async () => {
@@ -180,13 +175,12 @@ test('random calls around passivations: each takes effect once, in order', async
         refs[Math.floor(mesh.random() * 3)]!.increment(1),
       )
       sum += calls.length
-      const results = await mesh.clock.until(Promise.all(calls))
+      const results = await mesh.await(Promise.all(calls))
       expect(Math.max(...results)).toBe(sum)
-      if (mesh.random() < 0.3) await mesh.clock.until(mesh.roll(hostOf(mesh, 'Sleeper/x')))
+      if (mesh.random() < 0.3) await mesh.await(mesh.roll(mesh.hostOf('Sleeper/x')))
       // Around the time when the actor is found idle, its snapshot is written, and its object is dropped.
       await mesh.clock.run(IDLE_MS * (0.98 + 0.3 * mesh.random()))
     }
     expect(made).toBeGreaterThan(1)
-    for (const node of mesh.nodes.values()) node.runtime.close()
   }
 })

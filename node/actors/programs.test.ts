@@ -2,15 +2,15 @@
 // answers must be the same. Each client has its own actors and makes one step after the other, so every answer is
 // known.
 
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { ActorKey } from '../../mesh/ids.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
+import { seededRandom } from '../../testnet/random.ts'
 import type { ActorRef } from '../api/actor.ts'
 import { Actor } from '../api/actor.ts'
 import type { ActorOptionsInput } from '../api/actor-options.ts'
 import { type ActorError, ActorUnavailableError, CallCancelledError } from '../api/errors.ts'
 import { waitOn } from '../api/wait.ts'
-import { FakeMesh } from './test-support/fake-mesh.ts'
-import { seeded } from './test-support/seeded.ts'
 import { Trouble } from './test-support/trouble.ts'
 
 type Entry = readonly [key: string, value: number]
@@ -50,20 +50,15 @@ const PEERS = ['a', 'b', 'c', 'd', 'e']
 const CLIENTS = ['a', 'b']
 const KEYS = ['x', 'y', 'z']
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-
 /** The two accounts of one client, in the mesh and in memory. */
 class Program {
-  readonly #mesh: FakeMesh
+  readonly #mesh: RuntimeMesh
   readonly #random: () => number
   readonly #client: string
   readonly #models: readonly Map<string, number>[] = [new Map(), new Map()]
   readonly counts = { steps: 0, lost: 0, cancelled: 0 }
 
-  constructor(mesh: FakeMesh, random: () => number, client: string) {
+  constructor(mesh: RuntimeMesh, random: () => number, client: string) {
     this.#mesh = mesh
     this.#random = random
     this.#client = client
@@ -132,7 +127,7 @@ class Program {
     let pending = Array.from({ length: by }, () => account.add(key, 1))
     const answers: number[] = []
     while (pending.length > 0) {
-      const done = await waitOn(this.#mesh.clock, pending, {})
+      const done = await waitOn(this.#mesh.node(this.#client).clock, pending, {})
       answers.push(...(await Promise.all(done.ready)))
       pending = done.pending
     }
@@ -144,7 +139,7 @@ class Program {
   async #cancel(which: number, key: string, by: number): Promise<void> {
     const giveUp = new AbortController()
     const call = this.#account(which).with({ signal: giveUp.signal }).add(key, by)
-    this.#mesh.later(this.#random() * 15, () => giveUp.abort())
+    this.#mesh.clock.set(this.#random() * 15, () => giveUp.abort())
     const before = this.#models[which]!.get(key)
     const answer: unknown = await call.catch((error: unknown) => error)
     if (answer instanceof CallCancelledError) {
@@ -157,13 +152,12 @@ class Program {
 }
 
 async function run(seed: number): Promise<Program[]> {
-  const random = seeded(seed * 104_729)
-  const mesh = new FakeMesh(seed)
-  opened.push(mesh)
-  for (const name of PEERS) await mesh.start(name, [Account])
+  const random = seededRandom(seed * 104_729)
+  const mesh = runtimeMesh(seed)
+  for (const name of PEERS) await mesh.add(name, [Account])
   const programs = CLIENTS.map((client) => new Program(mesh, random, client))
   const actors = CLIENTS.flatMap((client) => [0, 1].map((which) => `Account/${client}-${which}` as ActorKey))
-  const trouble = new Trouble({ mesh, random, peers: PEERS, callers: CLIENTS, actors, types: [Account] })
+  const trouble = new Trouble({ mesh, random, peers: PEERS, callers: CLIENTS, actors })
   const running = Promise.all(programs.map((program) => program.run(40)))
   let over = false
   const end = (): void => {

@@ -1,12 +1,12 @@
 import { inspect } from 'node:util'
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { decode, decodeUser, encodeUser } from '../../checkpoint/records/codec.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorRef, AnyRef } from '../api/actor.ts'
 import { Actor } from '../api/actor.ts'
 import { type ActorError, ReentrantCallError } from '../api/errors.ts'
 import { makeRef } from './call/ref.ts'
 import { makeTarget } from './call/target.ts'
-import { FakeMesh, hostOf } from './test-support/fake-mesh.ts'
 import { Counter } from './test-support/types.ts'
 
 interface Contacts {
@@ -50,15 +50,10 @@ class Book extends Actor<Contacts> {
 }
 
 const types = [Book, Counter]
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
 
-async function start(names = ['a', 'b', 'c']): Promise<FakeMesh> {
-  const mesh = new FakeMesh(5)
-  opened.push(mesh)
-  for (const name of names) await mesh.start(name, types)
+async function start(names = ['a', 'b', 'c']): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(5)
+  for (const name of names) await mesh.add(name, types)
   return mesh
 }
 
@@ -79,28 +74,28 @@ describe('references are values', () => {
     const mesh = await start()
     const { runtime } = mesh.node('a')
     const book = runtime.ref(Book, 'b')
-    const back = await mesh.clock.until(book.keep('one', runtime.ref(Counter, 'one', 10)))
+    const back = await mesh.await(book.keep('one', runtime.ref(Counter, 'one', 10)))
     expect(`${back}`).toBe('[actor Counter/one]')
-    expect(await mesh.clock.until(back.increment())).toBe(11) // created by this call, with the arguments in the reference
-    const own = await mesh.clock.until(book.keepOwn('two'))
-    expect(await mesh.clock.until(own.with({ timeoutMs: 1000 }).get())).toBe(100)
-    expect(await mesh.clock.until(book.incrementAll())).toEqual([12, 101])
-    const { found } = await mesh.clock.until(mesh.node('b').runtime.ref(Book, 'b').find('two'))
-    expect(await mesh.clock.until(found!.get())).toBe(101)
+    expect(await mesh.await(back.increment())).toBe(11) // created by this call, with the arguments in the reference
+    const own = await mesh.await(book.keepOwn('two'))
+    expect(await mesh.await(own.with({ timeoutMs: 1000 }).get())).toBe(100)
+    expect(await mesh.await(book.incrementAll())).toEqual([12, 101])
+    const { found } = await mesh.await(mesh.node('b').runtime.ref(Book, 'b').find('two'))
+    expect(await mesh.await(found!.get())).toBe(101)
   })
 
   test('they survive the loss of their host, in snapshots and in changes', async () => {
     const mesh = await start(['a', 'b', 'c', 'd'])
     const first = mesh.node('a').runtime
-    await mesh.clock.until(first.ref(Book, 'b').keepOwn('one'))
+    await mesh.await(first.ref(Book, 'b').keepOwn('one'))
     for (let crash = 0; crash < 2; crash++) {
-      const lost = hostOf(mesh, 'Book/b')
+      const lost = mesh.hostOf('Book/b')
       mesh.crash(lost)
       const { runtime } = [...mesh.nodes.values()][0]!
       const book = runtime.ref(Book, 'b')
-      expect(await mesh.clock.until(book.incrementAll())).toEqual([101 + crash])
-      await mesh.clock.until(book.note(`after crash ${crash}`))
-      await mesh.start(lost, types)
+      expect(await mesh.await(book.incrementAll())).toEqual([101 + crash])
+      await mesh.await(book.note(`after crash ${crash}`))
+      await mesh.add(lost, types)
     }
   })
 
@@ -108,34 +103,34 @@ describe('references are values', () => {
     const mesh = await start()
     const { runtime } = mesh.node('a')
     const [one, two] = [runtime.ref(Book, 'one'), runtime.ref(Book, 'two')]
-    await mesh.clock.until(two.keepOwn('x'))
-    await mesh.clock.until(one.befriend(two))
-    expect(await mesh.clock.until(one.askFriends())).toEqual([[101]])
-    await mesh.clock.until(one.befriend(one))
-    const error: unknown = await mesh.clock.until(one.askFriends().catch((caught: unknown) => caught))
+    await mesh.await(two.keepOwn('x'))
+    await mesh.await(one.befriend(two))
+    expect(await mesh.await(one.askFriends())).toEqual([[101]])
+    await mesh.await(one.befriend(one))
+    const error: unknown = await mesh.await(one.askFriends().catch((caught: unknown) => caught))
     expect(error).toBeInstanceOf(ReentrantCallError)
   })
 
   test('a peer that does not have the class passes a reference on, and calls through it', async () => {
     const mesh = await start()
-    const { runtime } = await mesh.start('d', [])
+    const { runtime } = await mesh.add('d', [])
     const counter = runtime.ref('Counter', 'far', 7)
-    const back = (await mesh.clock.until(runtime.ref('Book', 'b')['keep']!('far', counter))) as AnyRef
-    expect(await mesh.clock.until(back['increment']!(1))).toBe(8)
+    const back = (await mesh.await(runtime.ref('Book', 'b')['keep']!('far', counter))) as AnyRef
+    expect(await mesh.await(back['increment']!(1))).toBe(8)
   })
 
   test('errors can contain references', async () => {
     const mesh = await start()
     const { runtime } = mesh.node('a')
     const counter = runtime.ref(Counter, 'c')
-    const error = await mesh.clock.until(
+    const error = await mesh.await(
       runtime
         .ref(Book, 'b')
         .blame(counter)
         .catch((caught: unknown) => caught as ActorError),
     )
     const { counter: blamed } = (error as ActorError).data as { counter: ActorRef<Counter> }
-    expect(await mesh.clock.until(blamed.increment(3))).toBe(3)
+    expect(await mesh.await(blamed.increment(3))).toBe(3)
   })
 
   test('encoded references only name the actor, without options, and are refused where none may be', () => {

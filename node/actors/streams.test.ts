@@ -1,5 +1,9 @@
-import { afterEach, beforeEach, describe, expect, test } from 'vitest'
-import type { ActorKey } from '../../mesh/ids.ts'
+import { beforeEach, describe, expect, test } from 'vitest'
+import {
+  type NodeInit,
+  type RuntimeMesh,
+  runtimeMesh,
+} from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import {
   ActorError,
@@ -12,7 +16,6 @@ import {
 } from '../api/errors.ts'
 import type { ServiceFrame } from '../ports.ts'
 import { STREAM_BYTES, STREAM_ITEMS, STREAM_SILENT_MS } from './messages/stream-limits.ts'
-import { FakeMesh, hostOf, type NodeInit } from './test-support/fake-mesh.ts'
 
 interface Numbers {
   items: Map<string, { n: number }>
@@ -93,25 +96,20 @@ class Numbered extends Actor<Numbers> {
   }
 }
 
-const opened: FakeMesh[] = []
 beforeEach(() => {
   produced.length = 0
   ended.length = 0
   open = Promise.withResolvers()
 })
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
 
 /** The actor lives on one of `hosts`. Peer `a` only makes calls. */
-async function start(hosts = ['b', 'c', 'd'], init: NodeInit = {}): Promise<FakeMesh> {
-  const mesh = new FakeMesh(4)
-  opened.push(mesh)
-  await mesh.start('a', [])
-  for (const name of hosts) await mesh.start(name, [Numbered], init)
+async function start(hosts = ['b', 'c', 'd'], init: NodeInit = {}): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(4)
+  await mesh.add('a', [])
+  for (const name of hosts) await mesh.add(name, [Numbered], init)
   return mesh
 }
-const from = (mesh: FakeMesh, caller = 'a') => mesh.node(caller).runtime.ref(Numbered, 'x')
+const from = (mesh: RuntimeMesh, caller = 'a') => mesh.node(caller).runtime.ref(Numbered, 'x')
 
 async function collect<T>(items: AsyncIterable<T>, into: T[] = []): Promise<T[]> {
   for await (const item of items) into.push(item)
@@ -124,7 +122,7 @@ const failure = async (items: AsyncIterable<unknown>, into: unknown[] = []): Pro
   )
 const range = (to: number): number[] => Array.from({ length: to }, (_, n) => n)
 
-function tap(mesh: FakeMesh, name: string): ServiceFrame[] {
+function tap(mesh: RuntimeMesh, name: string): ServiceFrame[] {
   const { peer } = mesh.node(name)
   const sent: ServiceFrame[] = []
   const send = peer.sendService.bind(peer)
@@ -139,10 +137,10 @@ describe('generators', () => {
   test('outgoing-stream I1: items arrive in order on every peer, even without the class', async () => {
     const mesh = await start()
     for (const caller of ['a', 'b', 'c'])
-      expect(await mesh.clock.until(collect(from(mesh, caller).count(500)))).toEqual(range(500))
+      expect(await mesh.await(collect(from(mesh, caller).count(500)))).toEqual(range(500))
     const untyped = mesh.node('a').runtime.iterate('Numbered', 'x', 'count', [3])
-    expect(await mesh.clock.until(collect(untyped))).toEqual([0, 1, 2])
-    expect(await mesh.clock.until(collect(from(mesh).count(0)))).toEqual([])
+    expect(await mesh.await(collect(untyped))).toEqual([0, 1, 2])
+    expect(await mesh.await(collect(from(mesh).count(0)))).toEqual([])
   })
 
   test('hosted-stream S1: a generator reads the state from its start, and delays nobody', async () => {
@@ -153,69 +151,68 @@ describe('generators', () => {
       ['b', 2],
       ['c', 3],
     ] as const)
-      await mesh.clock.until(x.put(name, n))
+      await mesh.await(x.put(name, n))
     const items = x.all()[Symbol.asyncIterator]()
-    expect((await mesh.clock.until(items.next())).value).toEqual({ n: 1 })
+    expect((await mesh.await(items.next())).value).toEqual({ n: 1 })
     const slow = x.slow()[Symbol.asyncIterator]()
-    await mesh.clock.until(slow.next())
-    expect(await mesh.clock.until(x.put('d', 4))).toBe(4) // runs alongside both generators
-    expect((await mesh.clock.until(items.next())).value).toEqual({ n: 2 })
-    expect((await mesh.clock.until(items.next())).value).toEqual({ n: 3 })
-    expect((await mesh.clock.until(items.next())).done).toBe(true)
+    await mesh.await(slow.next())
+    expect(await mesh.await(x.put('d', 4))).toBe(4) // runs alongside both generators
+    expect((await mesh.await(items.next())).value).toEqual({ n: 2 })
+    expect((await mesh.await(items.next())).value).toEqual({ n: 3 })
+    expect((await mesh.await(items.next())).done).toBe(true)
     open.resolve()
-    expect((await mesh.clock.until(slow.next())).value).toBe('second')
+    expect((await mesh.await(slow.next())).value).toBe('second')
   })
 
   test('hosted-stream S1: a generator that changes the state fails, and sends no item after the change', async () => {
     const mesh = await start()
     const x = from(mesh)
-    await mesh.clock.until(x.put('a', 1))
+    await mesh.await(x.put('a', 1))
     for (const how of ['assign', 'replace', 'date', 'late'] as const) {
       const items: unknown[] = []
-      expect(await mesh.clock.until(failure(x.change(how), items))).toBeInstanceOf(StateError)
+      expect(await mesh.await(failure(x.change(how), items))).toBeInstanceOf(StateError)
       expect(items).toEqual([1])
     }
-    expect(await mesh.clock.until(collect(x.all()))).toEqual([{ n: 1 }])
+    expect(await mesh.await(collect(x.all()))).toEqual([{ n: 1 }])
   })
 
   test('hosted-stream S2: no item leaves before its state is acknowledged', async () => {
     const mesh = await start()
     const x = from(mesh)
-    await mesh.clock.until(x.put('a', 1))
-    const host = hostOf(mesh, 'Numbered/x')
-    const logs = mesh.journalsOf(host)
-    for (const log of logs) for (const { peer } of log.keepers) if (peer !== host) log.slow.add(peer)
+    await mesh.await(x.put('a', 1))
+    const host = mesh.hostOf('Numbered/x')
+    mesh.lose(['append'], host)
     const writing = x.put('b', 2)
     await mesh.clock.run(50)
     const items: unknown[] = []
     const reading = collect(x.all(), items)
     await mesh.clock.run(500)
     expect(items).toEqual([]) // {n: 2} is only in memory there, and may still be lost
-    for (const log of logs) log.slow.clear()
-    await mesh.clock.until(Promise.all([writing, reading]))
+    mesh.lose([])
+    await mesh.await(Promise.all([writing, reading]))
     expect(items).toEqual([{ n: 1 }, { n: 2 }])
   })
 
   test('hosted-stream S3: if the caller pauses, so does the generator, with a limited number of items on their way', async () => {
     const mesh = await start()
     const items = from(mesh).count(10_000)[Symbol.asyncIterator]()
-    await mesh.clock.until(items.next())
+    await mesh.await(items.next())
     await mesh.clock.run(5 * STREAM_SILENT_MS) // the caller takes nothing, but is still there
     expect(produced.length).toBeLessThanOrEqual(STREAM_ITEMS + 1)
-    for (let n = 1; n < 100; n++) expect((await mesh.clock.until(items.next())).value).toBe(n)
+    for (let n = 1; n < 100; n++) expect((await mesh.await(items.next())).value).toBe(n)
     expect(produced.length).toBeLessThanOrEqual(100 + STREAM_ITEMS)
-    await mesh.clock.until(items.return!())
+    await mesh.await(items.return!())
   })
 
   test('hosted-stream S3: the size of these items is limited as well, but a single item may be larger', async () => {
     const mesh = await start()
     const bytes = STREAM_BYTES / 4
     const items = from(mesh).count(100, bytes)[Symbol.asyncIterator]()
-    await mesh.clock.until(items.next())
+    await mesh.await(items.next())
     await mesh.clock.run(1000)
     expect(produced.length).toBeLessThanOrEqual(6)
-    await mesh.clock.until(items.return!())
-    const large = await mesh.clock.until(collect(from(mesh).count(5, 3 * STREAM_BYTES)))
+    await mesh.await(items.return!())
+    const large = await mesh.await(collect(from(mesh).count(5, 3 * STREAM_BYTES)))
     expect(large.map((item) => [(item as Uint8Array).length, (item as Uint8Array)[0]])).toEqual(
       range(5).map((n) => [3 * STREAM_BYTES, n]),
     )
@@ -235,20 +232,20 @@ describe('generators', () => {
     const mesh = await start()
     const giveUp = new AbortController()
     const items = from(mesh).with({ signal: giveUp.signal }).heed()[Symbol.asyncIterator]()
-    await mesh.clock.until(items.next())
+    await mesh.await(items.next())
     const next = items.next().catch((error: unknown) => error)
     await mesh.clock.run(100)
-    const before = mesh.clock.now()
+    const before = mesh.clock.now
     giveUp.abort()
     expect(await next).toBeInstanceOf(CallCancelledError)
-    expect(mesh.clock.now()).toBe(before)
-    await mesh.clock.untilTrue(() => ended.includes('heed'))
+    expect(mesh.clock.now).toBe(before)
+    await mesh.untilTrue(() => ended.includes('heed'))
   })
 
   test('hosted-stream S4: a generator ends if its caller is gone', async () => {
     const mesh = await start()
     const items = from(mesh).heed()[Symbol.asyncIterator]()
-    await mesh.clock.until(items.next())
+    await mesh.await(items.next())
     mesh.crash('a')
     await mesh.clock.run(2 * STREAM_SILENT_MS)
     expect(ended).toEqual(['heed'])
@@ -257,7 +254,7 @@ describe('generators', () => {
   test('an error comes after the items before it, with class, code and message', async () => {
     const mesh = await start()
     const items: unknown[] = []
-    const error = (await mesh.clock.until(failure(from(mesh).thenFail(100), items))) as ActorError
+    const error = (await mesh.await(failure(from(mesh).thenFail(100), items))) as ActorError
     expect(error).toBeInstanceOf(ActorError)
     expect([error.name, error.code, error.message]).toEqual(['RangeError', 'NO_MORE', 'no more'])
     expect(items).toEqual(range(100))
@@ -266,21 +263,21 @@ describe('generators', () => {
   test('a wait beyond the time-out ends the generator; slow items within it do not', async () => {
     const mesh = await start()
     const items: unknown[] = []
-    const error = await mesh.clock.until(failure(from(mesh).with({ timeoutMs: 1000 }).slow(), items))
+    const error = await mesh.await(failure(from(mesh).with({ timeoutMs: 1000 }).slow(), items))
     expect(error).toBeInstanceOf(CallTimeoutError)
     expect(items).toEqual(['first'])
     const patient = from(mesh).with({ timeoutMs: 1000 }).count(5)[Symbol.asyncIterator]()
     for (const n of range(5)) {
-      expect((await mesh.clock.until(patient.next())).value).toBe(n)
+      expect((await mesh.await(patient.next())).value).toBe(n)
       await mesh.clock.run(5000) // the time-out applies to the generator, not to the loop
     }
   })
 
   test('calls of a generator, also to its own actor, and generators of a method', async () => {
     const mesh = await start()
-    expect(await mesh.clock.until(collect(from(mesh).relay('y')))).toEqual([50])
-    expect(await mesh.clock.until(from(mesh).sum('y'))).toBe(11)
-    expect(await mesh.clock.until(collect(from(mesh).itself()))).toEqual([2])
+    expect(await mesh.await(collect(from(mesh).relay('y')))).toEqual([50])
+    expect(await mesh.await(from(mesh).sum('y'))).toBe(11)
+    expect(await mesh.await(collect(from(mesh).itself()))).toEqual([2])
   })
 
   test('only generators can be iterated, whether the caller has the class or not', async () => {
@@ -288,22 +285,22 @@ describe('generators', () => {
     for (const caller of ['a', 'b']) {
       const { runtime } = mesh.node(caller)
       const called = runtime.call('Numbered', 'x', 'count', [1]).catch((error: unknown) => error)
-      expect(await mesh.clock.until(called)).toBeInstanceOf(UnknownMethodError)
+      expect(await mesh.await(called)).toBeInstanceOf(UnknownMethodError)
       for (const method of ['put', 'nothing'])
-        expect(
-          await mesh.clock.until(failure(runtime.iterate('Numbered', 'x', method, ['a', 1]))),
-        ).toBeInstanceOf(UnknownMethodError)
+        expect(await mesh.await(failure(runtime.iterate('Numbered', 'x', method, ['a', 1])))).toBeInstanceOf(
+          UnknownMethodError,
+        )
     }
   })
 
   test('generators count as calls of the mailbox', async () => {
     const mesh = await start(['b'], { limits: { mailboxLimit: 3 } })
     const held = range(3).map(() => from(mesh).heed()[Symbol.asyncIterator]())
-    for (const items of held) await mesh.clock.until(items.next())
-    expect(await mesh.clock.until(failure(from(mesh).count(1)))).toBeInstanceOf(MailboxFullError)
+    for (const items of held) await mesh.await(items.next())
+    expect(await mesh.await(failure(from(mesh).count(1)))).toBeInstanceOf(MailboxFullError)
     await held[0]!.return!()
     await mesh.clock.run(100)
-    expect(await mesh.clock.until(collect(from(mesh).count(1)))).toEqual([0])
+    expect(await mesh.await(collect(from(mesh).count(1)))).toEqual([0])
   })
 })
 
@@ -312,50 +309,47 @@ describe('generators under failover', () => {
     const mesh = await start()
     const items: unknown[] = []
     const iterator = from(mesh).count(100_000)[Symbol.asyncIterator]()
-    for (const n of range(10)) items.push((await mesh.clock.until(iterator.next())).value ?? n)
-    mesh.crash(hostOf(mesh, 'Numbered/x'))
-    const error = (await mesh.clock.until(
+    for (const n of range(10)) items.push((await mesh.await(iterator.next())).value ?? n)
+    mesh.crash(mesh.hostOf('Numbered/x'))
+    const error = (await mesh.await(
       failure({ [Symbol.asyncIterator]: () => iterator }, items),
     )) as ActorUnavailableError
     expect(error).toBeInstanceOf(ActorUnavailableError)
     expect([error.code, error.executed, error.items]).toEqual(['ACTOR_UNAVAILABLE', 'unknown', items.length])
     expect(items).toEqual(range(items.length))
     expect(items.length).toBeGreaterThanOrEqual(10)
-    expect(await mesh.clock.until(collect(from(mesh).count(3)))).toEqual(range(3))
+    expect(await mesh.await(collect(from(mesh).count(3)))).toEqual(range(3))
   })
 
   test('outgoing-stream I2: the same if the host is replaced while it lives, and if the actor moves', async () => {
     for (const how of ['fence', 'isolate', 'move'] as const) {
       const mesh = await start()
       const iterator = from(mesh).count(100_000)[Symbol.asyncIterator]()
-      await mesh.clock.until(iterator.next())
-      const host = hostOf(mesh, 'Numbered/x')
+      await mesh.await(iterator.next())
+      const host = mesh.hostOf('Numbered/x')
       if (how === 'fence') mesh.fence(host)
-      else if (how === 'isolate') mesh.isolate(host)
-      else {
-        const { key, epoch } = mesh.registry.actors.get('Numbered/x' as ActorKey)!
-        void mesh.node('a').peer.command({ kind: 'move', actor: key, epoch })
-      }
-      const error = await mesh.clock.until(failure({ [Symbol.asyncIterator]: () => iterator }))
+      else if (how === 'isolate') mesh.abandon(host)
+      else void mesh.move('Numbered/x')
+      const error = await mesh.await(failure({ [Symbol.asyncIterator]: () => iterator }))
       expect(error, how).toBeInstanceOf(ActorUnavailableError)
     }
   })
 
   test('outgoing-stream I2: if the host is lost before the first item, the generator starts again elsewhere, and the caller notices nothing', async () => {
     const mesh = await start()
-    await mesh.clock.until(from(mesh).put('a', 1))
-    const host = hostOf(mesh, 'Numbered/x')
-    for (const log of mesh.journalsOf(host)) for (const { peer } of log.keepers) log.mute.add(peer) // nothing is confirmed
+    await mesh.await(from(mesh).put('a', 1))
+    const host = mesh.hostOf('Numbered/x')
+    mesh.lose(['append', 'confirm'], host) // nothing is confirmed
     const all = collect(from(mesh).all())
     await mesh.clock.run(100)
     mesh.crash(host)
-    expect(await mesh.clock.until(all)).toEqual([{ n: 1 }])
+    expect(await mesh.await(all)).toEqual([{ n: 1 }])
   })
 
   test('outgoing-stream I1, hosted-stream S3: items arrive once and in order, even if a link loses, repeats or delays them', async () => {
     const mesh = await start()
-    await mesh.clock.until(from(mesh).size())
-    const host = hostOf(mesh, 'Numbered/x')
+    await mesh.await(from(mesh).size())
+    const host = mesh.hostOf('Numbered/x')
     const { peer } = mesh.node(host)
     const send = peer.sendService.bind(peer)
     peer.sendService = (to, frame) => {
@@ -364,12 +358,12 @@ describe('generators under failover', () => {
       const chance = mesh.random()
       if (chance < 0.2) return false
       if (chance < 0.4) send(to, frame)
-      if (chance < 0.5) mesh.later(50, () => void send(to, frame))
+      if (chance < 0.5) mesh.clock.set(50, () => void send(to, frame))
       return send(to, frame)
     }
-    expect(await mesh.clock.until(collect(from(mesh).count(1000)))).toEqual(range(1000))
+    expect(await mesh.await(collect(from(mesh).count(1000)), 120_000)).toEqual(range(1000))
     const items: unknown[] = []
-    expect(await mesh.clock.until(failure(from(mesh).thenFail(300), items))).toBeInstanceOf(ActorError)
+    expect(await mesh.await(failure(from(mesh).thenFail(300), items))).toBeInstanceOf(ActorError)
     expect(items).toEqual(range(300))
   })
 
@@ -377,56 +371,56 @@ describe('generators under failover', () => {
     const mesh = await start()
     const items: unknown[] = []
     const iterator = from(mesh).count(2000)[Symbol.asyncIterator]()
-    await mesh.clock.until(iterator.next())
+    await mesh.await(iterator.next())
     const reading = collect({ [Symbol.asyncIterator]: () => iterator }, items)
     for (let cut = 0; cut < 5; cut++) {
       await mesh.clock.run(10)
-      mesh.isolate('a', false)
+      mesh.isolate('a')
       await mesh.clock.run(300)
-      mesh.heal()
+      mesh.network.heal()
     }
-    await mesh.clock.until(reading)
+    await mesh.await(reading)
     expect(items).toEqual(range(2000).slice(1))
   })
 
   test('hosted-stream S4: a generator that is cancelled while its actor is not ready never begins', async () => {
     const mesh = await start()
-    await mesh.clock.until(from(mesh).size())
-    const host = hostOf(mesh, 'Numbered/x')
-    for (const log of mesh.journalsOf(host)) for (const { peer } of log.keepers) log.mute.add(peer)
+    await mesh.await(from(mesh).size())
+    const host = mesh.hostOf('Numbered/x')
+    mesh.lose(['append', 'confirm'], host)
     const giveUp = new AbortController()
     broken = true
     mesh.crash(host)
     const call = failure(from(mesh).with({ signal: giveUp.signal }).count(3))
     await mesh.clock.run(500)
-    expect(hostOf(mesh, 'Numbered/x')).not.toBe('')
+    expect(mesh.hostOf('Numbered/x')).not.toBe('')
     giveUp.abort()
-    expect(await mesh.clock.until(call)).toBeInstanceOf(CallCancelledError)
+    expect(await mesh.await(call)).toBeInstanceOf(CallCancelledError)
     await mesh.clock.run(100)
     broken = false
     await mesh.clock.run(10_000)
-    expect(await mesh.clock.until(from(mesh).size())).toBe(0)
+    expect(await mesh.await(from(mesh).size())).toBe(0)
     expect(produced).toEqual([])
   })
 
   test('hosted-stream S4: a late copy of an opening frame starts nothing', async () => {
     const mesh = await start()
-    await mesh.clock.until(from(mesh).size())
+    await mesh.await(from(mesh).size())
     const sent = tap(mesh, 'a')
-    expect(await mesh.clock.until(collect(from(mesh).count(3)))).toEqual(range(3))
+    expect(await mesh.await(collect(from(mesh).count(3)))).toEqual(range(3))
     const far = produced.length
-    mesh.node('a').peer.sendService(mesh.node(hostOf(mesh, 'Numbered/x')).peer.self, sent[0]!)
+    mesh.node('a').peer.sendService(mesh.node(mesh.hostOf('Numbered/x')).peer.self, sent[0]!)
     await mesh.clock.run(1000)
     expect(produced.length).toBe(far)
   })
 })
 
 /** Advances the virtual time while it waits for each item. */
-async function* untilDone<T>(mesh: FakeMesh, items: AsyncIterable<T>): AsyncGenerator<T> {
+async function* untilDone<T>(mesh: RuntimeMesh, items: AsyncIterable<T>): AsyncGenerator<T> {
   const iterator = items[Symbol.asyncIterator]()
   try {
     for (;;) {
-      const step = await mesh.clock.until(iterator.next())
+      const step = await mesh.await(iterator.next())
       if (step.done === true) return
       yield step.value
     }

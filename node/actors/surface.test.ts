@@ -1,8 +1,8 @@
 // Only the intended methods of an actor can be called, whatever name a caller uses.
 
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { beforeEach, expect, test } from 'vitest'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
-import { FakeMesh } from './test-support/fake-mesh.ts'
 
 class Base extends Actor<{ paid: number; rung: number }> {
   override state = { paid: 0, rung: 0 }
@@ -62,42 +62,37 @@ const HIDDEN = [
   ...['audit', 'field', 'balance', 'Symbol.iterator', '#secret', '_ring', ''],
 ]
 
-let mesh: FakeMesh
+let mesh: RuntimeMesh
 beforeEach(async () => {
-  mesh = new FakeMesh()
-  await mesh.start('host', [Account])
-  await mesh.start('other', []) // this peer does not know the class, so the host has to refuse
-  await mesh.clock.until(mesh.node('host').runtime.call('Account', 'other', 'pay', [1]))
-})
-afterEach(() => {
-  for (const node of mesh.nodes.values()) node.runtime.close()
+  mesh = runtimeMesh()
+  await mesh.add('host', [Account])
+  await mesh.add('other', []) // this peer does not know the class, so the host has to refuse
+  await mesh.await(mesh.node('host').runtime.call('Account', 'other', 'pay', [1]))
 })
 
 test.each(HIDDEN)('%j can be called from nowhere', async (method) => {
   for (const at of ['host', 'other']) {
     const { runtime } = mesh.node(at)
     const refused = { code: 'UNKNOWN_METHOD' }
-    await expect(mesh.clock.until(runtime.call('Account', 'other', method, [1]))).rejects.toMatchObject(
-      refused,
-    )
+    await expect(mesh.await(runtime.call('Account', 'other', method, [1]))).rejects.toMatchObject(refused)
   }
 })
 
 test.each(OF_THE_RUNTIME)('%s can be called or sent by no actor', async (method) => {
   const account = mesh.node('host').runtime.ref(Account, 'x')
-  await expect(mesh.clock.until(account.callOther(method))).rejects.toMatchObject({
+  await expect(mesh.await(account.callOther(method))).rejects.toMatchObject({
     cause: { code: 'UNKNOWN_METHOD' },
   })
-  await mesh.clock.until(account.sendOther(method)).catch(() => {})
+  await mesh.await(account.sendOther(method)).catch(() => {})
   await mesh.clock.run(1000)
-  const { records } = await mesh.clock.until(mesh.node('host').runtime.ref('Account', 'other').history())
+  const { records } = await mesh.await(mesh.node('host').runtime.ref('Account', 'other').history())
   expect(records.map(({ kind }) => kind)).not.toContain('restore')
 })
 
 test('inherited methods can be called, and alarms can call methods that others cannot', async () => {
   const account = mesh.node('host').runtime.ref(Account, 'other')
-  expect(await mesh.clock.until(account.pay(2))).toBe(3)
-  await mesh.clock.until(account.arm())
+  expect(await mesh.await(account.pay(2))).toBe(3)
+  await mesh.await(account.arm())
   await mesh.clock.run(1000)
-  expect(await mesh.clock.until(account.rung())).toBe(2)
+  expect(await mesh.await(account.rung())).toBe(2)
 })

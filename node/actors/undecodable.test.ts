@@ -2,25 +2,19 @@
 // they belong.
 
 import fc from 'fast-check'
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { encode } from '../../checkpoint/records/codec.ts'
 import { actorKey } from '../../mesh/ids.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { CREATE } from './call/creation.ts'
 import { CALL_SERVICE, readFrame } from './messages/frames.ts'
 import { fromFrame } from './messages/remote-error.ts'
-import { FakeMesh, hostOf } from './test-support/fake-mesh.ts'
 import { Counter } from './test-support/types.ts'
 import { describeType } from './type/type-info.ts'
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const { runtime } of mesh.nodes.values()) runtime.close()
-})
-
-async function start(): Promise<FakeMesh> {
-  const mesh = new FakeMesh(7)
-  opened.push(mesh)
-  for (const name of ['a', 'b', 'c']) await mesh.start(name, [Counter])
+async function start(): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(7)
+  for (const name of ['a', 'b', 'c']) await mesh.add(name, [Counter])
   return mesh
 }
 
@@ -36,7 +30,7 @@ test('an actor with unreadable first arguments ends with the reason on every pee
   const mesh = await start()
   const { peer } = mesh.node('a')
   for (const [n, init] of odd.entries())
-    await mesh.clock.until(
+    await mesh.await(
       peer.command({
         kind: 'create',
         again: false,
@@ -48,25 +42,25 @@ test('an actor with unreadable first arguments ends with the reason on every pee
     )
   const others = ['x', 'y', 'z']
   const count = (name: string): Promise<number> => mesh.node('a').runtime.ref(Counter, name).increment()
-  for (const name of others) await mesh.clock.until(count(name))
+  for (const name of others) await mesh.await(count(name))
   for (const n of odd.keys())
-    await expect(mesh.clock.until(count(`odd ${n}`))).rejects.toThrow(/dead: .*created with/)
-  const lost = hostOf(mesh, 'Counter/x')
+    await expect(mesh.await(count(`odd ${n}`))).rejects.toThrow(/dead: .*created with/)
+  const lost = mesh.hostOf('Counter/x')
   if (lost !== 'a') mesh.crash(lost)
-  for (const name of others) expect(await mesh.clock.until(count(name))).toBe(2)
+  for (const name of others) expect(await mesh.await(count(name))).toBe(2)
 })
 
 test('a peer refuses to create an actor with arguments that it cannot read', async () => {
   const mesh = await start()
   const body = { type: 'Counter', name: 'odd', init: odd[0]! }
   const asked = mesh.node('a').peer.ask(mesh.node('b').peer.self, CREATE, body, 5000)
-  await expect(mesh.clock.until(asked)).rejects.toThrow("can't be read")
+  await expect(mesh.await(asked)).rejects.toThrow("can't be read")
   expect(mesh.registry.actors.has(actorKey('Counter', 'odd'))).toBe(false)
 })
 
 test('the names of inherited members are not valid kinds of frame', () => {
   for (const name of Object.getOwnPropertyNames(Object.prototype)) {
-    expect(readFrame({ t: name, token: 't' })).toBeUndefined()
+    expect(readFrame({ kind: name, token: 't' })).toBeUndefined()
     expect(readFrame({ kind: 'answer', token: 't', answer: { kind: name } })).toBeUndefined()
     const error = {
       kind: 'mesh',
@@ -80,13 +74,13 @@ test('the names of inherited members are not valid kinds of frame', () => {
     expect(fromFrame(error, () => undefined)).toMatchObject({ code: name, message: 'm' })
   }
   const odd = { toString: 1, valueOf: 1 }
-  expect(readFrame({ t: odd })).toBeUndefined()
+  expect(readFrame({ kind: odd })).toBeUndefined()
 })
 
 test('a host answers its callers, whatever other frames arrive', async () => {
   const mesh = await start()
   const { peer, runtime } = mesh.node('a')
-  expect(await mesh.clock.until(runtime.ref(Counter, 'one').increment())).toBe(1)
+  expect(await mesh.await(runtime.ref(Counter, 'one').increment())).toBe(1)
   const { incarnation, epoch } = mesh.registry.actors.get(actorKey('Counter', 'one'))!
   const text = fc.constantFrom(
     '',
@@ -106,7 +100,7 @@ test('a host answers its callers, whatever other frames arrive', async () => {
   const frame = fc.oneof(
     fc.record({
       ...{
-        t: fc.constant('call'),
+        kind: fc.constant('call'),
         token: text,
         id,
         floors: fc.record({ own: count, all: count }),
@@ -114,17 +108,16 @@ test('a host answers its callers, whatever other frames arrive', async () => {
       },
       ...{ chain: fc.array(text), actor: text, method: text, args: bytes, leftMs: fc.constantFrom(0, 50) },
     }),
-    fc.record({ t: fc.constant('create'), token: text, type: text, name: text, init: bytes }),
-    fc.record({ t: fc.constant('cancel'), token: text, id, actor: text }),
-    fc.record({ t: fc.constant('more'), token: text, id, actor: text, taken: count, again: fc.boolean() }),
-    fc.record({ t: fc.constant('answer'), token: text, answer: fc.record({ kind: text, result: bytes }) }),
-    fc.record({ t: text, token: text }),
+    fc.record({ kind: fc.constant('cancel'), token: text, id, actor: text }),
+    fc.record({ kind: fc.constant('more'), token: text, id, actor: text, taken: count, again: fc.boolean() }),
+    fc.record({ kind: fc.constant('answer'), token: text, answer: fc.record({ kind: text, result: bytes }) }),
+    fc.record({ kind: text, token: text }),
     fc.anything(),
   )
   for (const body of fc.sample(frame, 1500))
     for (const { peer: to } of mesh.nodes.values())
-      if (to !== peer) peer.sendService(to.self, { service: CALL_SERVICE, body })
+      if (to !== peer) to.service(peer.self, peer.boot, { service: CALL_SERVICE, body })
   // A peer that sends such frames can end its own calls, because a frame may say that it wants no more answers.
-  const result = await mesh.clock.until(mesh.node('b').runtime.ref(Counter, 'one').increment())
+  const result = await mesh.await(mesh.node('b').runtime.ref(Counter, 'one').increment())
   expect(result).toBeGreaterThan(1)
 })

@@ -1,7 +1,7 @@
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import { ActorError, CallTimeoutError } from '../api/errors.ts'
-import { FakeMesh } from './test-support/fake-mesh.ts'
 
 class Shelf extends Actor<{ left: number }> {
   override state = { left: 1 }
@@ -39,14 +39,9 @@ class Street extends Actor {
   }
 }
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-async function peers(): Promise<FakeMesh> {
-  const mesh = new FakeMesh()
-  opened.push(mesh)
-  for (const name of 'abc') await mesh.start(name, [Shelf, Shop, Street])
+async function peers(): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh()
+  for (const name of 'abc') await mesh.add(name, [Shelf, Shop, Street])
   return mesh
 }
 const failure = (work: Promise<unknown>): Promise<unknown> =>
@@ -58,12 +53,12 @@ const failure = (work: Promise<unknown>): Promise<unknown> =>
 test('the caller of a dead actor gets its end as the error; callers further up get an ActorError with that cause', async () => {
   const mesh = await peers()
   const { runtime } = mesh.node('a')
-  await mesh.clock.until(runtime.ref(Shop, 's').sell('x'))
-  await mesh.clock.until(runtime.stop('Shelf', 'x'))
-  const died = await mesh.clock.until(failure(runtime.ref(Shelf, 'x').take()))
+  await mesh.await(runtime.ref(Shop, 's').sell('x'))
+  await mesh.await(runtime.stop('Shelf', 'x'))
+  const died = await mesh.await(failure(runtime.ref(Shelf, 'x').take()))
   expect(died).toMatchObject({ code: 'ACTOR_DIED', actor: 'Shelf/x' })
   for (const call of [runtime.ref(Shop, 's').sell('x'), runtime.ref(Street, 'm').sell('s', 'x')]) {
-    const error = (await mesh.clock.until(failure(call))) as ActorError
+    const error = (await mesh.await(failure(call))) as ActorError
     expect(error).toBeInstanceOf(ActorError)
     expect(error).toMatchObject({
       code: 'ACTOR_ERROR',
@@ -72,29 +67,29 @@ test('the caller of a dead actor gets its end as the error; callers further up g
     })
     expect(error.executed).toBeUndefined()
   }
-  expect(await mesh.clock.until(runtime.ref(Shop, 's').sold())).toBe(1)
+  expect(await mesh.await(runtime.ref(Shop, 's').sold())).toBe(1)
 })
 
 test('a time-out inside a method does not look like a time-out of the call to that method', async () => {
   const mesh = await peers()
   const shop = mesh.node('b').runtime.ref(Shop, 's')
-  const inside = (await mesh.clock.until(failure(shop.wait('y')))) as ActorError
+  const inside = (await mesh.await(failure(shop.wait('y')))) as ActorError
   expect(inside).toMatchObject({ code: 'ACTOR_ERROR', actor: 'Shop/s' })
   expect(inside.cause).toBeInstanceOf(CallTimeoutError)
-  const own = await mesh.clock.until(failure(shop.with({ timeoutMs: 200 }).wait('z')))
+  const own = await mesh.await(failure(shop.with({ timeoutMs: 200 }).wait('z')))
   expect(own).toMatchObject({ code: 'CALL_TIMEOUT', actor: 'Shop/s' })
 })
 
 test('an error keeps its code through any number of methods, and names the actor, but never has a code of the mesh', async () => {
   const mesh = await peers()
   const { runtime } = mesh.node('c')
-  await mesh.clock.until(runtime.ref(Shelf, 'x').take())
-  const error = await mesh.clock.until(failure(runtime.ref(Street, 'm').sell('s', 'x')))
+  await mesh.await(runtime.ref(Shelf, 'x').take())
+  const error = await mesh.await(failure(runtime.ref(Street, 'm').sell('s', 'x')))
   expect(error).toMatchObject({ name: 'RangeError', code: 'EMPTY', actor: 'Shelf/x' })
   const items = async (): Promise<void> => {
     for await (const item of runtime.ref(Shop, 's').list('x')) expect(item).toBe(1)
   }
-  expect(await mesh.clock.until(failure(items()))).toMatchObject({
+  expect(await mesh.await(failure(items()))).toMatchObject({
     code: 'ACTOR_ERROR',
     actor: 'Shelf/x',
     data: { code: 'ACTOR_DIED' },
@@ -104,16 +99,16 @@ test('an error keeps its code through any number of methods, and names the actor
 test('a caller that does not know of a deletion gets an error, and its next call creates the actor again', async () => {
   const mesh = await peers()
   const from = (name: string) => mesh.node(name).runtime
-  await mesh.clock.until(from('a').ref(Shelf, 'x').take())
-  await mesh.clock.until(
+  await mesh.await(from('a').ref(Shelf, 'x').take())
+  await mesh.await(
     from('b')
       .ref(Shelf, 'x')
       .take()
       .catch(() => {}),
   )
-  await mesh.clock.until(from('a').delete('Shelf', 'x'))
+  await mesh.await(from('a').delete('Shelf', 'x'))
   const calls = ['a', 'b', 'c'].map((name) => failure(from(name).ref(Shelf, 'x').take()))
-  for (const outcome of await mesh.clock.until(Promise.all(calls)))
+  for (const outcome of await mesh.await(Promise.all(calls)))
     if (outcome !== 'nothing' && !(outcome instanceof RangeError))
       expect((outcome as Error).message).toMatch(/was stopped or deleted before|empty/)
 })

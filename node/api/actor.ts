@@ -120,8 +120,8 @@ export interface ActorContext {
   readonly signal: AbortSignal
   /**
    * ID of the running call, 32 hex digits, for example as the idempotency key of a payment. It stays the same if the
-   * mesh runs the method again: on the next host, or for an alarm that failed. If the app repeats a call, that is a new
-   * call with a new ID. Throws StateError outside of a running method, and in generators and hooks.
+   * mesh runs the method again: on the next host. If the app repeats a call, or an alarm that threw is retried, that is a
+   * new call with a new ID. Throws StateError outside of a running method, and in generators and hooks.
    */
   readonly callId: string
   /**

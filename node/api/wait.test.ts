@@ -1,24 +1,24 @@
 import { describe, expect, expectTypeOf, test } from 'vitest'
-import { VirtualClock } from '../actors/test-support/virtual-clock.ts'
+import { TestClock } from '../../testnet/in-process/test-support/clocks.ts'
 import { BadInputError } from './errors.ts'
 import { type Waited, wait, waitOn } from './wait.ts'
 
 /** Settles after this much virtual time. */
-const after = <T>(clock: VirtualClock, ms: number, value: T, fails = false): Promise<T> =>
+const after = <T>(clock: TestClock, ms: number, value: T, fails = false): Promise<T> =>
   new Promise((resolve, reject) => {
     clock.setTimer(ms, () => (fails ? reject(new Error(String(value))) : resolve(value)))
   })
 
 describe('wait', () => {
   test('returns the given promises, in their order, as soon as enough are settled', async () => {
-    const clock = new VirtualClock()
+    const clock = new TestClock()
     const promises = [30, 10, 20, 40].map((ms) => after(clock, ms, ms))
-    const one = await clock.until(waitOn(clock, promises, {}))
+    const one = await clock.await(waitOn(clock, promises, {}))
     expect(one.ready).toEqual([promises[1]])
     expect(one.ready[0]).toBe(promises[1])
     expect(one.pending).toEqual([promises[0], promises[2], promises[3]])
     expect(clock.now()).toBe(10)
-    const two = await clock.until(waitOn(clock, one.pending, { count: 2 }))
+    const two = await clock.await(waitOn(clock, one.pending, { count: 2 }))
     expect(two.ready[0]).toBe(promises[0])
     expect(two.ready[1]).toBe(promises[2])
     expect(clock.now()).toBe(30)
@@ -28,13 +28,13 @@ describe('wait', () => {
     const unhandled: unknown[] = []
     const listener = (reason: unknown): void => void unhandled.push(reason)
     process.on('unhandledRejection', listener)
-    const clock = new VirtualClock()
+    const clock = new TestClock()
     const promises = [
       after(clock, 5, 'broken', true),
       after(clock, 10, 'fine'),
       after(clock, 20, 'late', true),
     ]
-    const { ready, pending } = await clock.until(waitOn(clock, promises, {}))
+    const { ready, pending } = await clock.await(waitOn(clock, promises, {}))
     expect(ready).toEqual([promises[0]])
     await expect(ready[0]).rejects.toThrow('broken')
     expect(pending).toHaveLength(2)
@@ -45,12 +45,12 @@ describe('wait', () => {
   })
 
   test('returns the present results after the time-out, and at once if it is zero', async () => {
-    const clock = new VirtualClock()
+    const clock = new TestClock()
     const promises = [after(clock, 10, 1), after(clock, 1000, 2), after(clock, 2000, 3)]
-    const late = await clock.until(waitOn(clock, promises, { count: 2, timeoutMs: 100 }))
+    const late = await clock.await(waitOn(clock, promises, { count: 2, timeoutMs: 100 }))
     expect(late).toEqual({ ready: [promises[0]], pending: [promises[1], promises[2]] })
     expect(clock.now()).toBe(100)
-    const look = await clock.until(waitOn(clock, promises, { count: 3, timeoutMs: 0 }))
+    const look = await clock.await(waitOn(clock, promises, { count: 3, timeoutMs: 0 }))
     expect(look.ready).toEqual([promises[0]])
     expect(clock.now()).toBe(100)
   })

@@ -1,6 +1,6 @@
 import { afterEach, expect, test } from 'vitest'
 import { anything } from '../../checkpoint/shapes.ts'
-import { FakeMesh } from '../actors/test-support/fake-mesh.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import type { MeasuredPeer, PeerFigures } from '../api/figures.ts'
 import { question } from '../driver/mesh-handle.ts'
@@ -22,11 +22,11 @@ class Gate extends Actor<{ passed: number }> {
 
 const NO_DISK = { used: { journals: 0, registry: 0, other: 0 }, free: 1 }
 
-async function measuredMesh(): Promise<{ mesh: FakeMesh; figures: ReadonlyMap<string, Figures> }> {
-  const mesh = new FakeMesh()
+async function measuredMesh(): Promise<{ mesh: RuntimeMesh; figures: ReadonlyMap<string, Figures> }> {
+  const mesh = runtimeMesh()
   const figures = new Map<string, Figures>()
   for (const name of ['a', 'b', 'c']) {
-    const { peer, runtime } = await mesh.start(name, [Gate])
+    const { peer, runtime } = await mesh.add(name, [Gate])
     const own = new Figures({
       mesh: peer,
       runtime,
@@ -36,10 +36,7 @@ async function measuredMesh(): Promise<{ mesh: FakeMesh; figures: ReadonlyMap<st
     })
     if (name === 'a') own.keep()
     figures.set(name, own)
-    ends.push(() => {
-      own.stop()
-      runtime.close()
-    })
+    ends.push(() => own.stop())
   }
   return { mesh, figures }
 }
@@ -49,13 +46,13 @@ const measured = (all: readonly PeerFigures[]): MeasuredPeer[] =>
 
 test('every peer sees which method runs where, since when, and who waits', async () => {
   const { mesh, figures } = await measuredMesh()
-  await mesh.clock.until(figures.get('a')!.all()) // begins to count everywhere
+  await mesh.await(figures.get('a')!.all()) // begins to count everywhere
   const ref = mesh.node('a').runtime.ref(Gate, 'x')
   const calls = Array.from({ length: 5 }, () => ref.pass())
-  await mesh.clock.untilTrue(() => Gate.open.length === 1)
+  await mesh.untilTrue(() => Gate.open.length === 1)
   await mesh.clock.run(3000)
   for (const own of figures.values()) {
-    const all = measured(await mesh.clock.until(own.all()))
+    const all = measured(await mesh.await(own.all()))
     expect(all).toHaveLength(3)
     expect(all.map(({ warnings }) => warnings.join())).toContain('b is warned')
     expect(all.flatMap(({ methods }) => methods)).toMatchObject([
@@ -74,11 +71,11 @@ test('every peer sees which method runs where, since when, and who waits', async
     expect(busy!.waitingMs).toBeGreaterThanOrEqual(3000)
   }
   for (let passed = 0; passed < 5; passed++) {
-    await mesh.clock.untilTrue(() => Gate.open.length > 0)
+    await mesh.untilTrue(() => Gate.open.length > 0)
     Gate.open.shift()!()
   }
-  await mesh.clock.until(Promise.all(calls))
-  const after = measured(await mesh.clock.until(figures.get('a')!.all()))
+  await mesh.await(Promise.all(calls))
+  const after = measured(await mesh.await(figures.get('a')!.all()))
   expect(after.flatMap(({ actors }) => actors)).toEqual([])
   expect(after.flatMap(({ methods }) => methods)).toMatchObject([{ method: 'pass', calls: 5, running: 0 }])
 })
@@ -86,9 +83,9 @@ test('every peer sees which method runs where, since when, and who waits', async
 test('a peer that does not answer is named, with the reason, and delays nobody for long', async () => {
   const { mesh, figures } = await measuredMesh()
   mesh.node('b').peer.onService('ask', () => {})
-  const since = mesh.clock.now()
-  const all = await mesh.clock.until(figures.get('a')!.all())
-  expect(mesh.clock.now() - since).toBeLessThanOrEqual(2000)
+  const since = mesh.clock.now
+  const all = await mesh.await(figures.get('a')!.all())
+  expect(mesh.clock.now - since).toBeLessThanOrEqual(2000)
   expect(measured(all).map(({ peer }) => peer.name)).toEqual(['a', 'c'])
   expect(all.find(({ peer }) => peer.name === 'b')).toEqual({
     peer: { peerId: 'b', name: 'b' },
@@ -99,6 +96,6 @@ test('a peer that does not answer is named, with the reason, and delays nobody f
 test('figures that make no sense are not shown', async () => {
   const { mesh, figures } = await measuredMesh()
   mesh.node('b').peer.answer(question('figures', anything, anything), () => ({ methods: 'many' }))
-  const all = await mesh.clock.until(figures.get('a')!.all())
+  const all = await mesh.await(figures.get('a')!.all())
   expect(all.filter(({ missing }) => missing !== undefined).map(({ peer }) => peer.name)).toEqual(['b'])
 })

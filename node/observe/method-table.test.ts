@@ -1,5 +1,5 @@
 import { afterEach, expect, test } from 'vitest'
-import { FakeMesh } from '../actors/test-support/fake-mesh.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Counter, Store } from '../actors/test-support/types.ts'
 import type { MethodFigures } from '../api/figures.ts'
 import { MethodTable } from './method-table.ts'
@@ -9,17 +9,14 @@ afterEach(() => {
   for (const end of ends.splice(0)) end()
 })
 
-async function measuredMesh(): Promise<{ mesh: FakeMesh; figures: (method: string) => MethodFigures[] }> {
-  const mesh = new FakeMesh()
+async function measuredMesh(): Promise<{ mesh: RuntimeMesh; figures: (method: string) => MethodFigures[] }> {
+  const mesh = runtimeMesh()
   const tables: MethodTable[] = []
   for (const name of ['a', 'b', 'c']) {
-    const { peer, runtime } = await mesh.start(name, [Counter, Store])
+    const { peer } = await mesh.add(name, [Counter, Store])
     const table = new MethodTable(peer.self)
     tables.push(table)
-    ends.push(() => {
-      table.stop()
-      runtime.close()
-    })
+    ends.push(() => table.stop())
   }
   const figures = (method: string): MethodFigures[] =>
     tables.flatMap((table) => table.figures([])).filter((each) => each.method === method)
@@ -29,7 +26,7 @@ async function measuredMesh(): Promise<{ mesh: FakeMesh; figures: (method: strin
 test('a run counts once, on the peer that has the actor, whoever called it', async () => {
   const { mesh, figures } = await measuredMesh()
   for (const name of ['a', 'b', 'c', 'a'])
-    await mesh.clock.until(mesh.node(name).runtime.ref(Counter, 'x').increment())
+    await mesh.await(mesh.node(name).runtime.ref(Counter, 'x').increment())
   const [only, ...others] = figures('increment')
   expect(others).toEqual([])
   expect(only).toMatchObject({ type: 'Counter', calls: 4, errors: {} })
@@ -39,7 +36,7 @@ test('a run counts once, on the peer that has the actor, whoever called it', asy
 test('what a method throws counts once in the mesh, by its code or class', async () => {
   const { mesh, figures } = await measuredMesh()
   const failed = (method: string) =>
-    mesh.clock.until(
+    mesh.await(
       mesh
         .node('a')
         .runtime.call('Counter', 'x', method, [1])
@@ -57,10 +54,10 @@ test('what a method throws counts once in the mesh, by its code or class', async
 test('a call that nobody answers counts at its caller', async () => {
   const { mesh, figures } = await measuredMesh()
   const { runtime } = mesh.node('a')
-  await mesh.clock.until(runtime.call('Counter', 'x', 'get', []))
-  mesh.headUp = false
+  await mesh.await(runtime.call('Counter', 'x', 'get', []))
+  mesh.isolate('a')
   const late = runtime.call('Counter', 'new', 'get', [], { timeoutMs: 100 }).catch(() => {})
-  await mesh.clock.until(late)
+  await mesh.await(late)
   const errors = figures('get').flatMap((each) => Object.keys(each.errors))
   expect(errors).toEqual(['ACTOR_UNAVAILABLE'])
 })

@@ -1,8 +1,8 @@
 // Warnings in simulated time: of real actors on a mesh in memory, and of what a peer's machine does.
 
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import { parseActorKey } from '../../mesh/ids.ts'
-import { FakeMesh } from '../actors/test-support/fake-mesh.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import { CallTroubles } from './call-troubles.ts'
 import { DiskTrend } from './disk-trend.ts'
@@ -10,13 +10,8 @@ import { HeadChanges } from './head-changes.ts'
 import type { Trouble } from './lasting-troubles.ts'
 import { Warnings } from './warnings.ts'
 
-const ends: (() => void)[] = []
-afterEach(() => {
-  for (const end of ends.splice(0)) end()
-})
-
 interface Watched {
-  readonly mesh: FakeMesh
+  readonly mesh: RuntimeMesh
   readonly warnings: Warnings
   /** What the log got. */
   readonly told: string[]
@@ -28,8 +23,8 @@ const GB = 2 ** 30
 
 /** A mesh of one peer that has the actors. */
 async function watched(ofMesh: () => readonly Trouble[] = () => []): Promise<Watched> {
-  const mesh = new FakeMesh()
-  const sleep = (ms: number): Promise<void> => new Promise((resolve) => void mesh.clock.setTimer(ms, resolve))
+  const mesh = runtimeMesh()
+  const sleep = (ms: number): Promise<void> => new Promise((resolve) => void mesh.clock.set(ms, resolve))
   class Ship extends Actor<{ sent: number }> {
     override state = { sent: 0 }
     async send(ms: number): Promise<void> {
@@ -48,7 +43,7 @@ async function watched(ofMesh: () => readonly Trouble[] = () => []): Promise<Wat
     }
     ping(): void {}
   }
-  const { runtime } = await mesh.start('a', [Ship, Slow])
+  const { runtime } = await mesh.add('a', [Ship, Slow])
   const told: string[] = []
   const warnings = new Warnings({
     runtime,
@@ -57,11 +52,10 @@ async function watched(ofMesh: () => readonly Trouble[] = () => []): Promise<Wat
     freeBytes: async () => 100 * GB,
     warn: (code, text) => void told.push(`${code} ${text}`),
   })
-  ends.push(() => runtime.close())
   const pass = async (seconds: number): Promise<void> => {
     for (let second = 0; second < seconds; second++) {
       await mesh.clock.run(1000)
-      warnings.look(mesh.clock.now())
+      warnings.look(mesh.clock.now)
     }
   }
   return { mesh, warnings, told, pass }
@@ -130,7 +124,7 @@ test('somebody who watches the key-value store causes no warning', async () => {
   expect([...peer.mesh.node('a').runtime.activity()]).toHaveLength(1)
   expect(peer.told).toEqual([])
   over.abort()
-  await peer.mesh.clock.until(watching)
+  await peer.mesh.await(watching)
 })
 
 test('a method that usually takes long is told only when it takes much longer', async () => {
@@ -181,8 +175,9 @@ test('an actor that does not get ready is told, with what others may not hear ap
 
 test('calls that wait for silent keepers are told', async () => {
   const peer = await watched()
-  await peer.mesh.clock.until(peer.mesh.node('a').runtime.call('Ship', 'x', 'send', [1]))
-  for (const log of peer.mesh.journalsOf('a')) log.mute.add(peer.mesh.node('a').peer.self)
+  for (const name of 'bc') await peer.mesh.add(name, [])
+  await peer.mesh.await(peer.mesh.node('a').runtime.call('Ship', 'x', 'send', [1]))
+  peer.mesh.lose(['append', 'confirm'])
   call(peer, 'Ship', 'x', 'send', 1)
   await peer.pass(15)
   expect(peer.told).toEqual([expect.stringMatching(/^NOT_SAVED calls of Ship\/x .* for \d s/)])

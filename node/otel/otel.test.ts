@@ -17,11 +17,12 @@ import {
 } from '@opentelemetry/sdk-trace'
 import { pino } from 'pino'
 import { afterAll, afterEach, beforeEach, expect, test } from 'vitest'
-import { FakeMesh, hostOf } from '../actors/test-support/fake-mesh.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Counter } from '../actors/test-support/types.ts'
 import { Actor } from '../api/actor.ts'
 import { offerMetrics } from '../metrics/offer.ts'
 import type { PeerState } from '../metrics/peer-state.ts'
+import { sleep } from '../timing.ts'
 import { instrument } from './index.ts'
 
 const spans = new InMemorySpanExporter()
@@ -51,7 +52,6 @@ class Front extends Actor<object> {
 }
 
 let end: () => void
-const meshes: FakeMesh[] = []
 beforeEach(() => {
   spans.reset()
   end = instrument()
@@ -59,20 +59,18 @@ beforeEach(() => {
 afterEach(() => {
   end()
   Front.gate = undefined
-  for (const mesh of meshes.splice(0)) for (const { runtime } of mesh.nodes.values()) runtime.close()
 })
 
-async function peers(names: string): Promise<FakeMesh> {
-  const mesh = new FakeMesh()
-  meshes.push(mesh)
-  for (const name of names) await mesh.start(name, [Front, Counter])
+async function peers(names: string): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh()
+  for (const name of names) await mesh.add(name, [Front, Counter])
   return mesh
 }
 
 /** Calls within a span of the app, and returns the other spans of its trace as `kind name <- parent`. */
-async function traced(mesh: FakeMesh, call: () => Promise<unknown>): Promise<readonly string[]> {
+async function traced(mesh: RuntimeMesh, call: () => Promise<unknown>): Promise<readonly string[]> {
   await trace.getTracer('app').startActiveSpan('request', async (span) => {
-    await mesh.clock.until(call())
+    await mesh.await(call())
     span.end()
   })
   await tracers.forceFlush()
@@ -89,11 +87,15 @@ async function traced(mesh: FakeMesh, call: () => Promise<unknown>): Promise<rea
 }
 
 /** Creates actors until one lives on that peer, and returns its name. */
-async function actorOn(mesh: FakeMesh, type: typeof Front | typeof Counter, peer: string): Promise<string> {
+async function actorOn(
+  mesh: RuntimeMesh,
+  type: typeof Front | typeof Counter,
+  peer: string,
+): Promise<string> {
   for (let index = 0; ; index++) {
     const name = `${peer}${index}`
-    await mesh.clock.until(mesh.node(peer).runtime.create(type, name))
-    if (hostOf(mesh, `${type.name}/${name}`) === peer) return name
+    await mesh.await(mesh.node(peer).runtime.create(type, name))
+    if (mesh.hostOf(`${type.name}/${name}`) === peer) return name
   }
 }
 
@@ -119,7 +121,7 @@ test('after a failover, the second run belongs to the same call', async () => {
   Front.gate = gate.promise
   const found = await traced(mesh, async () => {
     const visit = mesh.node('a').runtime.ref(Front, front).visit(counter)
-    await mesh.clock.run(100)
+    await sleep(mesh.node('a').clock, 100)
     mesh.crash('b')
     gate.resolve()
     expect(await visit).toBe(1)
@@ -176,7 +178,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
   const logger = pino({ enabled: false })
   const node = { peer: peer.self, name: 'a', whyNotReady: () => undefined, state }
   const endOffer = await offerMetrics(node, undefined, logger)
-  const call = () => mesh.clock.until(runtime.ref(Counter, 'x').increment())
+  const call = () => mesh.await(runtime.ref(Counter, 'x').increment())
   const read = async () => {
     measured.reset()
     await reader.forceFlush()

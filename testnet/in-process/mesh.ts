@@ -28,6 +28,7 @@ export interface SimPeer {
 
 export interface SimOptions {
   readonly seed: number
+  readonly clock?: VirtualClock
   readonly settings?: Partial<MeshSettings>
   readonly types?: readonly string[]
   /** If false, messages are passed on as objects, without encoding. Default true. */
@@ -62,7 +63,7 @@ export class NotInTime extends Error {
 export const nameOf = (index: number): PeerId => peerId(`peer-${String(index).padStart(2, '0')}`)
 
 export class SimMesh {
-  readonly clock = new VirtualClock()
+  readonly clock: VirtualClock
   readonly random: () => number
   readonly network: SimNetwork
   readonly peers = new Map<PeerId, SimPeer>()
@@ -85,6 +86,7 @@ export class SimMesh {
 
   constructor(options: SimOptions) {
     this.#options = options
+    this.clock = options.clock ?? new VirtualClock()
     this.random = seededRandom(options.seed)
     this.#delays = options.steady ? () => 0.5 : this.random
     this.network = new SimNetwork(this.clock, this.#delays, options.wire)

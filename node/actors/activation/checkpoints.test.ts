@@ -1,8 +1,8 @@
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptionsInput, CheckpointPolicy } from '../../api/actor-options.ts'
-import { FakeMesh, hostOf } from '../test-support/fake-mesh.ts'
 import { Counter } from '../test-support/types.ts'
 import { describeType } from '../type/type-info.ts'
 
@@ -68,14 +68,9 @@ class Sender extends Actor<{ sent: number }> {
   }
 }
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-async function peers(names: string, seed = 1): Promise<FakeMesh> {
-  const mesh = new FakeMesh(seed)
-  opened.push(mesh)
-  for (const name of names) await mesh.start(name, [Notes, ManualNotes, Counter, Sender])
+async function peers(names: string, seed = 1): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(seed)
+  for (const name of names) await mesh.add(name, [Notes, ManualNotes, Counter, Sender])
   return mesh
 }
 
@@ -84,18 +79,14 @@ async function stage(type: typeof Notes | typeof ManualNotes, seed = 1) {
   const mesh = await peers('abcd', seed)
   const key = `${type.name}/x` as ActorKey
   const ref = mesh.node('a').runtime.ref(type, 'x')
-  await mesh.clock.until(ref.add('first'))
-  await mesh.clock.until(mesh.node('a').runtime.ref(Counter, 'told').increment(0))
-  const host = () => hostOf(mesh, key)
+  await mesh.await(ref.add('first'))
+  await mesh.await(mesh.node('a').runtime.ref(Counter, 'told').increment(0))
+  const host = () => mesh.hostOf(key)
   const saved = () => mesh.node(host()).runtime.savedOf(key)!
-  if (type === Notes) await mesh.clock.untilTrue(() => saved().unsaved === 0)
+  if (type === Notes) await mesh.untilTrue(() => saved().unsaved === 0)
   /** From now on, keepers confirm the host, but do not acknowledge its blocks. */
-  const hold = (): void => {
-    for (const log of mesh.logs.values()) for (const { peer } of log.keepers) log.slow.add(peer)
-  }
-  const letGo = (): void => {
-    for (const log of mesh.logs.values()) log.slow.clear()
-  }
+  const hold = (): void => mesh.lose(['append'])
+  const letGo = (): void => mesh.lose([])
   const settled = async (promise: Promise<unknown>, ms = 300): Promise<boolean> => {
     let is = false
     const done = (): void => {
@@ -115,12 +106,12 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
   test('W1 the calls of a checkpoint are answered at once, and written together', async () => {
     const { mesh, ref, saved, hold, letGo, settled } = await stage(Notes)
     hold()
-    for (let n = 1; n < EVERY_CALLS; n++) await mesh.clock.until(ref.add(`t${n}`))
+    for (let n = 1; n < EVERY_CALLS; n++) await mesh.await(ref.add(`t${n}`))
     expect(saved()).toMatchObject({ unsaved: EVERY_CALLS - 1 })
     letGo()
     await mesh.clock.run(100)
     expect(saved().unsaved).toBe(EVERY_CALLS - 1)
-    await mesh.clock.until(ref.add('the one that makes a checkpoint'))
+    await mesh.await(ref.add('the one that makes a checkpoint'))
     await mesh.clock.run(100)
     expect(saved().unsaved).toBe(0)
     expect(await settled(ref.add('alone'), EVERY_MS / 2)).toBe(true)
@@ -136,7 +127,7 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
     const late = ref.add('late')
     expect(await settled(late, 500)).toBe(false)
     letGo()
-    await mesh.clock.until(late)
+    await mesh.await(late)
     await mesh.clock.run(100)
     expect(saved().unsaved).toBeLessThanOrEqual(2 * EVERY_CALLS)
   })
@@ -150,7 +141,7 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
     const late = ref.timed('t3')
     expect(await settled(late, 500)).toBe(false)
     letGo()
-    await mesh.clock.until(late)
+    await mesh.await(late)
   })
 
   test('the host dies: only the last answered calls are lost, within the limit', async () => {
@@ -159,13 +150,13 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
       const answered = ['first']
       const before = 3 + Math.floor(mesh.random() * 25)
       for (let n = 0; n < before; n++) {
-        await mesh.clock.until(ref.add(`t${n}`))
+        await mesh.await(ref.add(`t${n}`))
         answered.push(`t${n}`)
       }
       const old = host()
       mesh.crash(old)
-      await mesh.clock.untilTrue(() => hostOf(mesh, key) !== old && hostOf(mesh, key) !== '')
-      const kept = await mesh.clock.until(ref.all())
+      await mesh.untilTrue(() => mesh.hostOf(key) !== old && mesh.hostOf(key) !== '')
+      const kept = await mesh.await(ref.all())
       expect(kept).toEqual(answered.slice(0, kept.length))
       expect(kept.length).toBeGreaterThanOrEqual(answered.length - 2 * EVERY_CALLS)
     }
@@ -176,7 +167,7 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
     const old = host()
     const here = mesh.node(old).runtime.ref(Notes, 'x')
     const durable = saved().durable
-    mesh.isolate(old)
+    mesh.abandon(old)
     let answered = 0
     for (let n = 0; n < 4 * EVERY_CALLS; n++)
       here.add(`lost${n}`).then(
@@ -190,12 +181,12 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
       },
       () => {},
     )
-    await mesh.clock.untilTrue(() => hostOf(mesh, key) !== old && hostOf(mesh, key) !== '')
+    await mesh.untilTrue(() => mesh.hostOf(key) !== old && mesh.hostOf(key) !== '')
     await mesh.clock.run(3 * EVERY_MS)
     expect(answered).toBeLessThanOrEqual(2 * EVERY_CALLS)
     expect(read).toBe(false) // a read must confirm that this is still the host
-    const now = hostOf(mesh, key)
-    const kept = await mesh.clock.until(mesh.node(now).runtime.ref(Notes, 'x').all())
+    const now = mesh.hostOf(key)
+    const kept = await mesh.await(mesh.node(now).runtime.ref(Notes, 'x').all())
     expect(kept).toEqual(['first'])
     expect(durable).toBeGreaterThanOrEqual(1)
   })
@@ -203,21 +194,21 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
   test('reads, and methods that throw, see unsaved changes without making them durable', async () => {
     const { mesh, ref, saved, hold } = await stage(Notes)
     hold()
-    await mesh.clock.until(ref.add('t1'))
-    expect(await mesh.clock.until(ref.all())).toEqual(['first', 't1'])
-    expect(await mesh.clock.until(ref.size())).toBe(2)
-    await expect(mesh.clock.until(ref.fail())).rejects.toMatchObject({ message: 'at 2' })
+    await mesh.await(ref.add('t1'))
+    expect(await mesh.await(ref.all())).toEqual(['first', 't1'])
+    expect(await mesh.await(ref.size())).toBe(2)
+    await expect(mesh.await(ref.fail())).rejects.toMatchObject({ message: 'at 2' })
     expect(saved().unsaved).toBe(1)
   })
 
   test('a method with every-call is answered when its change and all earlier ones are durable', async () => {
     const { mesh, ref, saved, hold, letGo, settled } = await stage(Notes)
     hold()
-    await mesh.clock.until(ref.add('t1'))
+    await mesh.await(ref.add('t1'))
     const paid = ref.pay('t2')
     expect(await settled(paid)).toBe(false)
     letGo()
-    expect(await mesh.clock.until(paid)).toBe(3)
+    expect(await mesh.await(paid)).toBe(3)
     expect(saved().unsaved).toBe(0)
   })
 
@@ -225,8 +216,8 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
     const { mesh, ref, saved, hold, letGo, settled } = await stage(Notes)
     const told = mesh.node('a').runtime.ref(Counter, 'told')
     for (const method of ['tell', 'post'] as const) {
-      const before = await mesh.clock.until(told.peek())
-      await mesh.clock.until(ref.add(`before ${method}`))
+      const before = await mesh.await(told.peek())
+      await mesh.await(ref.add(`before ${method}`))
       hold()
       const call: Promise<unknown> = ref[method](`by ${method}`)
       expect(await settled(call)).toBe(false)
@@ -235,19 +226,19 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
       expect(await settled(peek)).toBe(true)
       expect(await peek).toBe(before)
       letGo()
-      await mesh.clock.until(call)
+      await mesh.await(call)
       expect(saved().unsaved).toBe(0)
       await mesh.clock.run(200)
-      expect(await mesh.clock.until(told.peek())).toBe(before + 1)
+      expect(await mesh.await(told.peek())).toBe(before + 1)
     }
     hold()
     const later = ref.later('rung', 10)
     expect(await settled(later)).toBe(false)
     letGo()
-    await mesh.clock.until(later)
+    await mesh.await(later)
     await mesh.clock.run(1000)
     expect(saved().unsaved).toBe(0)
-    expect(await mesh.clock.until(ref.all())).toContain('rung')
+    expect(await mesh.await(ref.all())).toContain('rung')
   })
 
   test('activation H2: the very first call is answered when the actor is durable, and not before', async () => {
@@ -263,11 +254,11 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
       return call
     })
     await mesh.clock.run(500)
-    const held = calls.flatMap((_, n) => (hostOf(mesh, `Notes/y${n}`) === host() ? `y${n}` : []))
+    const held = calls.flatMap((_, n) => (mesh.hostOf(`Notes/y${n}`) === host() ? `y${n}` : []))
     expect(held.length).toBeGreaterThan(0)
     expect(held.filter((name) => answered.has(name))).toEqual([])
     letGo()
-    await mesh.clock.until(Promise.all(calls))
+    await mesh.await(Promise.all(calls))
   })
 
   test('a copy of a call that was answered before it was written gets the same answer, and changes nothing', async () => {
@@ -280,67 +271,62 @@ describe('checkpoint: { everyMs, everyCalls }', () => {
       return send(to, frame)
     }
     hold()
-    expect(await mesh.clock.until(ref.add('once'))).toBe(2)
+    expect(await mesh.await(ref.add('once'))).toBe(2)
     expect(host()).toBe(frames[0]!.to)
     for (const { to, frame } of frames) send(to as never, frame)
     await mesh.clock.run(200)
-    expect(await mesh.clock.until(ref.all())).toEqual(['first', 'once'])
+    expect(await mesh.await(ref.all())).toEqual(['first', 'once'])
   })
 })
 
 describe("checkpoint: 'manual'", () => {
   test('nothing is written before the class asks for it, and then everything', async () => {
     const { mesh, ref, saved } = await stage(ManualNotes)
-    for (let n = 0; n < 300; n++) await mesh.clock.until(ref.add(`t${n}`))
+    for (let n = 0; n < 300; n++) await mesh.await(ref.add(`t${n}`))
     expect(saved().unsaved).toBeGreaterThanOrEqual(300)
-    expect(await mesh.clock.until(ref.save())).toBe(301)
+    expect(await mesh.await(ref.save())).toBe(301)
     expect(saved().unsaved).toBe(0)
-    await mesh.clock.until(ref.add('after'))
+    await mesh.await(ref.add('after'))
     expect(saved().unsaved).toBe(1)
   })
 
   test('the host dies: the state is that of the last checkpoint', async () => {
     const { mesh, ref, host, key } = await stage(ManualNotes)
-    await mesh.clock.until(ref.add('saved'))
-    await mesh.clock.until(ref.save())
-    await mesh.clock.until(ref.add('lost'))
+    await mesh.await(ref.add('saved'))
+    await mesh.await(ref.save())
+    await mesh.await(ref.add('lost'))
     const old = host()
     mesh.crash(old)
-    await mesh.clock.untilTrue(() => hostOf(mesh, key) !== old && hostOf(mesh, key) !== '')
-    expect(await mesh.clock.until(ref.all())).toEqual(['first', 'saved'])
+    await mesh.untilTrue(() => mesh.hostOf(key) !== old && mesh.hostOf(key) !== '')
+    expect(await mesh.await(ref.all())).toEqual(['first', 'saved'])
   })
 
   test('everything is written before an actor is passivated, moved or killed', async () => {
     const { mesh, ref, host, key, saved } = await stage(ManualNotes)
-    await mesh.clock.until(ref.add('before a rest'))
-    await mesh.clock.untilTrue(() => mesh.node(host()).runtime.passive === 1)
+    await mesh.await(ref.add('before a rest'))
+    await mesh.untilTrue(() => mesh.node(host()).runtime.passive === 1)
     expect(saved().unsaved).toBe(0)
-    await mesh.clock.until(ref.add('before a move'))
+    await mesh.await(ref.add('before a move'))
     const { epoch } = mesh.registry.actors.get(key)!
     const to = [...mesh.nodes.keys()].find((name) => name !== host())!
     void mesh.node(to).peer.command({ kind: 'move', actor: key, epoch, to: mesh.node(to).peer.self })
-    await mesh.clock.untilTrue(() => host() === to)
-    expect(await mesh.clock.until(ref.add('before a kill'))).toBe(4)
-    await mesh.clock.until(mesh.node('a').runtime.kill('ManualNotes', 'x', true))
-    expect(await mesh.clock.until(ref.all())).toEqual([
-      'first',
-      'before a rest',
-      'before a move',
-      'before a kill',
-    ])
+    await mesh.untilTrue(() => host() === to)
+    expect(await mesh.await(ref.add('before a kill'))).toBe(4)
+    await mesh.await(mesh.node('a').runtime.kill('ManualNotes', 'x', true))
+    expect(await mesh.await(ref.all())).toEqual(['first', 'before a rest', 'before a move', 'before a kill'])
   })
 
   test('a received send is durable before its sender removes it', async () => {
     const { mesh, ref, host, key, saved } = await stage(ManualNotes)
     const sender = mesh.node('a').runtime.ref(Sender, 's')
-    await mesh.clock.until(ref.add('before'))
-    await mesh.clock.until(sender.send('sent'))
+    await mesh.await(ref.add('before'))
+    await mesh.await(sender.send('sent'))
     await mesh.clock.run(500)
     expect(saved().unsaved).toBe(0)
     const old = host()
     mesh.crash(old)
-    await mesh.clock.untilTrue(() => hostOf(mesh, key) !== old && hostOf(mesh, key) !== '')
-    expect(await mesh.clock.until(ref.all())).toEqual(['first', 'before', 'sent'])
+    await mesh.untilTrue(() => mesh.hostOf(key) !== old && mesh.hostOf(key) !== '')
+    expect(await mesh.await(ref.all())).toEqual(['first', 'before', 'sent'])
   })
 })
 

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
-import { VirtualClock } from '../test-support/virtual-clock.ts'
+import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import { Batches } from './command-batches.ts'
 
 const LONG_MS = 1000
 
-function slowly(clock: VirtualClock, tookMs: number) {
+function slowly(clock: TestClock, tookMs: number) {
   const sent: (readonly number[])[] = []
   const batches = new Batches<string, number>(clock, async (_key, items) => {
     sent.push([...items])
@@ -15,7 +15,7 @@ function slowly(clock: VirtualClock, tookMs: number) {
 }
 
 test('items that arrive while a batch is on its way go together into the next one', async () => {
-  const clock = new VirtualClock()
+  const clock = new TestClock()
   const { batches, sent } = slowly(clock, 100)
   const all = [batches.add('a', 1), batches.add('a', 2)]
   await clock.run(30)
@@ -25,7 +25,7 @@ test('items that arrive while a batch is on its way go together into the next on
     await clock.run(25)
   }
   expect(sent).toEqual([[1, 2]])
-  await clock.until(Promise.all(all))
+  await clock.await(Promise.all(all))
   expect(sent).toEqual([
     [1, 2],
     [3, 4, 5],
@@ -33,7 +33,7 @@ test('items that arrive while a batch is on its way go together into the next on
 })
 
 test('a full batch leaves at once', async () => {
-  const clock = new VirtualClock()
+  const clock = new TestClock()
   const { batches, sent } = slowly(clock, LONG_MS)
   for (let item = 1; item <= 1001; item++) void batches.add('a', item)
   await clock.run(30)
@@ -43,7 +43,7 @@ test('a full batch leaves at once', async () => {
 })
 
 test('a failed batch rejects its own items, and the next one is sent', async () => {
-  const clock = new VirtualClock()
+  const clock = new TestClock()
   const { batches, sent } = slowly(clock, LONG_MS)
   const refused = batches.add('a', 0)
   const outcome = refused.then(
@@ -52,7 +52,7 @@ test('a failed batch rejects its own items, and the next one is sent', async () 
   )
   await clock.run(30)
   const next = batches.add('a', 1)
-  expect(await clock.until(outcome)).toBe('refused')
-  await clock.until(next)
+  expect(await clock.await(outcome)).toBe('refused')
+  await clock.await(next)
   expect(sent).toEqual([[0], [1]])
 })

@@ -1,10 +1,10 @@
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptionsInput } from '../../api/actor-options.ts'
 import { UnknownMethodError } from '../../api/errors.ts'
-import { FakeMesh, hostOf } from '../test-support/fake-mesh.ts'
 import { Counter } from '../test-support/types.ts'
 
 const IDLE_MS = 1000
@@ -35,54 +35,46 @@ class Hooked extends Actor<{ starts: string[]; ends: string[]; count: number }> 
   }
 }
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-async function peers(names: string): Promise<FakeMesh> {
+async function peers(names: string): Promise<RuntimeMesh> {
   seen.length = 0
   failing = 0
   hang = false
-  const mesh = new FakeMesh()
-  opened.push(mesh)
-  for (const name of names) await mesh.start(name, [Hooked, Counter])
+  const mesh = runtimeMesh()
+  for (const name of names) await mesh.add(name, [Hooked, Counter])
   return mesh
 }
 const KEY = 'Hooked/x' as ActorKey
-const move = async (mesh: FakeMesh, to: string): Promise<void> => {
+const move = async (mesh: RuntimeMesh, to: string): Promise<void> => {
   const { epoch } = mesh.registry.actors.get(KEY)!
   void mesh.node(to).peer.command({ kind: 'move', actor: KEY, epoch, to: mesh.node(to).peer.self })
-  await mesh.clock.untilTrue(() => hostOf(mesh, KEY) === to)
+  await mesh.untilTrue(() => mesh.hostOf(KEY) === to)
 }
-const others = (mesh: FakeMesh): string[] =>
-  [...mesh.nodes.keys()].filter((name) => name !== hostOf(mesh, KEY))
+const others = (mesh: RuntimeMesh): string[] =>
+  [...mesh.nodes.keys()].filter((name) => name !== mesh.hostOf(KEY))
 
 test('guarantees G5: onActivate runs before the first call, and what it changes is durable before an answer, a local read too', async () => {
   const mesh = await peers('abc')
   const ref = mesh.node('a').runtime.ref(Hooked, 'x')
-  expect(await mesh.clock.until(ref.all())).toEqual({ starts: ['false'], ends: [], count: 0 })
-  mesh.crash(hostOf(mesh, KEY))
+  expect(await mesh.await(ref.all())).toEqual({ starts: ['false'], ends: [], count: 0 })
+  mesh.crash(mesh.hostOf(KEY))
   const left = [...mesh.nodes.keys()][0]!
-  expect((await mesh.clock.until(mesh.node(left).runtime.ref(Hooked, 'x').all())).starts).toEqual([
-    'false',
-    'true',
-  ])
+  expect((await mesh.await(mesh.node(left).runtime.ref(Hooked, 'x').all())).starts).toEqual(['false', 'true'])
 })
 
 test('onActivate runs at every activation, and onDeactivate at every end except a crash', async () => {
   const mesh = await peers('abc')
   const { runtime } = mesh.node('a')
-  await mesh.clock.until(runtime.ref(Hooked, 'x').add())
+  await mesh.await(runtime.ref(Hooked, 'x').add())
   await mesh.clock.run(2 * IDLE_MS)
   expect(seen).toEqual(['start false', 'passivated'])
-  await mesh.clock.until(runtime.ref(Hooked, 'x').add())
+  await mesh.await(runtime.ref(Hooked, 'x').add())
   await move(mesh, others(mesh)[0]!)
-  await mesh.clock.until(runtime.ref(Hooked, 'x').add())
-  const host = mesh.node(hostOf(mesh, KEY))
+  await mesh.await(runtime.ref(Hooked, 'x').add())
+  const host = mesh.node(mesh.hostOf(KEY))
   void host.peer.command({ kind: 'leaving', peer: host.peer.self, boot: host.peer.boot })
-  await mesh.clock.untilTrue(() => mesh.registry.actors.get(KEY)?.home !== host.peer.boot)
-  await mesh.clock.until(runtime.ref(Hooked, 'x').add())
-  await mesh.clock.until(runtime.stop('Hooked', 'x'))
+  await mesh.untilTrue(() => mesh.registry.actors.get(KEY)?.home !== host.peer.boot)
+  await mesh.await(runtime.ref(Hooked, 'x').add())
+  await mesh.await(runtime.stop('Hooked', 'x'))
   expect(seen).toEqual([
     ...[
       'start false',
@@ -100,23 +92,23 @@ test('onActivate runs at every activation, and onDeactivate at every end except 
 test('the change of onDeactivate is in the last record, wherever the next object is made', async () => {
   const mesh = await peers('abc')
   const { runtime } = mesh.node('a')
-  await mesh.clock.until(runtime.ref(Hooked, 'x').add())
+  await mesh.await(runtime.ref(Hooked, 'x').add())
   await mesh.clock.run(2 * IDLE_MS)
-  expect((await mesh.clock.until(runtime.ref(Hooked, 'x').all())).ends).toEqual(['passivated'])
+  expect((await mesh.await(runtime.ref(Hooked, 'x').all())).ends).toEqual(['passivated'])
   await move(mesh, others(mesh)[0]!)
-  expect((await mesh.clock.until(runtime.ref(Hooked, 'x').all())).ends).toEqual(['passivated', 'moving'])
+  expect((await mesh.await(runtime.ref(Hooked, 'x').all())).ends).toEqual(['passivated', 'moving'])
 })
 
 test('a call that comes while onDeactivate runs waits for it, and is served by the next object', async () => {
   const mesh = await peers('abc')
   const { runtime } = mesh.node('a')
-  await mesh.clock.until(runtime.ref(Hooked, 'x').add())
+  await mesh.await(runtime.ref(Hooked, 'x').add())
   hang = true
-  await mesh.clock.untilTrue(() => seen.includes('passivated'))
+  await mesh.untilTrue(() => seen.includes('passivated'))
   hang = false
-  expect(await mesh.clock.until(runtime.ref(Hooked, 'x').add())).toBe(2)
+  expect(await mesh.await(runtime.ref(Hooked, 'x').add())).toBe(2)
   // The hook did not end in time, so its change is dropped.
-  expect(await mesh.clock.until(runtime.ref(Hooked, 'x').all())).toEqual({
+  expect(await mesh.await(runtime.ref(Hooked, 'x').all())).toEqual({
     starts: ['false', 'true'],
     ends: [],
     count: 2,
@@ -125,12 +117,12 @@ test('a call that comes while onDeactivate runs waits for it, and is served by t
 
 test('a host that dies during onDeactivate loses only the change of that hook', async () => {
   const mesh = await peers('abc')
-  await mesh.clock.until(mesh.node('a').runtime.ref(Hooked, 'x').add())
+  await mesh.await(mesh.node('a').runtime.ref(Hooked, 'x').add())
   hang = true
-  await mesh.clock.untilTrue(() => seen.includes('passivated'))
-  mesh.crash(hostOf(mesh, KEY))
+  await mesh.untilTrue(() => seen.includes('passivated'))
+  mesh.crash(mesh.hostOf(KEY))
   const left = [...mesh.nodes.keys()][0]!
-  expect(await mesh.clock.until(mesh.node(left).runtime.ref(Hooked, 'x').all())).toMatchObject({
+  expect(await mesh.await(mesh.node(left).runtime.ref(Hooked, 'x').all())).toMatchObject({
     ends: [],
     count: 1,
   })
@@ -140,9 +132,9 @@ test('an error in onActivate is a failed start, which is retried: its change is 
   const mesh = await peers('abc')
   const { runtime } = mesh.node('a')
   failing = 3
-  expect((await mesh.clock.until(runtime.ref(Hooked, 'calling').all())).starts.length).toBe(1)
+  expect((await mesh.await(runtime.ref(Hooked, 'calling').all())).starts.length).toBe(1)
   expect(seen.length).toBe(4)
-  expect(await mesh.clock.until(runtime.ref(Counter, 'side').get())).toBe(4)
+  expect(await mesh.await(runtime.ref(Counter, 'side').get())).toBe(4)
 })
 
 test('onActivate can schedule and send, which takes effect once its change is durable; onDeactivate cannot', async () => {
@@ -169,23 +161,22 @@ test('onActivate can schedule and send, which takes effect once its change is du
     }
   }
   seen.length = 0
-  const mesh = new FakeMesh()
-  opened.push(mesh)
-  for (const name of 'abc') await mesh.start(name, [Planner, Counter])
+  const mesh = runtimeMesh()
+  for (const name of 'abc') await mesh.add(name, [Planner, Counter])
   const ref = mesh.node('a').runtime.ref(Planner, 'x')
-  expect(await mesh.clock.until(ref.rung())).toBe(0)
+  expect(await mesh.await(ref.rung())).toBe(0)
   await mesh.clock.run(2 * IDLE_MS)
   expect(seen).toEqual(['StateError'])
   await mesh.clock.run(3 * IDLE_MS)
-  expect(await mesh.clock.until(ref.rung())).toBe(1)
-  expect(await mesh.clock.until(mesh.node('a').runtime.ref(Counter, 'sent').get())).toBe(1)
+  expect(await mesh.await(ref.rung())).toBe(1)
+  expect(await mesh.await(mesh.node('a').runtime.ref(Counter, 'sent').get())).toBe(1)
 })
 
 test('hooks are not methods', async () => {
   const mesh = await peers('a')
   const { runtime } = mesh.node('a')
   for (const hook of ['onActivate', 'onDeactivate'])
-    await expect(mesh.clock.until(runtime.call('Hooked', 'x', hook, [true]))).rejects.toBeInstanceOf(
+    await expect(mesh.await(runtime.call('Hooked', 'x', hook, [true]))).rejects.toBeInstanceOf(
       UnknownMethodError,
     )
 })

@@ -1,10 +1,10 @@
 import * as fc from 'fast-check'
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { type BootId, bootId, peerId } from '../../../mesh/ids.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import { MailboxFullError } from '../../api/errors.ts'
 import type { ServiceFrame } from '../../ports.ts'
-import { FakeMesh } from '../test-support/fake-mesh.ts'
 import { Mailbox } from './mailbox.ts'
 
 const caller = (index: number): BootId => bootId(peerId(`p${index}`), '0'.repeat(32))
@@ -58,11 +58,6 @@ describe('mailbox', () => {
   })
 })
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-
 let open = Promise.withResolvers<void>()
 let broken = false
 
@@ -93,16 +88,15 @@ const outcome = (call: Promise<unknown>): Promise<Outcome> =>
   )
 
 describe('a full mailbox', () => {
-  const start = async (): Promise<FakeMesh> => {
+  const start = async (): Promise<RuntimeMesh> => {
     open = Promise.withResolvers()
-    const mesh = new FakeMesh(2)
-    opened.push(mesh)
-    await mesh.start('a', [Desk], { limits: { mailboxLimit: 8 } })
-    for (const name of ['b', 'c']) await mesh.start(name, [])
-    await mesh.clock.until(mesh.node('b').runtime.call('Desk', 'd', 'served', []))
+    const mesh = runtimeMesh(2)
+    await mesh.add('a', [Desk], { limits: { mailboxLimit: 8 } })
+    for (const name of ['b', 'c']) await mesh.add(name, [])
+    await mesh.await(mesh.node('b').runtime.call('Desk', 'd', 'served', []))
     return mesh
   }
-  const callsOf = (mesh: FakeMesh, peer: string, names: readonly string[]): Promise<Outcome>[] =>
+  const callsOf = (mesh: RuntimeMesh, peer: string, names: readonly string[]): Promise<Outcome>[] =>
     names.map((name) => outcome(mesh.node(peer).runtime.call('Desk', 'd', 'serve', [name])))
   const names = (prefix: string, count: number): string[] =>
     Array.from({ length: count }, (_, index) => `${prefix}${index}`)
@@ -114,10 +108,10 @@ describe('a full mailbox', () => {
     const others = callsOf(mesh, 'c', names('c', 2))
     await mesh.clock.run(100)
     open.resolve()
-    expect(await mesh.clock.until(Promise.all(others))).toEqual(['done', 'done'])
-    const flooded = await mesh.clock.until(Promise.all(flood))
+    expect(await mesh.await(Promise.all(others))).toEqual(['done', 'done'])
+    const flooded = await mesh.await(Promise.all(flood))
     expect(flooded.map((each) => each === 'done')).toEqual([...Array(6).fill(true), ...Array(15).fill(false)])
-    expect(await mesh.clock.until(mesh.node('c').runtime.call('Desk', 'd', 'served', []))).toEqual([
+    expect(await mesh.await(mesh.node('c').runtime.call('Desk', 'd', 'served', []))).toEqual([
       'first',
       'b0',
       'c0',
@@ -145,10 +139,10 @@ describe('a full mailbox', () => {
     const other = callsOf(mesh, 'c', ['c0'])
     await mesh.clock.run(100)
     open.resolve()
-    await mesh.clock.until(Promise.all([...flood, ...other]))
+    await mesh.await(Promise.all([...flood, ...other]))
     for (const frame of [gaveWay, refused]) peer.sendService(mesh.node('a').peer.self, frame)
     await mesh.clock.run(1000)
-    const served = await mesh.clock.until(mesh.node('c').runtime.call('Desk', 'd', 'served', []))
+    const served = await mesh.await(mesh.node('c').runtime.call('Desk', 'd', 'served', []))
     expect(served).toEqual(['first', 'b0', 'c0', ...names('b', 6).slice(1)])
   })
 
@@ -156,7 +150,7 @@ describe('a full mailbox', () => {
     const mesh = await start()
     broken = true
     mesh.crash('a')
-    await mesh.start('a', [Desk], { limits: { mailboxLimit: 8 } })
+    await mesh.add('a', [Desk], { limits: { mailboxLimit: 8 } })
     await mesh.clock.run(100)
     open.resolve()
     const flood = callsOf(mesh, 'b', names('b', 12))
@@ -164,19 +158,15 @@ describe('a full mailbox', () => {
     const others = callsOf(mesh, 'c', names('c', 2))
     await mesh.clock.run(100)
     broken = false
-    expect(await mesh.clock.until(Promise.all(others))).toEqual(['done', 'done'])
-    const flooded = await mesh.clock.until(Promise.all(flood))
+    expect(await mesh.await(Promise.all(others))).toEqual(['done', 'done'])
+    const flooded = await mesh.await(Promise.all(flood))
     expect(flooded.filter((each) => each === 'done')).toHaveLength(6)
   })
 })
 
 test('while many waiting calls run one after the other, timers still fire', async () => {
-  const mesh = new FakeMesh()
-  opened.push(mesh)
-  const { clock } = mesh
-  const now = clock.now.bind(clock)
+  const mesh = runtimeMesh()
   let worked = 0
-  clock.now = () => now() + worked
   class Mill extends Actor<{ sacks: number }> {
     override state = { sacks: 0 }
     async open(): Promise<void> {
@@ -184,19 +174,20 @@ test('while many waiting calls run one after the other, timers still fire', asyn
     }
     grind(): number {
       worked += 5
+      mesh.clock.skip(5)
       return ++this.state.sacks
     }
   }
   open = Promise.withResolvers()
-  const mill = (await mesh.start('a', [Mill])).runtime.ref(Mill, 'm')
+  const mill = (await mesh.add('a', [Mill])).runtime.ref(Mill, 'm')
   const opening = mill.open()
-  await clock.run(100)
+  await mesh.clock.run(100)
   const sacks = Array.from({ length: 100 }, () => mill.grind())
   const atTimer = new Promise<number>((resolve) => {
-    clock.setTimer(0, () => resolve(worked))
+    mesh.clock.set(0, () => resolve(worked))
   })
   open.resolve()
-  expect(await clock.until(atTimer)).toBeLessThan(100)
-  await clock.until(opening)
-  expect(await clock.until(Promise.all(sacks))).toEqual(sacks.map((_, index) => index + 1))
+  expect(await mesh.await(atTimer)).toBeLessThan(100)
+  await mesh.await(opening)
+  expect(await mesh.await(Promise.all(sacks))).toEqual(sacks.map((_, index) => index + 1))
 })

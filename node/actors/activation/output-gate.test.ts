@@ -1,7 +1,7 @@
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor, type ActorRef } from '../../api/actor.ts'
 import type { ActorOptionsInput } from '../../api/actor-options.ts'
-import { FakeMesh, hostOf } from '../test-support/fake-mesh.ts'
 import { Counter } from '../test-support/types.ts'
 
 class Loose extends Actor<{ count: number }> {
@@ -22,35 +22,30 @@ class Teller extends Actor {
   }
 }
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-async function peers(names = 'abcd'): Promise<FakeMesh> {
-  const mesh = new FakeMesh(1)
-  opened.push(mesh)
-  for (const name of names) await mesh.start(name, [Counter, Loose, Teller])
+async function peers(names = 'abcd'): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(1)
+  for (const name of names) await mesh.add(name, [Counter, Loose, Teller])
   return mesh
 }
-async function crash(mesh: FakeMesh, key: string): Promise<string> {
-  const old = hostOf(mesh, key)
+async function crash(mesh: RuntimeMesh, key: string): Promise<string> {
+  const old = mesh.hostOf(key)
   mesh.crash(old)
-  await mesh.clock.untilTrue(() => hostOf(mesh, key) !== old && hostOf(mesh, key) !== '')
+  await mesh.untilTrue(() => mesh.hostOf(key) !== old && mesh.hostOf(key) !== '')
   return [...mesh.nodes.keys()][0]!
 }
 
 test('guarantees G3: the host dies during a synced call, which takes effect once', async () => {
   for (let delayMs = 0; delayMs < 24; delayMs += 2) {
     const mesh = await peers()
-    await mesh.clock.until(mesh.node('a').runtime.ref(Counter, 'x').increment(1))
-    const host = hostOf(mesh, 'Counter/x')
+    await mesh.await(mesh.node('a').runtime.ref(Counter, 'x').increment(1))
+    const host = mesh.hostOf('Counter/x')
     const other = [...mesh.nodes.keys()].find((name) => name !== host)!
     const counter = mesh.node(other).runtime.ref(Counter, 'x')
     const call = counter.with({ durability: 'synced' }).increment(1)
     await mesh.clock.run(delayMs)
     mesh.crash(host)
-    expect(await mesh.clock.until(call)).toBe(2)
-    expect(await mesh.clock.until(counter.get())).toBe(2)
+    expect(await mesh.await(call)).toBe(2)
+    expect(await mesh.await(counter.get())).toBe(2)
   }
 })
 
@@ -62,10 +57,10 @@ test.each([
   async (_, call, count) => {
     const mesh = await peers()
     const loose = mesh.node('a').runtime.ref(Loose, 'x')
-    for (const by of [1, 1]) await mesh.clock.until(loose.add(by))
-    expect(await mesh.clock.until(call(loose.with({ durability: 'replicated' })))).toBe(count)
+    for (const by of [1, 1]) await mesh.await(loose.add(by))
+    expect(await mesh.await(call(loose.with({ durability: 'replicated' })))).toBe(count)
     const there = await crash(mesh, 'Loose/x')
-    expect(await mesh.clock.until(mesh.node(there).runtime.ref(Loose, 'x').get())).toBe(count)
+    expect(await mesh.await(mesh.node(there).runtime.ref(Loose, 'x').get())).toBe(count)
   },
 )
 
@@ -76,13 +71,11 @@ test('sends and generators take no durability, and other values are refused', as
   await expect(
     runtime.ref(Counter, 'x').with({ durability: 'synced' }).send.increment(1),
   ).rejects.toMatchObject(refused)
-  await expect(mesh.clock.until(runtime.ref(Teller, 't').tell())).rejects.toMatchObject(refused)
+  await expect(mesh.await(runtime.ref(Teller, 't').tell())).rejects.toMatchObject(refused)
   const items = runtime.ref(Loose, 'x').with({ durability: 'synced' }).items()[Symbol.asyncIterator]()
-  await expect(mesh.clock.until(items.next())).rejects.toMatchObject(refused)
+  await expect(mesh.await(items.next())).rejects.toMatchObject(refused)
   const wrong = { durability: 'gold' as 'synced' }
-  await expect(mesh.clock.until(runtime.ref(Counter, 'x').with(wrong).increment(1))).rejects.toMatchObject(
-    refused,
-  )
+  await expect(mesh.await(runtime.ref(Counter, 'x').with(wrong).increment(1))).rejects.toMatchObject(refused)
 })
 
 test('an unknown option is refused, however the call is made', async () => {

@@ -1,13 +1,13 @@
 import { expect, test } from 'vitest'
 import { actorKey, bootId, peerId } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
-import { VirtualClock } from '../test-support/virtual-clock.ts'
+import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import { Restarts, type RestartsInit, STEADY_MS } from './restarts.ts'
 
 const boot = bootId(peerId('a'), '1')
 
 test('steady actors are reported once while the registry is slow, and again if the report fails', async () => {
-  const clock = new VirtualClock()
+  const clock = new TestClock()
   // These fill a command, which does not wait for the one before.
   const entries = Array.from({ length: 500 }, (_, n) => {
     const failures = { count: 1, cause: '' }

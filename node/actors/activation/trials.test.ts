@@ -3,7 +3,7 @@ import { actorKey, bootId, logKey, peerId } from '../../../mesh/ids.ts'
 import { emptyRegistry } from '../../../mesh/registry/state.ts'
 import { tried, trying } from '../../../mesh/registry/trials.ts'
 import type { ActorEntry, Command, Work } from '../../../mesh/registry/types.ts'
-import { VirtualClock } from '../test-support/virtual-clock.ts'
+import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import { Trials, type TrialsInit } from './trials.ts'
 
 const boot = bootId(peerId('a'), '1')
@@ -23,7 +23,7 @@ const work = (args: string): Work => ({ method: 'parse', args })
 
 /** Trials of blamed work, by its arguments. Commands take `latencyMs`, and fail while there is no head. */
 function trialsWith(blamed: readonly string[], lost = 1, lostAgoMs = 0) {
-  const clock = new VirtualClock()
+  const clock = new TestClock()
   const registry = emptyRegistry(logKey('log-0'))
   const trials = blamed.map((args) => ({ ...work(args), lost, lostAt: clock.wall() - lostAgoMs, epoch: 4 }))
   registry.actors.set(entry.key, { ...entry, trials })
@@ -87,22 +87,22 @@ test('equal work at the same time is one trial, which ends after ten seconds eve
 
 test('work that was set aside is refused for half a minute, then tried once more', async () => {
   const { clock, begin } = trialsWith(['x'], 2)
-  expect(await clock.until(begin('x'))).toBeUndefined()
+  expect(await clock.await(begin('x'))).toBeUndefined()
   await clock.run(29_000)
-  expect(await clock.until(begin('x'))).toBeUndefined()
+  expect(await clock.await(begin('x'))).toBeUndefined()
   await clock.run(2000)
-  expect(await clock.until(begin('x'))).toBeTypeOf('function')
+  expect(await clock.await(begin('x'))).toBeTypeOf('function')
 })
 
 test('the pause of work that was set aside does not begin again at each home, nor grow if clocks differ', async () => {
   const moved = trialsWith(['x'], 2, 25_000)
-  expect(await moved.clock.until(moved.begin('x'))).toBeUndefined()
+  expect(await moved.clock.await(moved.begin('x'))).toBeUndefined()
   await moved.clock.run(6000)
-  expect(await moved.clock.until(moved.begin('x'))).toBeTypeOf('function')
+  expect(await moved.clock.await(moved.begin('x'))).toBeTypeOf('function')
   const { clock, begin } = trialsWith(['x'], 2, -3_600_000)
-  expect(await clock.until(begin('x'))).toBeUndefined()
+  expect(await clock.await(begin('x'))).toBeUndefined()
   await clock.run(31_000)
-  expect(await clock.until(begin('x'))).toBeTypeOf('function')
+  expect(await clock.await(begin('x'))).toBeTypeOf('function')
 })
 
 test('blamed work that runs for long gives up its turn', async () => {
@@ -115,10 +115,10 @@ test('blamed work that runs for long gives up its turn', async () => {
 
 test('trials B1: work that begins again just after its end stays on record until its next end', async () => {
   const { clock, begin, onRecord } = trialsWith([])
-  const first = await clock.until(begin('same'))
+  const first = await clock.await(begin('same'))
   first!()
   await clock.run(50)
-  const second = await clock.until(begin('same'))
+  const second = await clock.await(begin('same'))
   await clock.run(1000)
   expect(onRecord()).toEqual(['same'])
   second!()

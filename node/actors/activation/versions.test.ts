@@ -1,10 +1,10 @@
 import { afterEach, describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ActorTable } from '../../../mesh/registry/actor-table.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptionsInput } from '../../api/actor-options.ts'
-import { FakeMesh, hostOf } from '../test-support/fake-mesh.ts'
 import { describeType } from '../type/type-info.ts'
 
 class First extends Actor<{ name: string }> {
@@ -49,41 +49,48 @@ class NoMigrate extends Actor {
   add(): void {}
 }
 
-const opened: FakeMesh[] = []
 afterEach(() => {
   migrations = []
   during = () => {}
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
 })
-async function peers(names: string, type: ActorClass): Promise<FakeMesh> {
-  const mesh = new FakeMesh(1)
-  opened.push(mesh)
-  for (const name of names) await mesh.start(name, [type])
+async function peers(names: string, type: ActorClass): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(1)
+  for (const name of names) await mesh.add(name, [type])
   return mesh
 }
 const key = 'Person/x' as ActorKey
-const entry = (mesh: FakeMesh) => mesh.registry.actors.get(key)!
-const call = (mesh: FakeMesh, from: string, method: string, ...args: unknown[]): Promise<unknown> =>
-  mesh.clock.until(mesh.node(from).runtime.call('Person', 'x', method, args))
-async function moved(mesh: FakeMesh, to: string): Promise<void> {
-  void mesh
-    .node('a')
-    .peer.command({ kind: 'move', actor: key, epoch: entry(mesh).epoch, to: mesh.node(to).peer.self })
-  await mesh.clock.untilTrue(() => hostOf(mesh, 'Person/x') === to)
+const entry = (mesh: RuntimeMesh) => mesh.registry.actors.get(key)!
+const call = (mesh: RuntimeMesh, from: string, method: string, ...args: unknown[]): Promise<unknown> =>
+  mesh.await(mesh.node(from).runtime.call('Person', 'x', method, args))
+async function moved(mesh: RuntimeMesh, to: string): Promise<void> {
+  void mesh.move(key, to)
+  await mesh.untilTrue(() => mesh.hostOf('Person/x') === to)
+}
+
+/** A mesh in which only `d` has the class, so that the actor cannot go back to an older one. */
+async function withOneHost(type: ActorClass): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh()
+  for (const name of 'abc') await mesh.add(name, [])
+  await mesh.add('d', [type])
+  return mesh
+}
+async function upgrade(mesh: RuntimeMesh, type: ActorClass): Promise<void> {
+  mesh.crash('d')
+  await mesh.add('d', [type])
 }
 
 describe('versions of a state', () => {
   test('an older state is migrated once, and every later home finds the new one', async () => {
     const mesh = await peers('abc', First)
     await call(mesh, 'a', 'add', 'King')
-    await mesh.start('d', [Third])
-    await mesh.start('e', [Third])
+    await mesh.add('d', [Third])
+    await mesh.add('e', [Third])
     await moved(mesh, 'd')
     expect(await call(mesh, 'a', 'look')).toEqual({ names: ['Ada', 'Lovelace', 'King'] })
     expect(await call(mesh, 'b', 'add', 'Byron')).toBe(4)
     expect(migrations).toEqual([0])
     // The actor is passivated and loaded in its new version.
-    await mesh.clock.untilTrue(() => mesh.node('d').runtime.passive === 1)
+    await mesh.untilTrue(() => mesh.node('d').runtime.passive === 1)
     expect(await call(mesh, 'a', 'add', 'Countess')).toBe(5)
     await moved(mesh, 'e')
     expect(await call(mesh, 'a', 'look')).toEqual({ names: ['Ada', 'Lovelace', 'King', 'Byron', 'Countess'] })
@@ -95,10 +102,10 @@ describe('versions of a state', () => {
     await call(mesh, 'a', 'add', 'King')
     for (const name of ['a', 'b', 'c']) {
       mesh.crash(name)
-      await mesh.start(name, [Third])
+      await mesh.add(name, [Third])
     }
     expect(await call(mesh, 'a', 'look')).toEqual({ names: ['Ada', 'Lovelace', 'King'] })
-    mesh.crash(hostOf(mesh, 'Person/x'))
+    mesh.crash(mesh.hostOf('Person/x'))
     const [other] = [...mesh.nodes.keys()]
     expect(await call(mesh, other!, 'look')).toEqual({ names: ['Ada', 'Lovelace', 'King'] })
     expect(migrations).toEqual([0])
@@ -108,16 +115,16 @@ describe('versions of a state', () => {
     class Careful extends First {
       static override readonly options: ActorOptionsInput = { ...First.options, maxRestarts: 1 }
     }
-    const mesh = await peers('abc', Careful)
+    const mesh = await withOneHost(Careful)
     await call(mesh, 'a', 'add', 'King')
-    await mesh.start('d', [Third])
-    await moved(mesh, 'd')
+    await mesh.add('e', [Third])
+    await moved(mesh, 'e')
     await call(mesh, 'a', 'add', 'Byron')
     const { version, ...before } = entry(mesh)
     expect(version).toBe(3)
-    ;(mesh.registry.actors as ActorTable).set(key, before)
-    mesh.crash('d')
-    await mesh.clock.untilTrue(() => entry(mesh).epoch > before.epoch)
+    for (const { peer } of mesh.nodes.values()) (peer.registry!.actors as ActorTable).set(key, before)
+    mesh.crash('e')
+    await mesh.untilTrue(() => entry(mesh).epoch > before.epoch)
     const why = /version 3 of Person, but this peer has version 0. Start this peer with the newer class/
     await expect(call(mesh, 'a', 'look')).rejects.toMatchObject({
       code: 'ACTOR_UNAVAILABLE',
@@ -125,36 +132,36 @@ describe('versions of a state', () => {
     })
     expect(entry(mesh).failures).toMatchObject({ count: 1, cause: expect.stringMatching(why) })
     expect(entry(mesh)).toMatchObject({ status: { kind: 'running' }, version: 3, unfit: [entry(mesh).home] })
-    await mesh.start('d', [Third])
-    await moved(mesh, 'd')
+    mesh.crash('a') // the next head writes its table into a new log. The old log still has the version
+    await mesh.restart('a')
+    await mesh.add('e', [Third])
+    await moved(mesh, 'e')
     expect(await call(mesh, 'a', 'look')).toEqual({ names: ['Ada', 'Lovelace', 'King', 'Byron'] })
     expect(migrations).toEqual([0])
   })
 
   test('a migration that throws, or is missing, changes nothing: the actor waits for a class that has it', async () => {
-    const mesh = await peers('abc', First)
+    const mesh = await withOneHost(First)
     await call(mesh, 'a', 'add', 'Unlucky')
-    await mesh.start('d', [Third])
-    await moved(mesh, 'd')
+    await upgrade(mesh, Third)
     await expect(call(mesh, 'a', 'look')).rejects.toMatchObject({
       why: expect.stringContaining(
         'Person.migrate failed for a state of version 0: RangeError: no such people',
       ),
     })
-    await mesh.start('e', [NoMigrate])
-    await moved(mesh, 'e')
+    await upgrade(mesh, NoMigrate)
     await expect(call(mesh, 'a', 'add')).rejects.toMatchObject({
       why: expect.stringContaining('version 1 and no static migrate(state, fromVersion). Add one'),
     })
-    await moved(mesh, 'b')
+    await upgrade(mesh, First)
     expect(await call(mesh, 'a', 'look')).toEqual({ name: 'Ada Lovelace Unlucky' })
   })
 
   test('activation H2: a migrated state is durable before anybody sees it', async () => {
     const mesh = await peers('abc', First)
     await call(mesh, 'a', 'add', 'King')
-    await mesh.start('d', [Third])
-    during = () => mesh.isolate('d')
+    await mesh.add('d', [Third])
+    during = () => mesh.abandon('d')
     await moved(mesh, 'd')
     let heard = false
     const asked = mesh.node('d').runtime.call('Person', 'x', 'look', [])
@@ -164,8 +171,8 @@ describe('versions of a state', () => {
       },
       () => {},
     )
-    await mesh.clock.untilTrue(() => migrations.length > 0)
-    await mesh.clock.untilTrue(() => entry(mesh).epoch > 2)
+    await mesh.untilTrue(() => migrations.length > 0)
+    await mesh.untilTrue(() => entry(mesh).epoch > 2)
     expect(heard).toBe(false)
     // Its home was lost before the record was written, so the next one finds the old state.
     expect(await call(mesh, 'a', 'look')).toEqual({ name: 'Ada Lovelace King' })
@@ -206,10 +213,9 @@ describe('versions of a state', () => {
       [Late, 'it returned a promise, but must return the state, an object, at once'],
       [Nothing, 'it returned undefined'],
     ] as const) {
-      const mesh = await peers('abc', First)
+      const mesh = await withOneHost(First)
       await call(mesh, 'a', 'add', 'King')
-      await mesh.start('d', [type])
-      await moved(mesh, 'd')
+      await upgrade(mesh, type)
       await expect(call(mesh, 'a', 'look')).rejects.toMatchObject({ why: expect.stringContaining(what) })
     }
   })

@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { parseActorKey } from '../../../mesh/ids.ts'
-import { VirtualClock } from '../test-support/virtual-clock.ts'
+import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import { WakeUps } from './alarm-clock.ts'
 
 const a = parseActorKey('T/a')
 const b = parseActorKey('T/b')
 
 /** A wall clock that the test can set. */
-class SetClock extends VirtualClock {
+class SetClock extends TestClock {
   offset = 0
   override wall(): number {
     return this.now() + this.offset

@@ -1,12 +1,12 @@
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { actorKey, bootId, peerId } from '../../../mesh/ids.ts'
+import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptionsInput } from '../../api/actor-options.ts'
 import { ReentrantCallError } from '../../api/errors.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
-import { FakeMesh } from '../test-support/fake-mesh.ts'
-import { VirtualClock } from '../test-support/virtual-clock.ts'
 import { Cycles } from './cycles.ts'
 import { Waits } from './waits.ts'
 
@@ -83,23 +83,20 @@ class Reader extends Account {
 
 type Pair = [ActorRef<Account>, ActorRef<Account>]
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-async function peers(seed = 1): Promise<FakeMesh> {
-  const mesh = new FakeMesh(seed)
-  opened.push(mesh)
-  for (const name of 'abc') await mesh.start(name, [Account, Reader])
+async function peers(seed = 1): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(seed)
+  for (const name of 'abc') await mesh.add(name, [Account, Reader])
   return mesh
 }
-const outcomes = (mesh: FakeMesh, ...calls: Promise<unknown>[]): Promise<PromiseSettledResult<unknown>[]> =>
-  mesh.clock.until(Promise.allSettled(calls))
+const outcomes = (
+  mesh: RuntimeMesh,
+  ...calls: Promise<unknown>[]
+): Promise<PromiseSettledResult<unknown>[]> => mesh.await(Promise.allSettled(calls))
 const refused = (all: readonly PromiseSettledResult<unknown>[]): readonly unknown[] =>
   all.flatMap((one) => (one.status === 'rejected' ? [one.reason] : []))
-async function total(mesh: FakeMesh, ...names: string[]): Promise<number> {
+async function total(mesh: RuntimeMesh, ...names: string[]): Promise<number> {
   let sum = 0
-  for (const name of names) sum += await mesh.clock.until(mesh.node('a').runtime.ref(Account, name).look())
+  for (const name of names) sum += await mesh.await(mesh.node('a').runtime.ref(Account, name).look())
   return sum
 }
 
@@ -108,7 +105,7 @@ describe.each([1, 2, 3, 4, 5])('seed %i', (seed) => {
     const mesh = await peers(seed)
     const [ada, bob] = ['ada', 'bob'].map((name) => mesh.node('b').runtime.ref(Account, name)) as Pair
     await outcomes(mesh, ada.look(), bob.look())
-    const began = mesh.clock.now()
+    const began = mesh.clock.now
     const errors = refused(await outcomes(mesh, ada.give(10, 'bob'), bob.give(10, 'ada')))
     expect(errors).toHaveLength(1)
     expect(errors[0]).toBeInstanceOf(ReentrantCallError)
@@ -116,7 +113,7 @@ describe.each([1, 2, 3, 4, 5])('seed %i', (seed) => {
       executed: 'no',
       message: expect.stringMatching(/Account\/(\w+) → Account\/\w+ → Account\/\1:/),
     })
-    expect(mesh.clock.now() - began).toBeLessThan(1000)
+    expect(mesh.clock.now - began).toBeLessThan(1000)
     expect(await total(mesh, 'ada', 'bob')).toBe(200)
   })
 
@@ -125,7 +122,7 @@ describe.each([1, 2, 3, 4, 5])('seed %i', (seed) => {
     const names = ['n0', 'n1', 'n2', 'n3']
     const refs = names.map((name) => mesh.node('a').runtime.ref(Account, name))
     await outcomes(mesh, ...refs.map((ref) => ref.look()))
-    const began = mesh.clock.now()
+    const began = mesh.clock.now
     const ring = refs.map((ref, at) => ref.give(1, names[(at + 1) % 4]!))
     const behind = refs.map((ref) => ref.put(0))
     expect(refused(await outcomes(mesh, ...ring)).length).toBeLessThan(2)
@@ -133,19 +130,19 @@ describe.each([1, 2, 3, 4, 5])('seed %i', (seed) => {
     const crowd = refs.map((ref, at) => ref.give(1, names[(at + 1) % 4]!, names[(at + 2) % 4]!))
     for (const error of refused(await outcomes(mesh, ...crowd)))
       expect(error).toBeInstanceOf(ReentrantCallError)
-    expect(mesh.clock.now() - began).toBeLessThan(5000)
+    expect(mesh.clock.now - began).toBeLessThan(5000)
   })
 })
 
 test('an onActivate that calls its own caller: the caller gets the error, and the actor starts', async () => {
   const mesh = await peers()
   const { runtime } = mesh.node('a')
-  const began = mesh.clock.now()
+  const began = mesh.clock.now
   const [error] = refused(await outcomes(mesh, runtime.ref(Account, 'ada').give(10, 'greets ada')))
   expect(error).toBeInstanceOf(ReentrantCallError)
-  expect(mesh.clock.now() - began).toBeLessThan(1000)
-  expect(await mesh.clock.until(runtime.ref(Account, 'greets ada').put(0))).toBe(100)
-  expect(await mesh.clock.until(runtime.ref(Account, 'ada').give(10, 'greets ada'))).toBe(90)
+  expect(mesh.clock.now - began).toBeLessThan(1000)
+  expect(await mesh.await(runtime.ref(Account, 'greets ada').put(0))).toBe(100)
+  expect(await mesh.await(runtime.ref(Account, 'ada').give(10, 'greets ada'))).toBe(90)
 })
 
 test('cycles through generators, and through other waiting actors', async () => {
@@ -154,21 +151,21 @@ test('cycles through generators, and through other waiting actors', async () => 
   const ada = runtime.ref(Account, 'ada')
   expect(refused(await outcomes(mesh, ada.takeItems('shelf', 'ada')))[0]).toBeInstanceOf(ReentrantCallError)
   const crossed = [ada.takeItems('shelf', 'bob'), runtime.ref(Account, 'bob').pass(1, 'cem', 'ada')]
-  const began = mesh.clock.now()
+  const began = mesh.clock.now
   expect(refused(await outcomes(mesh, ...crossed)).length).toBeLessThan(2)
-  expect(mesh.clock.now() - began).toBeLessThan(1000)
+  expect(mesh.clock.now - began).toBeLessThan(1000)
 })
 
 test('calls that can be answered are: a read-only call back, and a write from an actor that only reads', async () => {
   const mesh = await peers()
   const ada = mesh.node('c').runtime.ref(Account, 'ada')
-  expect(await mesh.clock.until(ada.askBack('bob'))).toBe(100)
-  expect(await mesh.clock.until(ada.lookThrough('bob'))).toBe(99)
+  expect(await mesh.await(ada.askBack('bob'))).toBe(100)
+  expect(await mesh.await(ada.lookThrough('bob'))).toBe(99)
   const items: number[] = []
   const own = async (): Promise<void> => {
     for await (const item of ada.own()) items.push(item)
   }
-  await mesh.clock.until(own())
+  await mesh.await(own())
   expect(items).toEqual([100])
 })
 
@@ -176,14 +173,14 @@ test('Z1 a run that can still continue is in no cycle, however long it takes', a
   const mesh = await peers()
   const [ada, bob] = ['ada', 'bob'].map((name) => mesh.node('a').runtime.ref(Account, name)) as Pair
   await outcomes(mesh, ada.look(), bob.look())
-  const began = mesh.clock.now()
+  const began = mesh.clock.now
   expect(refused(await outcomes(mesh, ada.either(200, 'bob'), bob.give(10, 'ada')))).toEqual([])
-  expect(mesh.clock.now() - began).toBeGreaterThan(300)
+  expect(mesh.clock.now - began).toBeGreaterThan(300)
 })
 
 /** Number of refused calls if two actors wait for each other, and one makes this many more calls between the two walks. */
 function refusedAfter(changes: number): number {
-  const clock = new VirtualClock()
+  const clock = new TestClock()
   const boot = bootId(peerId('a'), 'boot')
   const run = (name: string): Waits => new Waits(actorKey('Account', name), name, 1, clock, () => {})
   const runs = { ada: run('ada'), bob: run('bob') }
@@ -231,7 +228,7 @@ test('a long wait is not a cycle, whether for a busy actor or for one that can s
     runtime.ref(Account, 'cem').give(1, 'ada'),
     runtime.ref(Account, 'dot').give(1, 'cem'),
   ]
-  const began = mesh.clock.now()
+  const began = mesh.clock.now
   expect(refused(await outcomes(mesh, ...calls))).toEqual([])
-  expect(mesh.clock.now() - began).toBeGreaterThan(500)
+  expect(mesh.clock.now - began).toBeGreaterThan(500)
 })

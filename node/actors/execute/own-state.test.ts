@@ -1,10 +1,10 @@
-import { afterEach, expect, test } from 'vitest'
-import type { ActorKey } from '../../../mesh/ids.ts'
+import { expect, test } from 'vitest'
+import { type ActorKey, peerId } from '../../../mesh/ids.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorClass, OwnState } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptionsInput } from '../../api/actor-options.ts'
 import { ActorError } from '../../api/errors.ts'
-import { FakeMesh, hostOf } from '../test-support/fake-mesh.ts'
 import { Counter } from '../test-support/types.ts'
 import { describeType } from '../type/type-info.ts'
 
@@ -84,34 +84,29 @@ class Page extends Actor<{ tasks: number }> implements OwnState<{ tasks: number 
   }
 }
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-async function peers(names = 'abcd', seed = 1): Promise<FakeMesh> {
+async function peers(names = 'abcd', seed = 1): Promise<RuntimeMesh> {
   made = 0
   started = []
   broken = false
-  const mesh = new FakeMesh(seed)
-  opened.push(mesh)
-  for (const name of names) await mesh.start(name, [Worker, Sneaky, Page, Counter])
+  const mesh = runtimeMesh(seed)
+  for (const name of names) await mesh.add(name, [Worker, Sneaky, Page, Counter])
   return mesh
 }
-const crash = async (mesh: FakeMesh, key: string): Promise<string> => {
-  const old = hostOf(mesh, key)
+const crash = async (mesh: RuntimeMesh, key: string): Promise<string> => {
+  const old = mesh.hostOf(key)
   mesh.crash(old)
-  await mesh.clock.untilTrue(() => hostOf(mesh, key) !== old && hostOf(mesh, key) !== '')
+  await mesh.untilTrue(() => mesh.hostOf(key) !== old && mesh.hostOf(key) !== '')
   return [...mesh.nodes.keys()][0]!
 }
 
 test('O1 the next home gets the result of getState, including binary data that was changed in place', async () => {
   const mesh = await peers()
   const worker = mesh.node('a').runtime.ref(Worker, 'x')
-  expect(await mesh.clock.until(worker.perform('one', 5))).toBe(5)
-  expect(await mesh.clock.until(worker.perform('two', 7))).toBe(12)
+  expect(await mesh.await(worker.perform('one', 5))).toBe(5)
+  expect(await mesh.await(worker.perform('two', 7))).toBe(12)
   const there = await crash(mesh, 'Worker/x')
   const again = mesh.node(there).runtime.ref(Worker, 'x')
-  expect(await mesh.clock.until(again.look())).toEqual({
+  expect(await mesh.await(again.look())).toEqual({
     total: 12,
     seen: [
       ['one', 1],
@@ -119,27 +114,27 @@ test('O1 the next home gets the result of getState, including binary data that w
     ],
     weight: 12,
   })
-  expect(await mesh.clock.until(again.perform('one', 1))).toBe(13)
+  expect(await mesh.await(again.perform('one', 1))).toBe(13)
   expect(started).toEqual(['false 0', 'true 12'])
 })
 
 test('O2, guarantees G4: a call that throws leaves nothing behind: the next one gets a new object with the state from before', async () => {
   const mesh = await peers()
   const worker = mesh.node('a').runtime.ref(Worker, 'x')
-  await mesh.clock.until(worker.perform('one', 5))
-  const before = await mesh.clock.until(worker.objectNumber())
-  await expect(mesh.clock.until(worker.failHalfway())).rejects.toBeInstanceOf(ActorError)
-  expect(await mesh.clock.until(worker.look())).toEqual({ total: 5, seen: [['one', 1]], weight: 5 })
-  expect(await mesh.clock.until(worker.objectNumber())).toBe(before + 1)
-  await expect(mesh.clock.until(worker.unspeakable())).rejects.toMatchObject({ code: 'UNSERIALISABLE_STATE' })
-  expect(await mesh.clock.until(worker.perform('one', 1))).toBe(6)
+  await mesh.await(worker.perform('one', 5))
+  const before = await mesh.await(worker.objectNumber())
+  await expect(mesh.await(worker.failHalfway())).rejects.toBeInstanceOf(ActorError)
+  expect(await mesh.await(worker.look())).toEqual({ total: 5, seen: [['one', 1]], weight: 5 })
+  expect(await mesh.await(worker.objectNumber())).toBe(before + 1)
+  await expect(mesh.await(worker.unspeakable())).rejects.toMatchObject({ code: 'UNSERIALISABLE_STATE' })
+  expect(await mesh.await(worker.perform('one', 1))).toBe(6)
   expect(started).toEqual(['false 0', 'true 5', 'true 5'])
 })
 
 test('O2 calls that wait behind one that throws run on the new object, in their order', async () => {
   const mesh = await peers()
   const worker = mesh.node('a').runtime.ref(Worker, 'x')
-  await mesh.clock.until(worker.perform('one', 5))
+  await mesh.await(worker.perform('one', 5))
   const calls = [
     worker.perform('a', 1),
     worker.failHalfway().catch(() => -1),
@@ -147,21 +142,21 @@ test('O2 calls that wait behind one that throws run on the new object, in their 
     worker.failHalfway().catch(() => -1),
     worker.perform('c', 1),
   ]
-  expect(await mesh.clock.until(Promise.all(calls))).toEqual([6, -1, 7, -1, 8])
+  expect(await mesh.await(Promise.all(calls))).toEqual([6, -1, 7, -1, 8])
 })
 
 test('O2 if no new object can be made, it is retried: the calls wait, and status says why', async () => {
   const mesh = await peers()
   const worker = mesh.node('a').runtime.ref(Worker, 'x')
-  await mesh.clock.until(worker.perform('one', 5))
+  await mesh.await(worker.perform('one', 5))
   broken = true
-  await expect(mesh.clock.until(worker.failHalfway())).rejects.toBeInstanceOf(ActorError)
+  await expect(mesh.await(worker.failHalfway())).rejects.toBeInstanceOf(ActorError)
   const waiting = worker.perform('one', 1)
   await mesh.clock.run(500)
-  const { runtime } = mesh.node(hostOf(mesh, 'Worker/x'))
+  const { runtime } = mesh.node(mesh.hostOf('Worker/x'))
   expect(runtime.problemOf('Worker/x' as ActorKey)).toContain('Worker.loadState failed: RangeError: broken')
   broken = false
-  expect(await mesh.clock.until(waiting)).toBe(6)
+  expect(await mesh.await(waiting)).toBe(6)
   expect(runtime.problemOf('Worker/x' as ActorKey)).toBe('')
 })
 
@@ -170,42 +165,42 @@ test('O3 a read waits for a running write, and a read that changes fields fails 
   const worker = mesh.node('a').runtime.ref(Sneaky, 'x')
   const slow = worker.slowly(1, 5)
   const look = worker.look()
-  expect(await mesh.clock.until(slow)).toBe(2)
-  expect(await mesh.clock.until(look)).toMatchObject({ total: 2 })
-  await expect(mesh.clock.until(worker.sneak())).rejects.toMatchObject({ code: 'BAD_STATE_CHANGE' })
-  expect(await mesh.clock.until(worker.look())).toMatchObject({ total: 2 })
+  expect(await mesh.await(slow)).toBe(2)
+  expect(await mesh.await(look)).toMatchObject({ total: 2 })
+  await expect(mesh.await(worker.sneak())).rejects.toMatchObject({ code: 'BAD_STATE_CHANGE' })
+  expect(await mesh.await(worker.look())).toMatchObject({ total: 2 })
 })
 
 test('the example of Ray’s page works: a field named state, and both methods called from outside', async () => {
   const mesh = await peers('abcde')
   const page = mesh.node('a').runtime.ref(Page, 'x')
-  await mesh.clock.until(page.performTask())
-  const saved = await mesh.clock.until(page.getState())
-  await mesh.clock.until(page.performTask())
-  await mesh.clock.until(page.loadState(saved))
-  expect(await mesh.clock.until(page.performTask())).toBe(2)
+  await mesh.await(page.performTask())
+  const saved = await mesh.await(page.getState())
+  await mesh.await(page.performTask())
+  await mesh.await(page.loadState(saved))
+  expect(await mesh.await(page.performTask())).toBe(2)
   const there = await crash(mesh, 'Page/x')
-  expect(await mesh.clock.until(mesh.node(there).runtime.ref(Page, 'x').performTask())).toBe(3)
+  expect(await mesh.await(mesh.node(there).runtime.ref(Page, 'x').performTask())).toBe(3)
   await mesh.clock.run(2000)
   const then = await crash(mesh, 'Page/x')
-  expect(await mesh.clock.until(mesh.node(then).runtime.ref(Page, 'x').performTask())).toBe(4)
+  expect(await mesh.await(mesh.node(then).runtime.ref(Page, 'x').performTask())).toBe(4)
 })
 
 test('it is passivated and moves like any other actor', async () => {
   const mesh = await peers()
   const worker = mesh.node('a').runtime.ref(Worker, 'x')
-  await mesh.clock.until(worker.perform('one', 5))
-  await expect(mesh.clock.until(worker.failHalfway())).rejects.toBeInstanceOf(ActorError)
-  const host = () => mesh.node(hostOf(mesh, 'Worker/x')).runtime
-  await mesh.clock.untilTrue(() => host().passive === 1)
-  expect(await mesh.clock.until(worker.perform('one', 1))).toBe(6)
+  await mesh.await(worker.perform('one', 5))
+  await expect(mesh.await(worker.failHalfway())).rejects.toBeInstanceOf(ActorError)
+  const host = () => mesh.node(mesh.hostOf('Worker/x')).runtime
+  await mesh.untilTrue(() => host().passive === 1)
+  expect(await mesh.await(worker.perform('one', 1))).toBe(6)
   const { epoch } = mesh.registry.actors.get('Worker/x' as ActorKey)!
-  const to = [...mesh.nodes.keys()].find((name) => name !== hostOf(mesh, 'Worker/x'))!
+  const to = [...mesh.nodes.keys()].find((name) => name !== mesh.hostOf('Worker/x'))!
   void mesh
     .node('a')
     .peer.command({ kind: 'move', actor: 'Worker/x' as ActorKey, epoch, to: mesh.node(to).peer.self })
-  await mesh.clock.untilTrue(() => hostOf(mesh, 'Worker/x') === to)
-  expect(await mesh.clock.until(worker.look())).toMatchObject({ total: 6 })
+  await mesh.untilTrue(() => mesh.hostOf('Worker/x') === to)
+  expect(await mesh.await(worker.look())).toMatchObject({ total: 6 })
 })
 
 test('guarantees G3, G4: hosts die in the middle of calls, some of which throw: each that was answered happened once', async () => {
@@ -219,13 +214,14 @@ test('guarantees G3, G4: hosts die in the middle of calls, some of which throw: 
       const by = 1 + Math.floor(mesh.random() * 9)
       const call = fails ? worker.failHalfway().catch(() => undefined) : worker.perform('task', by)
       await mesh.clock.run(mesh.random() * 12)
-      const host = hostOf(mesh, 'Worker/x')
-      if (mesh.random() < 0.25 && host !== caller && host !== '' && mesh.nodes.size > 3) mesh.crash(host)
+      const host = mesh.hostOf('Worker/x')
+      if (mesh.random() < 0.25 && host !== caller && mesh.nodes.has(peerId(host)) && mesh.nodes.size > 3)
+        mesh.crash(host)
       if (!fails) sum += by
-      const result = await mesh.clock.until<unknown>(call)
+      const result = await mesh.await<unknown>(call)
       if (!fails) expect(result).toBe(sum)
     }
-    expect(await mesh.clock.until(worker.look())).toMatchObject({ total: sum, weight: sum })
+    expect(await mesh.await(worker.look())).toMatchObject({ total: sum, weight: sum })
   }
 })
 
@@ -259,11 +255,10 @@ test('a getState that returns no plain object fails the call, with an explanatio
     loadState(): void {}
     go(): void {}
   }
-  const mesh = new FakeMesh(1)
-  opened.push(mesh)
-  for (const name of 'abc') await mesh.start(name, [Odd])
+  const mesh = runtimeMesh(1)
+  for (const name of 'abc') await mesh.add(name, [Odd])
   const odd = mesh.node('a').runtime.ref(Odd, 'x')
-  await mesh.clock.until(odd.go())
+  await mesh.await(odd.go())
   for (const [wrong, message] of [
     [5, 'Odd.getState() gave 5: return the state, an object, at once'],
     [Promise.resolve({}), 'Odd.getState() gave a promise'],
@@ -274,7 +269,7 @@ test('a getState that returns no plain object fails the call, with an explanatio
     failed.catch(() => {})
     await mesh.clock.run(200)
     gives = {}
-    await expect(mesh.clock.until(failed)).rejects.toMatchObject({
+    await expect(mesh.await(failed)).rejects.toMatchObject({
       message: expect.stringContaining(message),
     })
   }

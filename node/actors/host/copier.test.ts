@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest'
 import { actorKey, bootId, logKey, peerId } from '../../../mesh/ids.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
-import { VirtualClock } from '../test-support/virtual-clock.ts'
+import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import { Copier, type CopierInit } from './copier.ts'
 
 const boot = bootId(peerId('a'), '1')
@@ -21,7 +21,7 @@ const entryOf = (name: string, incarnation: number): ActorEntry => ({
 })
 
 test('T2 an actor that waits for its turn is copied in its life at that time', async () => {
-  const clock = new VirtualClock()
+  const clock = new TestClock()
   const actors = new Map<string, ActorEntry>()
   const registry = { actors, journals: new Map() } as unknown as RegistryState
   const begun: ActorEntry[] = []
@@ -60,7 +60,7 @@ test.each([
   const registry = { actors, journals: new Map() } as unknown as RegistryState
   const copy = vi.fn(() => new Promise(() => {}))
   const activationOf = () => ({ log: { now: { bytes } }, copy })
-  const init = { mesh: { registry }, clock: new VirtualClock(), boot, activationOf }
+  const init = { mesh: { registry }, clock: new TestClock(), boot, activationOf }
   const copier = new Copier(init as unknown as CopierInit)
   for (const entry of entries) copier.consider(entry, undefined, registry)
   expect(copy).toHaveBeenCalledTimes(atATime)
@@ -68,7 +68,7 @@ test.each([
 })
 
 test('an actor that cannot be copied is retried after a pause, so the event loop continues', async () => {
-  const clock = new VirtualClock()
+  const clock = new TestClock()
   const entry = entryOf('a', 1)
   const registry = { actors: new Map([[entry.key, entry]]), journals: new Map() } as unknown as RegistryState
   let attempts = 0
@@ -92,7 +92,7 @@ test.each([
   ['for a second', 1000, 1500],
   ['for ever', 60_000, 5000],
 ])('T4 a crowd of calls comes first, if it lasts %s', async (_, crowdMs, waitedMs) => {
-  const clock = new VirtualClock()
+  const clock = new TestClock()
   const entry = entryOf('a', 1)
   const registry = { actors: new Map([[entry.key, entry]]), journals: new Map() } as unknown as RegistryState
   const copy = vi.fn(() => new Promise(() => {}))
@@ -109,7 +109,7 @@ test.each([
 })
 
 test('T4 a copy that ends during a crowd of calls is reported after it', async () => {
-  const clock = new VirtualClock()
+  const clock = new TestClock()
   const entry = entryOf('a', 1)
   const registry = { actors: new Map([[entry.key, entry]]), journals: new Map() } as unknown as RegistryState
   const command = vi.fn()

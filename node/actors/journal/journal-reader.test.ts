@@ -5,9 +5,9 @@ import { MemoryDisk } from '../../../checkpoint/store/memory-disk.ts'
 import { openMemoryStore } from '../../../checkpoint/store/memory-store.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import { actorKey, bootId, logKey, peerId } from '../../../mesh/ids.ts'
+import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
-import { VirtualClock } from '../test-support/virtual-clock.ts'
 import { BlockCache } from './block-cache.ts'
 import { JournalReader } from './journal-reader.ts'
 import { serveRestores } from './journal-service.ts'
@@ -147,7 +147,7 @@ test('a keeper is silent: the next one is asked before its time is over, and the
     connected: true,
     description: { name: peer },
   }))
-  const clock = new VirtualClock()
+  const clock = new TestClock()
   const reader = readerOf(
     store,
     {

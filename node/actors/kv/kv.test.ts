@@ -1,28 +1,23 @@
-import { afterEach, expect, test } from 'vitest'
+import { expect, test } from 'vitest'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
 import type { MeshError } from '../../api/errors.ts'
 import type { KeyValueStore, KvChange } from '../../api/kv.ts'
-import { FakeMesh, hostOf } from '../test-support/fake-mesh.ts'
 import { Counter } from '../test-support/types.ts'
 import { KV_KEY_BYTES, KV_VALUE_BYTES, shardNames, shardOf } from './limits.ts'
 
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-async function peers(names: string, types = [Counter] as const): Promise<FakeMesh> {
-  const mesh = new FakeMesh(3)
-  opened.push(mesh)
-  for (const name of names) await mesh.start(name, types)
+async function peers(names: string, types = [Counter] as const): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(3)
+  for (const name of names) await mesh.add(name, types)
   return mesh
 }
-const kvAt = (mesh: FakeMesh, name: string): KeyValueStore => mesh.node(name).runtime.kv
+const kvAt = (mesh: RuntimeMesh, name: string): KeyValueStore => mesh.node(name).runtime.kv
 const codeOf = (promise: Promise<unknown>): Promise<string> =>
   promise.then(
     () => 'no error',
     (error: MeshError) => error.code,
   )
-const homeOf = (mesh: FakeMesh, key: string): string => hostOf(mesh, `mesh:kv/${shardOf(key)}`)
+const homeOf = (mesh: RuntimeMesh, key: string): string => mesh.hostOf(`mesh:kv/${shardOf(key)}`)
 
 /** Reads a watch in the background. Ends with the mesh of the test, or by its signal. */
 function collect(changes: AsyncIterable<KvChange>) {
@@ -44,15 +39,15 @@ const brief = (changes: readonly KvChange[]): string[] =>
 test('every peer gets a value with its version, and values of all kinds come back unchanged', async () => {
   const mesh = await peers('abc')
   const value = { at: new Date(5), map: new Map([[1n, new Uint8Array([1, 2])]]), none: undefined }
-  const version = await mesh.clock.until(kvAt(mesh, 'a').put('config/x', value))
-  expect(await mesh.clock.until(kvAt(mesh, 'b').get('config/x'))).toEqual({ key: 'config/x', value, version })
-  expect(await mesh.clock.until(kvAt(mesh, 'c').get('config/y'))).toBeUndefined()
+  const version = await mesh.await(kvAt(mesh, 'a').put('config/x', value))
+  expect(await mesh.await(kvAt(mesh, 'b').get('config/x'))).toEqual({ key: 'config/x', value, version })
+  expect(await mesh.await(kvAt(mesh, 'c').get('config/y'))).toBeUndefined()
 })
 
 test('shard K1: a version is never used twice, so a swap with the version before a deletion fails', async () => {
   const mesh = await peers('abc')
   const kv = kvAt(mesh, 'a')
-  const run = <T>(work: Promise<T>) => mesh.clock.until(work)
+  const run = <T>(work: Promise<T>) => mesh.await(work)
   const first = await run(kv.compareAndSet('lock', undefined, 'a'))
   expect(first).toMatchObject({ ok: true })
   if (!first.ok) return
@@ -75,9 +70,9 @@ test('keys of all shards are listed by prefix, sorted', async () => {
   const kv = kvAt(mesh, 'b')
   const names = Array.from({ length: 40 }, (_, index) => `a/${String(index).padStart(2, '0')}`)
   expect(new Set(names.map(shardOf)).size).toBeGreaterThan(8)
-  await mesh.clock.until(Promise.all([...names, 'b/1'].map((key) => kv.put(key, key))))
-  expect(await mesh.clock.until(kvAt(mesh, 'c').keys('a/'))).toEqual(names)
-  expect(await mesh.clock.until(kv.keys())).toHaveLength(41)
+  await mesh.await(Promise.all([...names, 'b/1'].map((key) => kv.put(key, key))))
+  expect(await mesh.await(kvAt(mesh, 'c').keys('a/'))).toEqual(names)
+  expect(await mesh.await(kv.keys())).toHaveLength(41)
   expect(new Set([...mesh.registry.actors.keys()])).toEqual(
     new Set(shardNames.map((name) => `mesh:kv/${name}`)),
   )
@@ -102,8 +97,8 @@ test('limits are the largest that fit: a key of 512 bytes, a value of a megabyte
   const mesh = await peers('a')
   const key = 'é'.repeat(KV_KEY_BYTES / 2)
   const value = new Uint8Array(KV_VALUE_BYTES - 16).fill(7)
-  await mesh.clock.until(kvAt(mesh, 'a').put(key, value))
-  expect((await mesh.clock.until(kvAt(mesh, 'a').get(key)))?.value).toEqual(value)
+  await mesh.await(kvAt(mesh, 'a').put(key, value))
+  expect((await mesh.await(kvAt(mesh, 'a').get(key)))?.value).toEqual(value)
 })
 
 test('a full shard refuses larger values, and accepts changes that make it smaller', async () => {
@@ -114,11 +109,11 @@ test('a full shard refuses larger values, and accepts changes that make it small
     (key) => shardOf(key) === shard,
   )
   const value = new Uint8Array(KV_VALUE_BYTES - 16)
-  for (const key of keys.slice(0, 15)) await mesh.clock.until(kv.put(key, value))
-  await mesh.clock.until(kv.put(keys[15]!, value))
-  expect(await codeOf(mesh.clock.until(kv.put(keys[16]!, value)))).toBe('KV_FULL')
-  await mesh.clock.until(kv.put(keys[3]!, 'small'))
-  await mesh.clock.until(kv.put(keys[16]!, value))
+  for (const key of keys.slice(0, 15)) await mesh.await(kv.put(key, value))
+  await mesh.await(kv.put(keys[15]!, value))
+  expect(await codeOf(mesh.await(kv.put(keys[16]!, value)))).toBe('KV_FULL')
+  await mesh.await(kv.put(keys[3]!, 'small'))
+  await mesh.await(kv.put(keys[16]!, value))
 })
 
 test('apps can neither use the reserved name, nor call the shards', async () => {
@@ -128,7 +123,7 @@ test('apps can neither use the reserved name, nor call the shards', async () => 
   await expect(peers('a', [Taker] as never)).rejects.toThrow(/a name of the mesh's own/)
   const mesh = await peers('b')
   const { runtime } = mesh.node('b')
-  await mesh.clock.until(runtime.kv.put('x', 1))
+  await mesh.await(runtime.kv.put('x', 1))
   expect(() => runtime.ref('mesh:kv', '00')).toThrow(/use node.kv/)
   const shard = shardOf('x')
   for (const act of [
@@ -143,14 +138,14 @@ test('apps can neither use the reserved name, nor call the shards', async () => 
 
 test('a watch reports the present value, then each change; with a version, only later ones', async () => {
   const mesh = await peers('abc')
-  const version = await mesh.clock.until(kvAt(mesh, 'a').put('k', 1))
+  const version = await mesh.await(kvAt(mesh, 'a').put('k', 1))
   const whole = collect(kvAt(mesh, 'b').watch('k'))
   const later = collect(kvAt(mesh, 'c').watch('k', { after: version }))
-  await mesh.clock.untilTrue(() => whole.seen.length === 1)
-  await mesh.clock.until(kvAt(mesh, 'a').put('k', 2))
-  await mesh.clock.untilTrue(() => whole.seen.length === 2 && later.seen.length === 1)
-  await mesh.clock.until(kvAt(mesh, 'a').delete('k'))
-  await mesh.clock.untilTrue(() => whole.seen.length === 3 && later.seen.length === 2)
+  await mesh.untilTrue(() => whole.seen.length === 1)
+  await mesh.await(kvAt(mesh, 'a').put('k', 2))
+  await mesh.untilTrue(() => whole.seen.length === 2 && later.seen.length === 1)
+  await mesh.await(kvAt(mesh, 'a').delete('k'))
+  await mesh.untilTrue(() => whole.seen.length === 3 && later.seen.length === 2)
   expect(brief(whole.seen)).toEqual(['k=1', 'k=2', '-k'])
   expect(brief(later.seen)).toEqual(['k=2', '-k'])
   // Nothing else is reported, even after a long time.
@@ -160,12 +155,12 @@ test('a watch reports the present value, then each change; with a version, only 
 
 test('a change is reported at once', async () => {
   const mesh = await peers('abc')
-  await mesh.clock.until(kvAt(mesh, 'a').put('k', 0))
+  await mesh.await(kvAt(mesh, 'a').put('k', 0))
   const one = collect(kvAt(mesh, 'b').watch('k'))
   const all = collect(kvAt(mesh, 'c').watch({ prefix: 'k' }))
-  await mesh.clock.untilTrue(() => one.seen.length === 1 && all.seen.length === 1)
+  await mesh.untilTrue(() => one.seen.length === 1 && all.seen.length === 1)
   await mesh.clock.run(1000)
-  await mesh.clock.until(kvAt(mesh, 'a').put('k', 1))
+  await mesh.await(kvAt(mesh, 'a').put('k', 1))
   await mesh.clock.run(100)
   expect([one.seen.length, all.seen.length]).toEqual([2, 2])
 })
@@ -173,11 +168,11 @@ test('a change is reported at once', async () => {
 test('a watch after a version that was deleted reports the deletion; for a key that never existed, nothing', async () => {
   const mesh = await peers('abc')
   const kv = kvAt(mesh, 'a')
-  const version = await mesh.clock.until(kv.put('k', 1))
-  await mesh.clock.until(kv.delete('k'))
+  const version = await mesh.await(kv.put('k', 1))
+  await mesh.await(kv.delete('k'))
   const known = collect(kv.watch('k', { after: version }))
   const unknown = collect(kv.watch('k'))
-  await mesh.clock.untilTrue(() => known.seen.length === 1)
+  await mesh.untilTrue(() => known.seen.length === 1)
   expect(known.seen).toEqual([{ kind: 'delete', key: 'k', version: version + 1 }])
   expect(unknown.seen).toEqual([])
 })
@@ -187,14 +182,14 @@ test('shard K2: deletions that the shard has forgotten are found by comparing al
   const kv = kvAt(mesh, 'a')
   const own = Array.from({ length: 40_000 }, (_, index) => `k${index}`).filter((key) => shardOf(key) === '03')
   const [first, ...others] = own
-  const version = await mesh.clock.until(kv.put(first!, 1))
-  await mesh.clock.until(kv.delete(first!))
+  const version = await mesh.await(kv.put(first!, 1))
+  await mesh.await(kv.delete(first!))
   for (const key of others.slice(0, 1100)) {
-    await mesh.clock.until(kv.put(key, 1))
-    await mesh.clock.until(kv.delete(key))
+    await mesh.await(kv.put(key, 1))
+    await mesh.await(kv.delete(key))
   }
   const known = collect(kv.watch(first!, { after: version }))
-  await mesh.clock.untilTrue(() => known.seen.length === 1)
+  await mesh.untilTrue(() => known.seen.length === 1)
   expect(known.seen[0]).toMatchObject({ kind: 'delete', key: first })
 })
 
@@ -202,16 +197,16 @@ test('watch W2: a slow reader of many keys gets the newest value of each, once',
   const mesh = await peers('abc')
   const kv = kvAt(mesh, 'a')
   const changes = kvAt(mesh, 'b').watch({ prefix: 'p/' })[Symbol.asyncIterator]()
-  await mesh.clock.until(kv.put('p/0', 'first'))
-  expect((await mesh.clock.until(changes.next())).value).toMatchObject({ value: 'first' })
+  await mesh.await(kv.put('p/0', 'first'))
+  expect((await mesh.await(changes.next())).value).toMatchObject({ value: 'first' })
   for (let round = 0; round < 20; round++)
-    await mesh.clock.until(Promise.all(['p/0', 'p/1', 'q/2'].map((key) => kv.put(key, round))))
+    await mesh.await(Promise.all(['p/0', 'p/1', 'q/2'].map((key) => kv.put(key, round))))
   await mesh.clock.run(500)
-  const told = [await mesh.clock.until(changes.next()), await mesh.clock.until(changes.next())]
+  const told = [await mesh.await(changes.next()), await mesh.await(changes.next())]
   expect(brief(told.map(({ value }) => value as KvChange)).sort()).toEqual(['p/0=19', 'p/1=19'])
   const next = changes.next()
-  await mesh.clock.until(kv.put('p/2', 'last'))
-  expect((await mesh.clock.until(next)).value).toMatchObject({ key: 'p/2', value: 'last' })
+  await mesh.await(kv.put('p/2', 'last'))
+  expect((await mesh.await(next)).value).toMatchObject({ key: 'p/2', value: 'last' })
   void changes.return?.()
 })
 
@@ -220,9 +215,9 @@ test('more keys than fit into one answer arrive complete and in order', async ()
   const kv = kvAt(mesh, 'a')
   const own = Array.from({ length: 400 }, (_, index) => `w/${index}`).filter((key) => shardOf(key) === '05')
   const value = new Uint8Array(400 * 1024)
-  for (const key of own.slice(0, 9)) await mesh.clock.until(kv.put(key, value))
+  for (const key of own.slice(0, 9)) await mesh.await(kv.put(key, value))
   const all = collect(kvAt(mesh, 'b').watch({ prefix: 'w/' }))
-  await mesh.clock.untilTrue(() => all.seen.length === 9)
+  await mesh.untilTrue(() => all.seen.length === 9)
   await mesh.clock.run(1000)
   expect(all.seen.map(({ key }) => key)).toEqual(own.slice(0, 9))
 })
@@ -230,34 +225,34 @@ test('more keys than fit into one answer arrive complete and in order', async ()
 test('watch W1: a watch survives the loss of its host, and reports changes made meanwhile', async () => {
   const mesh = await peers('abcd')
   const key = 'k'
-  await mesh.clock.until(kvAt(mesh, 'a').put(key, 0))
+  await mesh.await(kvAt(mesh, 'a').put(key, 0))
   const home = homeOf(mesh, key)
   const [watcher, writer] = ['a', 'b', 'c', 'd'].filter((name) => name !== home)
   const seen = collect(kvAt(mesh, watcher!).watch(key))
-  await mesh.clock.untilTrue(() => seen.seen.length === 1)
+  await mesh.untilTrue(() => seen.seen.length === 1)
   mesh.crash(home)
-  await mesh.clock.until(kvAt(mesh, writer!).put(key, 1))
+  await mesh.await(kvAt(mesh, writer!).put(key, 1))
   expect(homeOf(mesh, key)).not.toBe(home)
-  await mesh.clock.untilTrue(() => seen.seen.length === 2)
+  await mesh.untilTrue(() => seen.seen.length === 2)
   expect(brief(seen.seen)).toEqual([`${key}=0`, `${key}=1`])
 })
 
 test('a watched shard can move at once, although watchers are waiting', async () => {
   const mesh = await peers('abc')
-  await mesh.clock.until(kvAt(mesh, 'a').put('k', 0))
+  await mesh.await(kvAt(mesh, 'a').put('k', 0))
   const seen = collect(kvAt(mesh, 'a').watch('k'))
-  await mesh.clock.untilTrue(() => seen.seen.length === 1)
+  await mesh.untilTrue(() => seen.seen.length === 1)
   const actor = [...mesh.registry.actors.values()].find(({ key }) => key === `mesh:kv/${shardOf('k')}`)!
-  const began = mesh.clock.now()
-  await mesh.clock.until(mesh.node('a').peer.command({ kind: 'move', actor: actor.key, epoch: actor.epoch }))
-  await mesh.clock.untilTrue(() => mesh.registry.actors.get(actor.key)!.epoch > actor.epoch)
-  expect(mesh.clock.now() - began).toBeLessThan(900) // sooner than other reads time out
-  await mesh.clock.until(kvAt(mesh, 'b').put('k', 1))
-  await mesh.clock.untilTrue(() => seen.seen.length === 2)
+  const began = mesh.clock.now
+  await mesh.await(mesh.move(actor.key))
+  await mesh.untilTrue(() => mesh.registry.actors.get(actor.key)!.epoch > actor.epoch)
+  expect(mesh.clock.now - began).toBeLessThan(900) // sooner than other reads time out
+  await mesh.await(kvAt(mesh, 'b').put('k', 1))
+  await mesh.untilTrue(() => seen.seen.length === 2)
 })
 
 test('a value that a method puts is put once, even if the method runs again elsewhere', async () => {
-  let at: FakeMesh | undefined
+  let at: RuntimeMesh | undefined
   class Tally extends Actor<{ count: number }> {
     override state = { count: 0 }
     async bump(): Promise<number> {
@@ -267,20 +262,19 @@ test('a value that a method puts is put once, even if the method runs again else
       return version
     }
   }
-  at = new FakeMesh(5)
-  opened.push(at)
-  for (const name of 'abcd') await at.start(name, [Tally, Counter])
+  at = runtimeMesh(5)
+  for (const name of 'abcd') await at.add(name, [Tally, Counter])
   const mesh = at
-  await mesh.clock.until(mesh.node('a').runtime.ref(Tally, 't').bump())
-  const host = hostOf(mesh, 'Tally/t')
+  await mesh.await(mesh.node('a').runtime.ref(Tally, 't').bump())
+  const host = mesh.hostOf('Tally/t')
   const caller = [...'abcd'].find((name) => name !== host && name !== homeOf(mesh, 'tally'))!
   const seen = collect(kvAt(mesh, caller).watch('tally'))
-  await mesh.clock.untilTrue(() => seen.seen.length === 1)
+  await mesh.untilTrue(() => seen.seen.length === 1)
   const running = mesh.node(caller).runtime.ref(Tally, 't').bump()
-  await mesh.clock.untilTrue(() => brief(seen.seen).includes('tally=2'))
+  await mesh.untilTrue(() => brief(seen.seen).includes('tally=2'))
   mesh.crash(host)
-  const version = await mesh.clock.until(running)
-  expect(await mesh.clock.until(kvAt(mesh, caller).get('tally'))).toEqual({ key: 'tally', value: 2, version })
+  const version = await mesh.await(running)
+  expect(await mesh.await(kvAt(mesh, caller).get('tally'))).toEqual({ key: 'tally', value: 2, version })
   expect(brief(seen.seen)).toEqual(['tally=1', 'tally=2'])
 })
 
@@ -292,7 +286,7 @@ test('a waiting watch can be ended at once, and leaves no call behind', async ()
   await mesh.clock.run(500)
   expect(runtime.pending).toBeGreaterThan(0)
   await changes.return?.()
-  expect(await mesh.clock.until(waiting)).toEqual({ done: true, value: undefined })
+  expect(await mesh.await(waiting)).toEqual({ done: true, value: undefined })
   await mesh.clock.run(100)
   expect(runtime.pending).toBe(0)
 })
@@ -305,7 +299,7 @@ test('a watch ends with its signal, and with its node', async () => {
   await mesh.clock.run(100)
   controller.abort()
   mesh.node('b').runtime.close()
-  await mesh.clock.untilTrue(() => cancelled.error !== undefined && closed.error !== undefined)
+  await mesh.untilTrue(() => cancelled.error !== undefined && closed.error !== undefined)
   expect([cancelled.error?.code, closed.error?.code]).toEqual(['CALL_CANCELLED', 'MESH_UNAVAILABLE'])
   expect(mesh.node('a').runtime.pending).toBe(0)
 })

@@ -1,17 +1,15 @@
-// Causes random faults in a fake mesh, one at a time. A majority never disappears for good.
+// Causes random faults in a simulated mesh, one at a time. A majority never disappears for good.
 
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { ActorClass } from '../../api/actor.ts'
-import type { FakeMesh } from './fake-mesh.ts'
+import type { RuntimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 
 export interface TroubleInit {
-  readonly mesh: FakeMesh
+  readonly mesh: RuntimeMesh
   readonly random: () => number
   readonly peers: readonly string[]
   /** Peers whose processes never crash, because the test makes its calls from them. */
   readonly callers: readonly string[]
   readonly actors: readonly ActorKey[]
-  readonly types: readonly ActorClass[]
 }
 
 export class Trouble {
@@ -24,7 +22,7 @@ export class Trouble {
   }
 
   async next(): Promise<void> {
-    const { mesh, random, peers, callers, actors, types } = this.#init
+    const { mesh, random, peers, callers, actors } = this.#init
     const pick = <T>(list: readonly T[]): T => list[Math.floor(random() * list.length)]!
     const kind = random()
     const others = peers.filter((name) => !callers.includes(name))
@@ -35,33 +33,28 @@ export class Trouble {
     } else if (kind < 0.5 && this.#down.size > 0) {
       const [name] = this.#down
       this.#down.delete(name!)
-      await mesh.start(name!, types)
+      await mesh.restart(name!)
     } else if (kind < 0.6 && this.#down.size === 0 && this.#cut === undefined) {
       this.#cut = pick(others)
-      mesh.isolate(this.#cut)
+      mesh.abandon(this.#cut)
     } else if (kind < 0.75 && this.#cut !== undefined) {
       this.#cut = undefined
-      mesh.heal()
+      mesh.network.heal()
     } else if (kind < 0.85) {
-      const entry = mesh.registry.actors.get(pick(actors))
-      if (entry !== undefined) {
-        void mesh
-          .node(callers[0]!)
-          .peer.command({ kind: 'move', actor: entry.key, epoch: entry.epoch })
-          .catch(() => {})
-      }
+      const actor = pick(actors)
+      if (mesh.registry.actors.has(actor)) mesh.move(actor).catch(() => {})
     } else {
       const name = pick(peers.filter((each) => !this.#down.has(each) && each !== this.#cut))
-      if (kind < 0.95) void mesh.roll(name).catch(() => {})
+      if (kind < 0.95) void mesh.roll(name)
       else if (!callers.includes(name)) mesh.fence(name)
     }
   }
 
   /** Ends all faults: every peer is back and reaches all others. */
   async end(): Promise<void> {
-    const { mesh, types } = this.#init
-    mesh.heal()
-    for (const name of this.#down) await mesh.start(name, types)
+    const { mesh } = this.#init
+    mesh.network.heal()
+    await mesh.restart(...this.#down)
     this.#down.clear()
   }
 }

@@ -1,12 +1,12 @@
 // A promised history survives lost hosts and journals, and each of its records can be restored.
 
-import { afterEach, describe, expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { actorKey, type PeerId, peerId, peerOfBoot } from '../../../mesh/ids.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptionsInput } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
-import { FakeMesh, hostOf } from '../test-support/fake-mesh.ts'
 import { HistoryReach, type KeptHistory, keptHistoryOf, type Written } from './kept-history.ts'
 import { describeType } from './type-info.ts'
 
@@ -22,31 +22,26 @@ class Logbook extends Actor<{ lines: string[] }> {
 }
 
 const SEEDS = 8
-const opened: FakeMesh[] = []
-afterEach(() => {
-  for (const mesh of opened.splice(0)) for (const node of mesh.nodes.values()) node.runtime.close()
-})
-async function peers(names: string, seed = 1): Promise<FakeMesh> {
-  const mesh = new FakeMesh(seed)
-  opened.push(mesh)
-  for (const name of names) await mesh.start(name, [Logbook])
+async function peers(names: string, seed = 1): Promise<RuntimeMesh> {
+  const mesh = runtimeMesh(seed)
+  for (const name of names) await mesh.add(name, [Logbook])
   return mesh
 }
-const logbook = (mesh: FakeMesh, at: string): ActorRef<Logbook> => mesh.node(at).runtime.ref(Logbook, 'x')
-const entry = (mesh: FakeMesh) => mesh.registry.actors.get(actorKey('Logbook', 'x'))!
+const logbook = (mesh: RuntimeMesh, at: string): ActorRef<Logbook> => mesh.node(at).runtime.ref(Logbook, 'x')
+const entry = (mesh: RuntimeMesh) => mesh.registry.actors.get(actorKey('Logbook', 'x'))!
 
-const others = (mesh: FakeMesh): string[] =>
-  [...mesh.nodes.keys()].filter((id) => id !== hostOf(mesh, 'Logbook/x'))
+const others = (mesh: RuntimeMesh): string[] =>
+  [...mesh.nodes.keys()].filter((id) => id !== mesh.hostOf('Logbook/x'))
 
 /** No actor needs data that would be lost with that peer. */
-const hasMajorities = (mesh: FakeMesh, lost: PeerId): boolean =>
+const hasMajorities = (mesh: RuntimeMesh, lost: PeerId): boolean =>
   [...mesh.registry.journals.values()].every(
     ({ keepers }) => keepers.filter(({ peer }) => peer !== lost && mesh.nodes.has(peer)).length > 1,
   )
 
 /** The actor has a home, and all journals except the present one are retired. */
-const settled = (mesh: FakeMesh): Promise<void> =>
-  mesh.clock.untilTrue(() => {
+const settled = (mesh: RuntimeMesh): Promise<void> =>
+  mesh.untilTrue(() => {
     const { home, sources, status } = entry(mesh)
     const journals = [...mesh.registry.journals.values()]
     const isAlone = journals.filter(({ boot }) => boot === home).length === 1
@@ -61,22 +56,18 @@ test('the promised records survive lost hosts, rolls, moves and passivations in 
     const states = new Map<number, readonly string[]>()
     let lines: readonly string[] = []
     const write = async (): Promise<void> => {
-      await mesh.clock.until(logbook(mesh, at()).write(`line ${lines.length}`))
+      await mesh.await(logbook(mesh, at()).write(`line ${lines.length}`))
       lines = [...lines, `line ${lines.length}`]
-      const { records } = await mesh.clock.until(logbook(mesh, at()).history({ limit: 1 }))
+      const { records } = await mesh.await(logbook(mesh, at()).history({ limit: 1 }))
       states.set(records[0]!.record, lines)
     }
     const trouble = [
       () => {
-        const host = hostOf(mesh, 'Logbook/x')
+        const host = mesh.hostOf('Logbook/x')
         if (mesh.nodes.size > 4 && hasMajorities(mesh, peerId(host))) mesh.crash(host)
       },
-      () => mesh.clock.until(mesh.roll(hostOf(mesh, 'Logbook/x'))),
-      () => {
-        const { key: actor, epoch } = entry(mesh)
-        const to = peerId(others(mesh)[Math.floor(mesh.random() * (mesh.nodes.size - 1))]!)
-        return mesh.clock.until(mesh.node(at()).peer.command({ kind: 'move', actor, epoch, to }))
-      },
+      () => mesh.await(mesh.roll(mesh.hostOf('Logbook/x'))),
+      () => mesh.await(mesh.move('Logbook/x')),
       () => mesh.clock.run(6000), // the actor is passivated meanwhile
     ]
     for (let n = 0; n < 10; n++) {
@@ -85,7 +76,7 @@ test('the promised records survive lost hosts, rolls, moves and passivations in 
       if (mesh.random() < 0.4) await settled(mesh)
     }
     await settled(mesh)
-    const { records, promised } = await mesh.clock.until(logbook(mesh, at()).history())
+    const { records, promised } = await mesh.await(logbook(mesh, at()).history())
     const newest = records[0]!.record
     const from = Math.max(1, newest - 11)
     expect(promised).toEqual({ from, since: undefined })
@@ -95,51 +86,50 @@ test('the promised records survive lost hosts, rolls, moves and passivations in 
     const kept = [...states].filter(([record]) => record > newest - 12)
     expect(kept.length).toBeGreaterThan(2)
     for (const [record, state] of kept) {
-      await mesh.clock.until(logbook(mesh, at()).fork(`of ${record}`, { record }))
+      await mesh.await(logbook(mesh, at()).fork(`of ${record}`, { record }))
       const copy = mesh.node(at()).runtime.ref(Logbook, `of ${record}`)
-      expect(await mesh.clock.until(copy.all())).toEqual(state)
+      expect(await mesh.await(copy.all())).toEqual(state)
     }
   }
 })
 
 test('history-carrier C1: the copy waits for the records of a rolled journal that is not closed yet', async () => {
   const mesh = await peers('abcde')
-  for (const line of ['1', '2', '3']) await mesh.clock.until(logbook(mesh, 'a').write(line))
-  mesh.crash(hostOf(mesh, 'Logbook/x'))
+  for (const line of ['1', '2', '3']) await mesh.await(logbook(mesh, 'a').write(line))
+  mesh.crash(mesh.hostOf('Logbook/x'))
   const at = (): string => others(mesh)[0]!
-  await mesh.clock.until(logbook(mesh, at()).write('4'))
-  const home = hostOf(mesh, 'Logbook/x')
+  await mesh.await(logbook(mesh, at()).write('4'))
+  const home = mesh.hostOf('Logbook/x')
   // A record of another actor there stays unacknowledged, so the journal remains open for a while.
-  const log = mesh.journalsOf(home)[0]!
   const neighbour = mesh.node(home).runtime
-  await mesh.clock.untilTrue(() => entry(mesh).sources.length > 0)
-  for (const keeper of log.keepers) if (keeper.peer !== home) log.slow.add(keeper.peer)
+  await mesh.untilTrue(() => entry(mesh).sources.length > 0)
+  mesh.lose(['append'], mesh.journalsOf(home)[0]!.key)
   for (let n = 0; n < 8; n++)
     neighbour
       .ref(Logbook, `y${n}`)
       .write('late')
       .catch(() => {})
   await mesh.clock.run(30)
-  await mesh.clock.until(mesh.roll(home))
-  await mesh.clock.until(logbook(mesh, at()).write('5'))
+  await mesh.await(mesh.roll(home))
+  await mesh.await(logbook(mesh, at()).write('5'))
   await mesh.clock.run(3000)
-  log.slow.clear()
+  mesh.lose([])
   await settled(mesh)
-  const { records } = await mesh.clock.until(logbook(mesh, at()).history())
+  const { records } = await mesh.await(logbook(mesh, at()).history())
   const calls = records.filter(({ kind }) => kind === 'call').map(({ record, method }) => [record, method])
   expect(calls).toHaveLength(5)
 })
 
 test('history-carrier C2: every promised record can be restored, however far it is from the last whole state', async () => {
   const mesh = await peers('abcd')
-  for (let n = 1; n <= 30; n++) await mesh.clock.until(logbook(mesh, 'a').write(`${n}`))
-  mesh.crash(hostOf(mesh, 'Logbook/x'))
+  for (let n = 1; n <= 30; n++) await mesh.await(logbook(mesh, 'a').write(`${n}`))
+  mesh.crash(mesh.hostOf('Logbook/x'))
   const at = (): string => others(mesh)[0]!
-  await mesh.clock.until(logbook(mesh, at()).write('31'))
+  await mesh.await(logbook(mesh, at()).write('31'))
   await settled(mesh)
-  const { records } = await mesh.clock.until(logbook(mesh, at()).history())
+  const { records } = await mesh.await(logbook(mesh, at()).history())
   for (const { record, restorable } of records)
-    if (restorable) await mesh.clock.until(logbook(mesh, at()).fork(`of ${record}`, { record }))
+    if (restorable) await mesh.await(logbook(mesh, at()).fork(`of ${record}`, { record }))
   expect(records.length).toBeGreaterThan(12)
 })
 
