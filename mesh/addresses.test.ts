@@ -4,7 +4,7 @@ import type { PeerId } from './ids.ts'
 import type { Liveness } from './membership/types.ts'
 import type { Parts } from './parts.ts'
 import { NO_ACCESS } from './registry/state.ts'
-import { Bench, boot, peer, pointerOf } from './role.testing.ts'
+import { Bench, boot, peer, pointerOf } from './test-support/role.ts'
 
 /** What the peer `a` wants to be connected to, given where each source has the peer `b`. */
 function wanted(b: {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type BootId, bootId, type PeerId, peerId } from './ids.ts'
 import { Relays } from './relays.ts'
-import { noOpinions } from './role.testing.ts'
+import { noOpinions } from './test-support/role.ts'
 
 const [self, far, ...others] = ['self', 'far', 'b', 'c', 'd', 'e'].map(peerId) as [
   PeerId,

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest'
-import { describeLogStore } from './conformance.ts'
 import { MemoryDisk } from './memory-disk.ts'
 import { type MemoryOperation, openMemoryStore } from './memory-store.ts'
+import { describeLogStore } from './test-support/conformance.ts'
 
 let seed = 0
 const random = () => {

@@ -5,7 +5,7 @@ import { PointerStore } from '../pointer.ts'
 import { snapshotBlocks } from '../registry/blocks.ts'
 import { Follower } from '../registry/follower.ts'
 import { emptyRegistry } from '../registry/state.ts'
-import { Bench, boot, peer, pointerOf, store } from '../role.testing.ts'
+import { Bench, boot, peer, pointerOf, store } from '../test-support/role.ts'
 import { Candidate } from './candidate.ts'
 
 const KEEPERS = ['a', 'b', 'c', 'd', 'e']

@@ -4,7 +4,7 @@ import { applyIssued } from '../registry/apply.ts'
 import { snapshotBlocks } from '../registry/blocks.ts'
 import { Follower } from '../registry/follower.ts'
 import { emptyRegistry } from '../registry/state.ts'
-import { Bench, boot, peer, pointerOf } from '../role.testing.ts'
+import { Bench, boot, peer, pointerOf } from '../test-support/role.ts'
 import { Head } from './head.ts'
 
 test('H1 answerBeforeEstablished: nothing is answered out of the table of the term before', () => {

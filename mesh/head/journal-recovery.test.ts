@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { logKey } from '../ids.ts'
 import type { SealedMessage } from '../messages.ts'
 import type { JournalEntry } from '../registry/types.ts'
-import { Bench, boot, peer, store } from '../role.testing.ts'
+import { Bench, boot, peer, store } from '../test-support/role.ts'
 import { JournalRecovery } from './journal-recovery.ts'
 
 const KEEPERS = ['a', 'b', 'c']

@@ -7,7 +7,7 @@ import { PointerStore } from '../pointer.ts'
 import { type RegistryBlock, snapshotBlocks } from '../registry/blocks.ts'
 import { Follower } from '../registry/follower.ts'
 import { emptyRegistry } from '../registry/state.ts'
-import { Bench, peer, pointerOf, store } from '../role.testing.ts'
+import { Bench, peer, pointerOf, store } from '../test-support/role.ts'
 import { Rescue } from './rescue.ts'
 import type { RescueResult } from './rescue-result.ts'
 

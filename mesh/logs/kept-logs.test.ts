@@ -5,8 +5,8 @@ import { expect, test } from 'vitest'
 import { Env } from '../env.ts'
 import { bootId, type LogKey, logKey, peerId, storeId } from '../ids.ts'
 import type { LogFacts } from '../log-types.ts'
-import { noOpinions } from '../role.testing.ts'
 import { defaultMeshSettings } from '../settings.ts'
+import { noOpinions } from '../test-support/role.ts'
 import { KeptLogs } from './kept-logs.ts'
 
 const key = (name: string): LogKey => logKey(name.repeat(32))

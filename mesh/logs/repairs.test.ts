@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { logKey } from '../ids.ts'
-import { Bench, peer, store } from '../role.testing.ts'
+import { Bench, peer, store } from '../test-support/role.ts'
 import { KeptLogs } from './kept-logs.ts'
 import { Repairs } from './repairs.ts'
 

@@ -10,7 +10,7 @@ import {
   renew,
   sameDescription,
 } from './facts.ts'
-import { description, firstFact } from './network.testing.ts'
+import { description, firstFact } from './test-support/network.ts'
 import type { Fact, Liveness } from './types.ts'
 
 const a = peerId('a')

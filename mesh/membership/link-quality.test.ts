@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { LinkQuality } from './link-quality.ts'
-import { seededRandom } from './network.testing.ts'
+import { seededRandom } from './test-support/network.ts'
 
 const after = (pings: string): LinkQuality => {
   const quality = new LinkQuality()

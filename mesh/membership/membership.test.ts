@@ -5,8 +5,8 @@ import { describe, expect, test } from 'vitest'
 import { bootId, peerId } from '../ids.ts'
 import { BURST_MS, OVERLOAD_MS } from './health.ts'
 import { Membership } from './membership.ts'
-import { description, firstFact, seededRandom } from './network.testing.ts'
 import { defaultMembershipSettings, FACTS_PER_VIEW, MAX_MEMBERS } from './settings.ts'
+import { description, firstFact, seededRandom } from './test-support/network.ts'
 import type { Fact, Liveness, MembershipEffect, MembershipInput, MembershipMessage } from './types.ts'
 
 const settings = defaultMembershipSettings

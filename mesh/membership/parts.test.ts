@@ -4,11 +4,11 @@ import { expect, test } from 'vitest'
 import { type PeerId, peerId } from '../ids.ts'
 import { Announcements, announceDelayMs } from './announcements.ts'
 import { LATE_MS, LocalHealth, MAX_SCORE, STALL_MS } from './health.ts'
-import { firstFact, seededRandom } from './network.testing.ts'
 import { Rotation } from './probe.ts'
 import { sample, shuffle } from './random.ts'
 import { Rumours } from './rumours.ts'
 import { MAX_RUMOURS, RUMOUR_REPEATS, RUMOURS_PER_MESSAGE } from './settings.ts'
+import { firstFact, seededRandom } from './test-support/network.ts'
 
 const peers = (count: number): PeerId[] => Array.from({ length: count }, (_, i) => peerId(`p${i}`))
 

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { type PeerId, peerId } from '../ids.ts'
-import { firstFact } from './network.testing.ts'
 import { Reach } from './reach.ts'
+import { firstFact } from './test-support/network.ts'
 
 const peers = ['a', 'b', 'c', 'd', 'e'].map(peerId) as [PeerId, PeerId, PeerId, PeerId, PeerId]
 const [a, b, c, , e] = peers

@@ -1,7 +1,7 @@
-// Many machines on a simulated network (network.testing.ts): what must come out, over many seeds.
+// Many machines on a simulated network (test-support/network.ts): what must come out, over many seeds.
 
 import { expect, test } from 'vitest'
-import { type Process, TestNetwork } from './network.testing.ts'
+import { type Process, TestNetwork } from './test-support/network.ts'
 import type { Fact } from './types.ts'
 
 const seeds = (count: number): number[] => Array.from({ length: count }, (_, i) => i + 1)

@@ -2,6 +2,8 @@ import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, bootId, peerId, peerOfBoot } from '../ids.ts'
 import { rendezvousScore } from './hash.ts'
+import { assignHomes, type HostActor, type HostCandidate } from './keepers.ts'
+import { Occupancy } from './occupancy.ts'
 import {
   anyActors,
   anyPeers,
@@ -12,9 +14,7 @@ import {
   missed,
   objection,
   type Peer,
-} from './hosts.testing.ts'
-import { assignHomes, type HostActor, type HostCandidate } from './keepers.ts'
-import { Occupancy } from './occupancy.ts'
+} from './test-support/hosts.ts'
 import { whyNoHome } from './why.ts'
 
 /** By the first numbers that differ. */

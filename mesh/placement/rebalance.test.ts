@@ -1,6 +1,8 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, bootId, peerId, peerOfBoot } from '../ids.ts'
+import { assignHomes, type HostActor, Places } from './keepers.ts'
+import { chooseMoves, type Move } from './rebalance.ts'
 import {
   anyActors,
   anyPeer,
@@ -11,9 +13,7 @@ import {
   missed,
   objection,
   type Peer,
-} from './hosts.testing.ts'
-import { assignHomes, type HostActor, Places } from './keepers.ts'
-import { chooseMoves, type Move } from './rebalance.ts'
+} from './test-support/hosts.ts'
 
 /** Peers that come and go, with actors that get a home as soon as there is one for them. */
 class Town {

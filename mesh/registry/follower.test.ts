@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { logKey } from '../ids.ts'
-import { Bench, peer, pointerOf } from '../role.testing.ts'
+import { Bench, peer, pointerOf } from '../test-support/role.ts'
 import { snapshotBlocks } from './blocks.ts'
 import { Follower } from './follower.ts'
 import { emptyRegistry, encodeRegistry } from './state.ts'

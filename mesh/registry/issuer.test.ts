@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { logKey } from '../ids.ts'
 import { PointerStore } from '../pointer.ts'
-import { Bench, pointerOf } from '../role.testing.ts'
+import { Bench, pointerOf } from '../test-support/role.ts'
 import { applyIssued } from './apply.ts'
 import { snapshotBlocks } from './blocks.ts'
 import { Follower } from './follower.ts'

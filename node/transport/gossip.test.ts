@@ -10,7 +10,7 @@ import { GOSSIP_PATIENT_TICKS } from './limits.ts'
 import { Gate } from './links/gate.ts'
 import { trust } from './links/strangers.ts'
 import { deriveKeys } from './secret.ts'
-import { secretOf } from './test-peers.ts'
+import { secretOf } from './test-support/peers.ts'
 
 async function start(identity?: Identity) {
   const heard = new Set<string>()

@@ -12,7 +12,7 @@ import {
   PROTOCOL_VERSION,
   type Verdict,
 } from './handshake.ts'
-import { trustIn } from './test-peers.ts'
+import { trustIn } from './test-support/peers.ts'
 
 const [low, high] = [peerId('12D3KooWA'), peerId('12D3KooWB')]
 const secret = Buffer.alloc(32, 1)

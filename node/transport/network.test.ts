@@ -5,7 +5,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import { bootId } from '../../mesh/ids.ts'
 import { createIdentity } from './identity.ts'
-import { confirm, factOf, Peers, ping, secretOf, type TestPeer, until } from './test-peers.ts'
+import { confirm, factOf, Peers, ping, secretOf, type TestPeer, until } from './test-support/peers.ts'
 
 const peers = new Peers()
 /** Resolves when a publication of `from` reaches `to`. The first ones may be lost. */

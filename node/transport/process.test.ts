@@ -5,7 +5,7 @@ import { once } from 'node:events'
 import { fileURLToPath } from 'node:url'
 import { afterEach, expect, it } from 'vitest'
 import type { BootId, PeerId } from '../../mesh/ids.ts'
-import { Peers, secretOf, type TestPeer, until } from './test-peers.ts'
+import { Peers, secretOf, type TestPeer, until } from './test-support/peers.ts'
 
 interface Child {
   readonly process: ChildProcess
@@ -26,7 +26,7 @@ afterEach(async () => {
 })
 
 const startChild = async (): Promise<Child> => {
-  const script = fileURLToPath(new URL('test-child.ts', import.meta.url))
+  const script = fileURLToPath(new URL('test-support/child.ts', import.meta.url))
   const child = spawn(process.execPath, [script, Buffer.from(secretOf('a')).toString('hex')], {
     stdio: ['pipe', 'pipe', 'inherit'],
   })

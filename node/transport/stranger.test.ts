@@ -16,7 +16,7 @@ import { Gate } from './links/gate.ts'
 import { STREAM_PROTOCOL } from './links/meeting.ts'
 import { shake } from './links/shake.ts'
 import { deriveKeys } from './secret.ts'
-import { factOf, Peers, ping, secretOf, type TestPeer, trustIn, until } from './test-peers.ts'
+import { factOf, Peers, ping, secretOf, type TestPeer, trustIn, until } from './test-support/peers.ts'
 
 const peers = new Peers()
 const heard: string[] = []

@@ -15,7 +15,7 @@ import { startLibp2p } from '../transport/libp2p-node.ts'
 import { CONNECTION_GRACE_MS } from '../transport/limits.ts'
 import { Gate } from '../transport/links/gate.ts'
 import { deriveKeys, parseSecret, secretOfInvite } from '../transport/secret.ts'
-import { Peers, type TestPeer, trustIn } from '../transport/test-peers.ts'
+import { Peers, type TestPeer, trustIn } from '../transport/test-support/peers.ts'
 import type { Trust } from '../transport/trust.ts'
 
 class Counter extends Actor<{ count: number }> {

@@ -7,9 +7,9 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished } from 'vitest'
 import type { StoreFacts } from '../../mesh-types.ts'
-import type { CrashableDisk } from '../conformance-model.ts'
 import { HypercoreLogs } from '../hypercore-logs.ts'
 import type { LogStore } from '../port.ts'
+import type { CrashableDisk } from './conformance-model.ts'
 import { growingFiles, losePower, sizeOf } from './watched-disk.ts'
 
 type Method = Exclude<keyof LogStore, 'facts' | 'systemBoot' | 'mended'>

@@ -6,8 +6,8 @@ import type { Patches } from 'mutative'
 import { expect, test } from 'vitest'
 import { decodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { applyPatches } from '../../../checkpoint/records/replay.ts'
-import { type Box, callsOn, copy, empty, exactly, put, type Shop, touch } from './draft.testing.ts'
 import { Draft } from './draft.ts'
+import { type Box, callsOn, copy, empty, exactly, put, type Shop, touch } from './test-support/draft.ts'
 
 /** The state after a call with this action, according to its record. */
 function after<State extends object>(state: State, work: (state: State) => void): State {

@@ -1,7 +1,7 @@
 import { Socket } from 'node:net'
 import type { Stream } from '@libp2p/interface'
 import { afterEach, expect, it, vi } from 'vitest'
-import { confirm, Peers, until } from '../test-peers.ts'
+import { confirm, Peers, until } from '../test-support/peers.ts'
 import { renewWindowLate } from './fewer-writes.ts'
 
 const MESSAGES = 100

@@ -2,7 +2,7 @@
 
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os'
 import { afterEach, expect, test, vi } from 'vitest'
-import { Peers, until } from '../test-peers.ts'
+import { Peers, until } from '../test-support/peers.ts'
 
 vi.mock('node:os', { spy: true })
 

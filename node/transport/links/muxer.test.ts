@@ -3,7 +3,7 @@
 import { Socket } from 'node:net'
 import { afterEach, expect, it, onTestFinished, vi } from 'vitest'
 import { bootId } from '../../../mesh/ids.ts'
-import { factOf, Peers, ping, type TestPeer, until } from '../test-peers.ts'
+import { factOf, Peers, ping, type TestPeer, until } from '../test-support/peers.ts'
 
 const peers = new Peers()
 afterEach(async () => {

@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto'
 import { Socket } from 'node:net'
 import { afterEach, expect, it, vi } from 'vitest'
-import { factOf, Peers, type TestPeer, until } from '../test-peers.ts'
+import { factOf, Peers, type TestPeer, until } from '../test-support/peers.ts'
 
 const peers = new Peers()
 afterEach(async () => {

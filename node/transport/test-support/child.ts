@@ -1,10 +1,10 @@
 // A separate process with one peer, for tests that kill it. It prints its ID and address on one line, and waits.
 
 import { randomBytes } from 'node:crypto'
-import { bootId } from '../../mesh/ids.ts'
-import { createIdentity, peerIdOf } from './identity.ts'
-import { startNetwork } from './network.ts'
-import { trustIn } from './test-peers.ts'
+import { bootId } from '../../../mesh/ids.ts'
+import { createIdentity, peerIdOf } from '../identity.ts'
+import { startNetwork } from '../network.ts'
+import { trustIn } from './peers.ts'
 
 const identity = await createIdentity()
 const boot = bootId(peerIdOf(identity), randomBytes(16).toString('hex'))

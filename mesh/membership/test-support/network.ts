@@ -1,11 +1,11 @@
 // For tests: many Memberships on a simulated network with loss, one-way cuts, frozen, killed and restarted processes.
 // Everything happens in virtual time from one seed.
 
-import { type BootId, bootId, type PeerId, peerId, storeId } from '../ids.ts'
-import { initialFact, isLive } from './facts.ts'
-import { Membership } from './membership.ts'
-import type { RandomNumber } from './random.ts'
-import { defaultMembershipSettings } from './settings.ts'
+import { type BootId, bootId, type PeerId, peerId, storeId } from '../../ids.ts'
+import { initialFact, isLive } from '../facts.ts'
+import { Membership } from '../membership.ts'
+import type { RandomNumber } from '../random.ts'
+import { defaultMembershipSettings } from '../settings.ts'
 import type {
   Fact,
   MembershipEffect,
@@ -13,7 +13,7 @@ import type {
   MembershipMessage,
   MembershipSettings,
   PeerDescription,
-} from './types.ts'
+} from '../types.ts'
 
 /** mulberry32: small, seeded, good enough for tests. */
 export function seededRandom(seed: number): RandomNumber {

@@ -2,13 +2,13 @@
 // listener.
 
 import { randomBytes } from 'node:crypto'
-import { type BootId, bootId, logKey, type PeerId, storeId } from '../../mesh/ids.ts'
-import type { Fact } from '../../mesh/membership/types.ts'
-import type { MeshMessage } from '../../mesh/messages.ts'
-import type { ServiceFrame } from '../ports.ts'
-import { createIdentity, type Identity, peerIdOf } from './identity.ts'
-import { type LibP2pNetwork, type NetworkOptions, startNetwork } from './network.ts'
-import type { Trust } from './trust.ts'
+import { type BootId, bootId, logKey, type PeerId, storeId } from '../../../mesh/ids.ts'
+import type { Fact } from '../../../mesh/membership/types.ts'
+import type { MeshMessage } from '../../../mesh/messages.ts'
+import type { ServiceFrame } from '../../ports.ts'
+import { createIdentity, type Identity, peerIdOf } from '../identity.ts'
+import { type LibP2pNetwork, type NetworkOptions, startNetwork } from '../network.ts'
+import type { Trust } from '../trust.ts'
 
 export type Heard =
   | { readonly kind: 'connected'; readonly peer: PeerId; readonly boot: BootId }

@@ -2,9 +2,9 @@
 // docs/reference/options-and-errors.md, slow, and without anything that is kept up to date.
 
 import fc from 'fast-check'
-import { type ActorKey, actorKey, type BootId, bootId, peerId } from '../ids.ts'
-import type { HostActor, HostCandidate } from './keepers.ts'
-import { Occupancy } from './occupancy.ts'
+import { type ActorKey, actorKey, type BootId, bootId, peerId } from '../../ids.ts'
+import type { HostActor, HostCandidate } from '../keepers.ts'
+import { Occupancy } from '../occupancy.ts'
 
 export type Homes = Map<ActorKey, { readonly actor: HostActor; readonly home: BootId }>
 

@@ -3,12 +3,12 @@
 
 import fc from 'fast-check'
 import { describe, expect, it } from 'vitest'
-import { bootId, logKey, peerId } from '../../mesh/ids.ts'
-import type { LogKey } from '../mesh-types.ts'
+import { bootId, logKey, peerId } from '../../../mesh/ids.ts'
+import type { LogKey } from '../../mesh-types.ts'
+import type { LogStore } from '../port.ts'
+import { MAX_BLOCK_BYTES } from '../port.ts'
 import type { CrashableDisk, StoreHarness } from './conformance-model.ts'
 import { crashes, operations, runOperations, StoreModel } from './conformance-model.ts'
-import type { LogStore } from './port.ts'
-import { MAX_BLOCK_BYTES } from './port.ts'
 
 export interface ConformanceOptions {
   /** Makes an empty disk, which is removed when the test ends. */

@@ -3,9 +3,9 @@
 
 import fc from 'fast-check'
 import { expect } from 'vitest'
-import { peerId } from '../../mesh/ids.ts'
-import type { LogKey, StoreFacts } from '../mesh-types.ts'
-import type { LogStore } from './port.ts'
+import { peerId } from '../../../mesh/ids.ts'
+import type { LogKey, StoreFacts } from '../../mesh-types.ts'
+import type { LogStore } from '../port.ts'
 
 type Operation =
   | { readonly kind: 'create'; readonly store: Side }

@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util'
 import fc from 'fast-check'
-import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeUser, encodeUser } from '../../../../checkpoint/records/codec.ts'
 
 export type Box = Record<string, unknown>
 export interface Shop {

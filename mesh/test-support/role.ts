@@ -1,13 +1,13 @@
 // Runs one role of the core alone in a test. Its store completes operations at once, and the messages that it sends are
 // kept for the test.
 
-import type { StoreEffect, StoreResults } from './effect.ts'
-import { type Codec, Env } from './env.ts'
-import { bootId, type LogKey, logKey, type PeerId, peerId, type StoreId, storeId } from './ids.ts'
-import type { LogFacts, Pointer } from './log-types.ts'
-import type { MeshMessage } from './messages.ts'
-import type { PeerOpinions } from './relays.ts'
-import { defaultMeshSettings } from './settings.ts'
+import type { StoreEffect, StoreResults } from '../effect.ts'
+import { type Codec, Env } from '../env.ts'
+import { bootId, type LogKey, logKey, type PeerId, peerId, type StoreId, storeId } from '../ids.ts'
+import type { LogFacts, Pointer } from '../log-types.ts'
+import type { MeshMessage } from '../messages.ts'
+import type { PeerOpinions } from '../relays.ts'
+import { defaultMeshSettings } from '../settings.ts'
 
 export const peer = (name: string): PeerId => peerId(name)
 export const boot = (name: string, nonce = '0') => bootId(peer(name), nonce.padStart(32, '0'))
