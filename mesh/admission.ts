@@ -21,6 +21,8 @@ export interface AdmissionParts extends Parts {
   readonly abilities: Abilities
   /** Called if this boot was recovered before it was admitted. */
   readonly fenced: () => void
+  /** Called when a copied store was admitted as it is. */
+  readonly trusted: () => void
   /** Called when this process continues with another store ID, as a new boot. */
   readonly renewed: () => void
 }
@@ -127,6 +129,7 @@ export class Admission {
           const { copied } = env
           env.copied = undefined
           env.persist({ boots: this.#boots, ...(copied && { copied: null }) }, () => {})
+          if (copied) this.#parts.trusted()
         } else if (result.why === 'store-foreign') {
           const rival = follower.state?.peers.get(env.self)?.boot
           if (rival) this.#rival = { boot: rival, isNewer: true }

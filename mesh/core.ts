@@ -119,6 +119,7 @@ export class MeshCore {
         ...parts,
         abilities: init.abilities,
         fenced: () => this.#fence(),
+        trusted: () => this.#describe(membership.self.description),
         renewed: () => {
           this.#describe(membership.self.description)
           this.#fence()
@@ -338,6 +339,7 @@ export class MeshCore {
   }
 
   #start(): void {
+    if (this.#env.copied === 'torn') this.#describe(this.#parts.membership.self.description)
     this.#admission.tryBoot()
     this.#parts.logs.tidy()
     this.#parts.follower.progressed()
@@ -372,9 +374,15 @@ export class MeshCore {
     }
   }
 
-  #describe({ damaged: _, ...given }: PeerDescription): void {
+  #describe({ damaged: _, torn: __, ...given }: PeerDescription): void {
     const damaged = this.#damage.copies.length > 0
-    const description = { ...given, store: this.#env.store, ...(damaged && { damaged }) }
+    const torn = this.#env.copied === 'torn'
+    const description = {
+      ...given,
+      store: this.#env.store,
+      ...(damaged && { damaged }),
+      ...(torn && { torn }),
+    }
     this.#member({ type: 'describe', description })
   }
 

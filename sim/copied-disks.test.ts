@@ -66,6 +66,17 @@ describe('keeper K10: a copied disk', () => {
       await on.mesh.until('five keep the registry', () => on.driver(id).pointer?.keepers.length === 5)
     }
   })
+
+  test('two sound peers of three choose a head without such a copy, although its peer is there', async () => {
+    for (const index of [0, 2]) {
+      const on = await stage(61, 3, replicated)
+      const id = on.ids[index]!
+      for (const each of on.ids) on.mesh.kill(each)
+      putBack(on, id, on.image(id), 'torn')
+      await on.whole()
+      await on.mesh.until('three keep the registry', () => on.driver(id).pointer?.keepers.length === 3)
+    }
+  })
 })
 
 describe('admission D3: a copy whose original may run', () => {

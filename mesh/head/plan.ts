@@ -70,11 +70,14 @@ export class Plan {
     return { live, away: live && !this.#isHere(peer, 0) }
   }
 
-  /** Whether the peer still has that store. If it returned with another disk, it keeps nothing under the old store's name. */
+  /**
+   * Whether the peer still has that store. If it returned with another disk, it keeps nothing under the old store's name.
+   * Nor does it with a torn copy, which waits for a head: no term may wait for it in turn.
+   */
   #hasStore(peer: PeerId, store: StoreId): boolean {
-    return peer === this.#env.self
-      ? store === this.#env.store
-      : this.#membership.get(peer)?.description.store === store
+    if (peer === this.#env.self) return store === this.#env.store && this.#env.copied !== 'torn'
+    const description = this.#membership.get(peer)?.description
+    return description?.store === store && description.torn !== true
   }
 
   journalKeepers(state: RegistryState, boot: BootId, wanted: JournalClass, seed: string): readonly Keeper[] {

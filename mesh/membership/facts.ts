@@ -81,6 +81,7 @@ const canonical = (d: PeerDescription): string =>
     d.canHost,
     d.canKeep,
     d.damaged === true,
+    d.torn === true,
     d.keyId ?? '',
     d.previousKeyIds ?? [],
     Object.entries(d.resources ?? {}).sort(([x], [y]) => compareIds(x, y)),

@@ -24,6 +24,8 @@ export interface PeerDescription {
   readonly canKeep: boolean
   /** Its store has a damaged copy that the mesh needs; left out if it has none. */
   readonly damaged?: boolean
+  /** Its store is a copy that answers nothing before it is admitted (keeper K10); left out otherwise. */
+  readonly torn?: boolean
 }
 
 export type Liveness = 'alive' | 'suspect' | 'dead' | 'left'

@@ -99,6 +99,7 @@ const description = object<PeerDescription>({
   canHost: flag,
   canKeep: flag,
   damaged: optional(flag),
+  torn: optional(flag),
 })
 const anyFact = object<Fact>({
   peer,
