@@ -207,11 +207,11 @@ const STEPS: readonly Form<Step>[] = [
     `when (${PEER}) receives ([a-zA-Z]+)(?: from (${PEERS}))?: (.+)`,
     triggered('receives'),
   ),
-  form('show app ack, show app from e', `show ([a-zA-Z ]+?)(?: from (${PEERS}))?`, (words, from) => {
+  form('show append ack, show append from e', `show ([a-zA-Z ]+?)(?: from (${PEERS}))?`, (words, from) => {
     const messages = kindsIn(words)
     return typeof messages === 'string' ? messages : { kind: 'show', messages, from: peers(from) }
   }),
-  form('hide app ack', 'hide ([a-zA-Z ]+)', (words) => {
+  form('hide append ack', 'hide ([a-zA-Z ]+)', (words) => {
     const messages = kindsIn(words)
     return typeof messages === 'string' ? messages : { kind: 'hide', messages }
   }),
