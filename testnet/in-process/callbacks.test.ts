@@ -140,7 +140,7 @@ test.each(['promise', 'timer'] as const)(
   async (what) => {
     const { ada } = await stage()
     await expect(ada.leaveAndFail(what)).rejects.toThrow('given up')
-    expect(await ada.late()).toMatch(
+    expect(String(await ada.late())).toMatch(
       /the state of User\/ada was used outside of its calls.*this\.schedule\.every/,
     )
     expect(await ada.count()).toBe(0)
