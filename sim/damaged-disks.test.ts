@@ -89,6 +89,27 @@ test('a repair finds the only copy of the last blocks rotten: they were not ackn
   await on.whole()
 })
 
+test('a host returns with rot amid blocks that only it has: the journal ends with those that it can prove', async () => {
+  const on = await stage(43, 3, synced)
+  const host = on.ids[2]!
+  const journal = await on.mesh.await(on.driver(host).journal(synced))
+  const { key } = journal
+  on.mesh.network.fate = (_from, to, message) =>
+    message.kind === 'append' && message.log === key && to !== host ? 'lost' : 0
+  for (let n = 0; n < 3; n++) journal.append(new Uint8Array(20)).catch(() => {})
+  await on.mesh.clock.run(300)
+  for (const id of on.ids) on.mesh.kill(id)
+  const length = lengthOf(on, host, key)
+  expect(length - 2).toBeGreaterThan(lengthOf(on, on.ids[0]!, key))
+  diskOf(on, host).rot(key, length - 1)
+  // The first two answers must include that of the damaged copy.
+  on.mesh.network.fate = (from, _to, { kind }) => (kind === 'sealed' && from !== host ? 200 : 0)
+  await Promise.all(on.ids.map((id) => on.start(id)))
+  await on.mesh.until('the journal has ended', () => on.oracle.ended.has(key), 30_000)
+  expect(on.oracle.ended.get(key)).toBe(length - 2)
+  await on.whole()
+})
+
 test('candidate C12: a keeper with a shortened registry elects no head with a keeper that is behind', async () => {
   const at = await meshOf(3)
   const { head } = at

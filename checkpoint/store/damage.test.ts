@@ -384,6 +384,14 @@ describe('damage while the store is open', () => {
     await store.close()
   })
 
+  it('takes the proof of the block before it, and what is left can be proved', async () => {
+    const { store, log } = await rotten('blob')
+    await expect(store.read(log, 0, 40)).rejects.toMatchObject({ index: 20 })
+    await expect(store.prove(log, 0, 20)).rejects.toMatchObject({ code: 'COPY_DAMAGED', index: 19 })
+    expect(await store.prove(log, 0, 19)).toHaveLength(19)
+    await store.close()
+  })
+
   it.each(['sst', 'blob'])(
     'hypercore-logs H5: in a %s that stops a compaction costs no more than that',
     async (kind) => {

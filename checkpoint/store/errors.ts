@@ -74,7 +74,7 @@ export class StoreDamagedError extends StoreError {
 /** One copy of one log has a block that cannot be read. The store and its other blocks still work. */
 export class DamagedCopyError extends StoreError {
   readonly log: LogKey
-  /** The first block that is known to be unreadable; 0 if the store cannot tell which. */
+  /** The first block that is known to be unreadable, or without a proof; 0 if the store cannot tell which. */
   readonly index: number
 
   constructor(log: LogKey, index: number, cause?: unknown) {

@@ -452,7 +452,7 @@ export class OpenLog {
     let bytes = 0
     let waiting: { index: number; roots: Proof['roots']; stored: Buffer } | undefined
     // The seam of the next block proves each block; the signature of the log proves the last one.
-    for await (const [index, stored] of this.#stored(from, Math.min(end + 1, this.length))) {
+    for await (const [index, stored] of this.#stored(from, Math.min(end + 1, this.length), end - 1)) {
       if (waiting !== undefined && !add(seamOf(index, stored))) return proofs
       waiting = { index, roots: [...tree.roots], stored }
       tree.append(stored)
@@ -492,7 +492,11 @@ export class OpenLog {
     return new DamagedCopyError(nameOf(this.core), index, cause)
   }
 
-  async *#stored(from: number, to: number): AsyncGenerator<[number, Buffer]> {
+  /**
+   * A block after `last` is read only for its seam. If it is damaged, `last` is reported, which has lost its proof. Otherwise
+   * the keeper would offer a length that nobody can ever fetch.
+   */
+  async *#stored(from: number, to: number, last = to - 1): AsyncGenerator<[number, Buffer]> {
     let window = windowFor(this.byteLength / Math.max(1, this.length), FIRST_WINDOW)
     for (let start = from; start < to; ) {
       const end = Math.min(to, start + window)
@@ -504,9 +508,9 @@ export class OpenLog {
       })
       let bytes = 0
       for (const [i, read] of reads.entries()) {
-        if (read.status === 'rejected') throw this.#unreadable(start + i, read.reason)
+        if (read.status === 'rejected') throw this.#unreadable(Math.min(start + i, last), read.reason)
         const stored = read.value
-        if (stored === null) throw this.#unreadable(start + i)
+        if (stored === null) throw this.#unreadable(Math.min(start + i, last))
         bytes += stored.byteLength
         yield [start + i, stored]
       }

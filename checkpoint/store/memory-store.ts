@@ -162,7 +162,11 @@ class MemoryStore implements LogStore {
       const proofs = range(held, from, to).map((each, i) =>
         encodeMemoryProof(log, from + i, held[from + i - 1]?.hash ?? '', each),
       )
-      return this.#sound(log, from, within(maxBytes, proofs))
+      const sound = this.#sound(log, from, within(maxBytes, proofs))
+      // On a real disk, the signature of a block is stored with the next one.
+      const isUnproved = from + sound.length === to && this.#disk.firstRotten(log, to, to + 1) !== undefined
+      if (sound.length > 0 && isUnproved) throw new DamagedCopyError(log, to - 1)
+      return sound
     })
   }
 

@@ -16,6 +16,7 @@
 //  - A log that has fewer blocks at the opening than it must have, by these rules, has `owed` in its facts.
 //  - `read`, `prove` and `hash` reject with DamagedCopy if they meet a block that cannot be read. The store goes on, and
 //    deletes nothing: it may have the only copy. After `drop`, the log can be ingested again.
+//  - The proof of a block needs the next block, if there is one. If only that is damaged, `prove` names the block itself.
 //  - No bytes from a peer can make a method throw synchronously.
 
 import type { FactsPatch, LogKey, StoreFacts } from '../mesh-types.ts'
