@@ -367,3 +367,36 @@ test('a restored mesh has the dead letters, and its warning does not tell an enc
   const warning = '1 dead letter: a send to Account/closed failed for good in receive. '
   await vi.waitFor(() => expect(restored.status().warnings.join()).toContain(warning), 20_000)
 })
+
+test('an actor that was being deleted at the moment of a backup delivers its last sends in the restored mesh, and ends', async () => {
+  let isDown = true
+  class Bank extends Account {
+    protected override onActivate(): void {
+      if (isDown) throw new Error('its database is down')
+    }
+  }
+  class Payer extends Actor {
+    async pay(): Promise<void> {
+      await this.context.actor(Bank, 'main').send.receive('rent', 5)
+    }
+  }
+  const actors = { Bank, Payer }
+  const payers = (node: MeshNode) => node.actors().filter(({ type }) => type === 'Payer')
+  const node = await start({ actors })
+  await node.actor(Payer, 'ada').pay()
+  node.deleteActor('Payer', 'ada').catch(() => {})
+  await vi.waitFor(() => expect(payers(node)).toMatchObject([{ status: 'stopping' }]), 20_000)
+  const file = join(tempDir(), 'backup')
+  await node.backup(file)
+  await node.close()
+  isDown = false
+  const dataDir = tempDir()
+  await restoreBackup(file, dataDir)
+  const restored = await start({ dataDir, actors })
+  await vi.waitFor(async () => {
+    const { balance } = await restored.actor(Bank, 'main').look()
+    // On a slow machine, the send is a dead letter before the target has started.
+    expect(balance === OPENING + 5 || (await restored.deadLetters()).length === 1).toBe(true)
+    expect(payers(restored)).toEqual([])
+  }, 20_000)
+})

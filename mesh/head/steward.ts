@@ -9,7 +9,7 @@ import type { Force, LogMessage } from '../messages.ts'
 import type { Parts } from '../parts.ts'
 import { isExpelled } from '../registry/access.ts'
 import { neededJournals } from '../registry/apply.ts'
-import { isMisplaced } from '../registry/homes.ts'
+import { isMisplaced, needsHome } from '../registry/homes.ts'
 import { isRewritten, nextKey } from '../registry/keys.ts'
 import { journalsToEnd, needsRecovery } from '../registry/recover.ts'
 import type { ActorEntry, BootEntry, Command, KeyChange, RegistryState } from '../registry/types.ts'
@@ -353,9 +353,7 @@ export class Steward {
   }
 
   #assignHomeless(state: RegistryState): void {
-    const homeless = state.actors
-      .unusual()
-      .filter(({ home, status }) => home === null && status.kind === 'running')
+    const homeless = state.actors.unusual().filter(needsHome)
     if (homeless.length === 0) return
     const homes = this.#parts.plan.homes(state).place(homeless)
     const actors = homeless.flatMap(({ key: actor, epoch }) => {

@@ -13,6 +13,7 @@ export const occupantOf = ({ key, options }: ActorEntry): Occupant => ({
 
 /** See {@link Actors.unusual}. */
 function isUnusual({ status, home, version = 0, unfit, failures, trials, options }: ActorEntry): boolean {
+  if (status.kind === 'stopping') return home === null
   if (status.kind !== 'running') return status.kind === 'moving'
   return (
     home === null ||

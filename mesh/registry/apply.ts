@@ -25,7 +25,7 @@ import { type ActorKey, type BootId, nameOfActor, peerOfBoot, type StoreId, type
 import { expel, invite, isExpelled, mayReturn, redeem, rotate, withdraw } from './access.ts'
 import { sameClass } from './class.ts'
 import { deleteActor, end, failed, kill, restart, restartedByKill, started, stop } from './endings.ts'
-import { movedIn } from './homes.ts'
+import { movedIn, needsHome } from './homes.ts'
 import { dropKey, rekey, useKey, whyKeysAreWrong } from './keys.ts'
 import { nextLife } from './life-numbers.ts'
 import { giveUp, settleRecovery } from './recover.ts'
@@ -394,7 +394,7 @@ function notice(
 function assign(table: RegistryTable, { actors }: Command & { kind: 'assign' }): CommandResult {
   for (const { actor: key, epoch, home } of actors) {
     const actor = table.actors.get(key)
-    if (!actor || actor.home !== null || actor.epoch !== epoch || actor.status.kind !== 'running') continue
+    if (actor?.epoch !== epoch || !needsHome(actor)) continue
     table.actors.set(key, movedIn(table, actor, home))
   }
   return done

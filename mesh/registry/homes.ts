@@ -54,6 +54,10 @@ export function movedIn(
   return { ...fresh, home, ...(version > 0 && { version }) }
 }
 
+/** An actor that ends lacks a home only in a restored mesh (restored N3). */
+export const needsHome = ({ home, status }: ActorEntry): boolean =>
+  home === null && (status.kind === 'running' || status.kind === 'stopping')
+
 /** A stopped actor; its name is free for a new incarnation. */
 export const stoppedActor = (actor: ActorEntry): ActorEntry => overFor(actor, { kind: 'stopped' })
 

@@ -2,10 +2,10 @@
 //
 // N1 every boot of the old mesh is dead: its calls are over, and its journals have ended.
 // N2 every actor continues, under a new epoch, from the records that its home had written at the moment of the backup.
+// N3 an actor that was being stopped or deleted ends at its next home, because it may have undelivered sends.
 
 import type { LogKey } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
-import { end } from './endings.ts'
 import { journalsOf, leftBehind } from './recover.ts'
 import { NO_ACCESS, type RegistryTable } from './state.ts'
 
@@ -28,11 +28,9 @@ export function restoreRegistry(table: RegistryTable, { meshId, keeper, ends }: 
   }
   for (const actor of [...table.actors.values()]) {
     if (actor.home === null) continue
-    if (actor.status.kind === 'stopping') end(table, actor)
-    else {
-      const journals = journalsOf(table, actor.home).reverse()
-      table.actors.set(actor.key, { ...actor, ...leftBehind(actor, journals) }) // N2
-    }
+    const journals = journalsOf(table, actor.home).reverse()
+    const ending = actor.status.kind === 'stopping' && { status: actor.status } // N3
+    table.actors.set(actor.key, { ...actor, ...leftBehind(actor, journals), ...ending }) // N2
   }
   const writers = new Set([...table.journals.values()].map(({ boot }) => boot))
   for (const { boot } of [...table.boots.values()]) {

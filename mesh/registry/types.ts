@@ -197,7 +197,7 @@ export interface Actors extends ReadonlyMap<ActorKey, ActorEntry> {
   /** The actors whose home is that boot, in a few groups. */
   alikeAt(boot: BootId): readonly AlikeActors[]
   /**
-   * The actors that are moving, and running ones that may need the head or a person: those without a home, with a
+   * The actors that are moving or need a home, and running ones that may need the head or a person: those with a
    * version, with a start that throws, with work that was blamed, or with failures and a limit for them. Their order can differ between peers.
    */
   unusual(): readonly ActorEntry[]
