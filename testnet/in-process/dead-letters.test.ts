@@ -186,6 +186,29 @@ test('a node that closes says which sends of its app are lost', async () => {
   expect(lines.join()).toContain('is lost unless its method has run, because this node was closed first')
 })
 
+test('a send of the app that fails late in a leave is kept', async () => {
+  const gates = new Map(['first', 'late'].map((to) => [to, Promise.withResolvers<void>()]))
+  class Slow extends Mailer {
+    override async mail(to: string) {
+      await gates.get(to)!.promise
+      if (to === 'late') throw new Error('503')
+    }
+  }
+  const { mesh } = await stage({ Mailer: Slow, Order })
+  const app = mesh.peer(2)
+  await app.actor(Slow, 'main').send.mail('first')
+  const left = app.leave()
+  await mesh.advance(100)
+  await app.actor(Slow, 'main').send.mail('late')
+  for (const gate of gates.values()) {
+    gate.resolve()
+    await mesh.advance('3 seconds')
+  }
+  await left
+  await mesh.advance('5 minutes')
+  expect(await mesh.peer(0).deadLetters()).toMatchObject([{ args: ['late'] }])
+})
+
 test('a letter for which there is no room waits with its sender', async () => {
   class Refuser extends Mailer {
     static override readonly options = { retry: { attempts: 1 } }

@@ -13,6 +13,7 @@ import type { RuntimeLimits } from '../../runtime-limits.ts'
 import { MAX_TIMEOUT_MS, NO_LIMIT_MS, Sweep } from '../../timing.ts'
 import { tracing } from '../../tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
+import { DEAD_LETTERS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
@@ -226,6 +227,8 @@ export class Client {
     const encoded = this.#encode(target, method, args)
     const timeoutMs = timeoutOf(options)
     const leftMs = scope === undefined ? timeoutMs : scope.deadline - this.#services.clock.now()
+    // An earlier send that fails now still becomes a dead letter.
+    const isTooLate = this.#isShut && scope === undefined && target.type !== DEAD_LETTERS_TYPE
     return {
       target,
       method,
@@ -237,7 +240,7 @@ export class Client {
       ...(leftMs < timeoutMs && { isForAnother: true as const }),
       retries: options.retries ?? target.info?.maxTaskRetries ?? -1,
       signal,
-      ...(this.#isShut && scope === undefined && { isTooLate: true as const }),
+      ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
       ...(options.durability && { durability: options.durability }),
     }
