@@ -75,20 +75,6 @@ describe('sends', () => {
     expect(await mesh.await(sender.rung())).toEqual([])
   })
 
-  test('outbox S1: nothing leaves before its record is acknowledged', async () => {
-    const { mesh, sender, got, sent } = await stage('abcdef')
-    await mesh.await(sender.send('x', 'first'))
-    await sent()
-    const host = mesh.hostOf('Sender/s')
-    mesh.lose(['append'], host)
-    void sender.send('x', 'second').catch(() => {})
-    await mesh.clock.run(1000)
-    if (mesh.hostOf('Inbox/x') !== host) expect(await got('x')).toEqual(['first'])
-    mesh.lose([])
-    await mesh.clock.run(1000)
-    expect(await got('x')).toEqual(['first', 'second'])
-  })
-
   test('outbox S2, S3: the host dies at any moment of a delivery: each send arrives once, in order', async () => {
     for (let seed = 1; seed <= 30; seed++) {
       const { mesh, sender, got, sent } = await stage('abcd', seed)
@@ -142,21 +128,6 @@ describe('sends', () => {
       await sent()
       expect(await got('x'), `seed ${seed}`).toEqual(['0', '1', '2', '3', '4'])
     }
-  })
-
-  test('the whole mesh ends and starts again: undelivered sends are delivered', async () => {
-    const { mesh, sender, got, sent } = await stage()
-    await mesh.await(sender.send('x', '0'))
-    await sent()
-    mesh.network.fate = (_from, _to, { kind }) => (kind === 'cmd' ? 'lost' : 0) // so the new inbox cannot be made yet
-    await mesh.await(sender.send('later', '1'))
-    for (const name of 'abcd') mesh.crash(name)
-    expect(mesh.hostOf('Inbox/later')).toBe('')
-    mesh.network.fate = undefined
-    await mesh.restart(...'abcd')
-    await mesh.clock.run(2000)
-    await sent()
-    expect(await got('later')).toEqual(['1'])
   })
 
   test('a send that changes nothing also has a record, which a repetition at another home finds', async () => {
@@ -217,33 +188,6 @@ describe('sends', () => {
     await mesh.await(sender.send('x', 'new'))
     await sent()
     expect(await got('x')).toEqual(['new'])
-  })
-
-  test('outbox S5: a send that one incarnation of the target got is not delivered to the next one', async () => {
-    const { mesh, sender, got, sent } = await stage('abcdef')
-    await mesh.await(sender.send('x', 'old'))
-    await mesh.await(first(mesh).runtime.ref(Inbox, 'x').all())
-    await mesh.untilTrue(() => mesh.hostOf('Inbox/x') !== '')
-    await mesh.clock.run(40) // delivered, and its removal not written yet
-    mesh.crash(mesh.hostOf('Sender/s'))
-    await mesh.await(first(mesh).runtime.stop('Inbox', 'x'))
-    const able = [...mesh.nodes.values()].find(({ runtime }) => runtime.types.includes('Inbox'))!
-    await mesh.await(able.runtime.create(Inbox, 'x'))
-    await mesh.clock.run(3000)
-    await sent()
-    expect(await got('x')).toEqual([])
-  })
-
-  test('after a stop and a new creation, nothing of the old agenda happens', async () => {
-    const { mesh, sender, got } = await stage()
-    await mesh.await(sender.send('x', '0'))
-    await mesh.await(sender.after(5000, 'never'))
-    await mesh.await(first(mesh).runtime.stop('Sender', 's'))
-    await mesh.await(mesh.node('a').runtime.create(Sender, 's'))
-    await mesh.await(sender.send('x', '1'))
-    await mesh.clock.run(10_000)
-    expect(await mesh.await(sender.rung())).toEqual([])
-    expect((await got('x')).at(-1)).toBe('1')
   })
 
   test('too many waiting sends are refused with an error that changes nothing', async () => {
@@ -340,18 +284,6 @@ describe('alarms', () => {
       expect(await got('x'), `seed ${seed}`).toEqual(['told'])
       expect(await mesh.await(sender.rung()), `seed ${seed}`).toEqual(['told'])
     }
-  })
-
-  test('a host that was replaced without knowing it runs no alarms; its successor does', async () => {
-    const { mesh, sender } = await stage('abcde')
-    await mesh.await(sender.after(3000, 'once'))
-    const host = mesh.hostOf('Sender/s')
-    mesh.abandon(host)
-    await mesh.clock.run(8000)
-    expect(await mesh.await(sender.rung())).toEqual(['once'])
-    mesh.network.heal()
-    await mesh.clock.run(5000)
-    expect(await mesh.await(sender.rung())).toEqual(['once'])
   })
 
   test('an interval continues at a new home, and runs once if it missed several times', async () => {

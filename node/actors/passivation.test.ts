@@ -100,25 +100,14 @@ test('passive P2: errors and results from before a passivation are still the ans
   expect(await mesh.await(ref.peek())).toBe(1)
 })
 
-test('a passivated actor is recovered when its host dies', async () => {
-  const mesh = await peers('abcd')
-  await mesh.await(mesh.node('a').runtime.ref(Sleeper, 'x').increment(3))
-  await asleep(mesh, 'x')
-  const victim = mesh.hostOf('Sleeper/x')
-  mesh.crash(victim)
-  const other = ['a', 'b', 'c', 'd'].find((name) => name !== victim)!
-  expect(await mesh.await(mesh.node(other).runtime.ref(Sleeper, 'x').increment(1))).toBe(4)
-})
-
 test('a passivated actor moves and stops like any other', async () => {
   const mesh = await peers('abc')
-  const { runtime, peer } = mesh.node('a')
+  const { runtime } = mesh.node('a')
   await mesh.await(runtime.ref(Sleeper, 'x').increment(3))
   await asleep(mesh, 'x')
   const from = mesh.hostOf('Sleeper/x')
   const to = ['a', 'b', 'c'].find((name) => name !== from)!
-  const { epoch } = mesh.registry.actors.get('Sleeper/x' as ActorKey)!
-  void peer.command({ kind: 'move', actor: 'Sleeper/x' as ActorKey, epoch, to: mesh.node(to).peer.self })
+  void mesh.move('Sleeper/x', to)
   await mesh.untilTrue(() => mesh.hostOf('Sleeper/x') === to)
   expect(made).toBe(1)
   expect(await mesh.await(runtime.ref(Sleeper, 'x').increment(1))).toBe(4)

@@ -307,9 +307,8 @@ describe("checkpoint: 'manual'", () => {
     await mesh.untilTrue(() => mesh.node(host()).runtime.passive === 1)
     expect(saved().unsaved).toBe(0)
     await mesh.await(ref.add('before a move'))
-    const { epoch } = mesh.registry.actors.get(key)!
     const to = [...mesh.nodes.keys()].find((name) => name !== host())!
-    void mesh.node(to).peer.command({ kind: 'move', actor: key, epoch, to: mesh.node(to).peer.self })
+    void mesh.move(key, to)
     await mesh.untilTrue(() => host() === to)
     expect(await mesh.await(ref.add('before a kill'))).toBe(4)
     await mesh.await(mesh.node('a').runtime.kill('ManualNotes', 'x', true))

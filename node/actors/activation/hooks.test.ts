@@ -45,8 +45,7 @@ async function peers(names: string): Promise<RuntimeMesh> {
 }
 const KEY = 'Hooked/x' as ActorKey
 const move = async (mesh: RuntimeMesh, to: string): Promise<void> => {
-  const { epoch } = mesh.registry.actors.get(KEY)!
-  void mesh.node(to).peer.command({ kind: 'move', actor: KEY, epoch, to: mesh.node(to).peer.self })
+  void mesh.move(KEY, to)
   await mesh.untilTrue(() => mesh.hostOf(KEY) === to)
 }
 const others = (mesh: RuntimeMesh): string[] =>

@@ -121,7 +121,9 @@ export class RuntimeMesh extends SimMesh {
       this.node(self).runtime.types.includes(typeOfActor(actor)),
     )
     const { self } = to === undefined ? able[Math.floor(this.random() * able.length)]! : this.node(to).peer
-    return this.#leading.command({ kind: 'move', actor, epoch, to: self })
+    const committed = this.#leading.command({ kind: 'move', actor, epoch, to: self })
+    committed.catch(() => {}) // a test that waits for the move's effect instead may end first
+    return committed
   }
 
   /** Ends the process. Its disk stays. */
