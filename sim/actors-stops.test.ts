@@ -214,6 +214,8 @@ test.each(['restart', 'kill'] as const)(
     })
     expect(await code(at.mesh.await(all(ref(zero, one).count(1))))).toBe('ACTOR_UNAVAILABLE')
     await ref(zero, one).send.work('sent')
+    // A send that is on its way when the host dies may have run, and this class allows no second attempt.
+    await at.mesh.clock.run(3000)
     await at.mesh.until('its state is copied', () => at.entry(one)!.sources.length === 0)
     await at.mesh.start(one)
     if (at.home(one) === zero) await at.move(one, at.ids[2]!)
