@@ -121,7 +121,11 @@ test('a keeper answers for a journal that it never heard of, even if it has forg
   await on.start(host)
   await on.mesh.until('it writes', () => on.oracle.lastWrite.has(on.mesh.peers.get(host)!))
   const { key, boot, order } = journal()
-  const other = on.ids.find((id) => id !== host && id !== deaf && id !== on.head)!
+  // The keeper forgets the journal of this peer, once that is retired.
+  const other = [...on.registry.journals.values()]
+    .filter(({ keepers }) => keepers.some(({ peer }) => peer === deaf))
+    .map((each) => peerOfBoot(each.boot))
+    .find((id) => id !== host && id !== deaf && id !== on.head)!
   on.mesh.kill(other)
   await on.mesh.clock.run(2000)
   await on.start(other)

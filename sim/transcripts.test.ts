@@ -34,7 +34,7 @@ describe('reading a transcript', () => {
     [`${preamble}> jump`, 'file, line 5: "jump" is no step; there are: quietly <step> · start a b c'],
     [`${preamble}> wait until a sleeps`, 'file, line 5: "a sleeps" is no condition; did you mean: head is a'],
     [`${preamble}> lose bread to a`, 'file, line 5: "bread" is no kind of message; there are: seal'],
-    [`${preamble}> show app bread`, 'file, line 5: "bread" is no kind of message'],
+    [`${preamble}> show append bread`, 'file, line 5: "bread" is no kind of message'],
     [`${preamble}> call a visits.add(one)`, 'file, line 5: the arguments of add(one) are not JSON'],
     [`${preamble}> when a sends seal: hop`, 'file, line 5: "hop" is no step'],
     [`${preamble}> with tickle 3`, 'file, line 5: "tickle" is no setting of the mesh that is a number'],
