@@ -221,9 +221,9 @@ export const commands: Variants<Command, 'kind'> = {
       object<Actors<'released'>>({
         actor,
         epoch: count,
-        home: nullable(boot),
         keepsHistory: yes,
         version: optional(count),
+        home: nullable(boot),
       }),
       MANY,
     ),
