@@ -22,19 +22,19 @@ const SIDE_BY_SIDE = [
 
 /** Those of them that take more than about ten seconds: many seeds, large files, or the whole package. */
 const LONG_SIDE_BY_SIDE = [
-  'checkpoint/store/{damage,hypercore-store.crash}.test.ts',
+  'checkpoint/store/{damage,hypercore-store,hypercore-store.crash}.test.ts',
   'sim/{half-broken,overload,scenarios,slow-take-over,storms,swarm}.test.ts',
   'sim/swarm/rescue-seed.test.ts',
   'sim/scale/*.test.ts',
   'test/fuzz/*.test.ts',
-  'test/package.test.ts',
+  'test/{package,snippets}.test.ts',
 ]
 
 /** Small meshes that start many processes or threads. Each start takes a second or two. */
 const LONG_MESHES = [
   'cli/{membership,process,rescue,testnet,testnet-background}.test.ts',
   'examples/{basket,examples}.test.ts',
-  'node/{hostile-workers,isolation,type-names}.test.ts',
+  'node/{backup,hostile-workers,isolation,type-names}.test.ts',
   'node/trust/trust.test.ts',
   'testnet/{agenda,backup,faults,history,isolation,kv,missing-links,testnet,upgrade}.test.ts',
   'testnet/{disk,packets}/*.test.ts',
