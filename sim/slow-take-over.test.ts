@@ -165,7 +165,9 @@ async function lossyPeerReturns(seed: number): Promise<{ terms: number; writes: 
   return counted
 }
 
-test('candidate C9: a lossy peer returns: terms are rare, and journals keep their fast keepers', async () => {
+test('candidate C9: a lossy peer returns: terms are rare, and journals keep their fast keepers', {
+  timeout: 600_000, // each seed takes about five seconds of processor time
+}, async () => {
   const seeds = 12
   let allTerms = 0
   for (let seed = 1; seed <= seeds; seed++) {
