@@ -214,3 +214,21 @@ test('history-carrier C1: an actor moves before its history is copied: all of it
   await at.mesh.until('its old journals are given up', () => at.entry('a')!.sources.length === 0, 120_000)
   await expectAll(at, zero, tokens)
 })
+
+test('a history is not empty because the records went to another journal while it was read', async () => {
+  const at = await meshOf(3)
+  const [reader, host] = at.others(at.head) as [PeerId, PeerId]
+  await at.place('a', host, 'a1')
+  await at.call(reader, 'a', 'add', 'a2')
+  let isAsked = false
+  at.onRestore = () => {
+    isAsked = true
+    return false
+  }
+  const listed = ref(at, reader, 'a').history()
+  await at.mesh.until('the reader has asked', () => isAsked)
+  at.onRestore = () => true
+  at.mesh.kill(host)
+  const { records, unreadable } = await at.mesh.await(listed)
+  expect([records.length > 0, unreadable]).toEqual([true, []])
+})

@@ -74,7 +74,8 @@ const VALUE = {
 /** Makes a copy from an earlier record. A peer without the journal has to ask its keepers for that. */
 async function forkFromRecord(node: MeshNode, name: string, copy: string, tries = 3): Promise<void> {
   const box = node.actor('Box', name)
-  const { records } = await box.history()
+  const { records, unreadable } = await box.history()
+  assert.ok(records.length > 0, `${name} has no history: ${unreadable}`)
   await box.fork(copy, { record: records[0]!.record }).catch((error: Present.MeshError) => {
     // The actor may have moved meanwhile, and its history is not promised.
     if (error.code !== 'BAD_INPUT' || tries === 1) throw error

@@ -65,6 +65,14 @@ interface Found extends HistoryLine {
   readonly source: Source
 }
 
+interface Lines {
+  readonly found: readonly Found[]
+  readonly unreadable: readonly string[]
+}
+
+/** A busy mesh may change its journals all the time, and the reader needs an answer in the end. */
+const MOST_READS = 3
+
 export class HistoryReader {
   readonly #init: HistoryReaderInit
 
@@ -191,16 +199,32 @@ export class HistoryReader {
   }
 
   /** Newest first. `isLoose`: if a writer does not answer, reads all that this peer has of its journal. */
-  async #read(
+  async #read(entry: ActorEntry, before: number, limit: number, isLoose = false): Promise<Lines> {
+    for (let tries = 1; ; tries++) {
+      const journals = this.#journalsOf(entry)
+      const lines = await this.#readIn(journals, entry, before, limit, isLoose)
+      if ((lines.found.length > 0 && lines.unreadable.length === 0) || tries === MOST_READS) return lines
+      // A move, a roll or a recovery takes the records to other journals while they are read.
+      const now = this.#journalsOf(entry)
+      const isSame = ({ key, status }: JournalEntry, n: number): boolean =>
+        key === journals[n]!.key && status.kind === journals[n]!.status.kind
+      if (now.length === journals.length && now.every(isSame)) return lines
+    }
+  }
+
+  #journalsOf({ options }: ActorEntry): readonly JournalEntry[] {
+    const wanted = classKey(options.class)
+    const all = [...(this.#init.mesh.registry?.journals.values() ?? [])]
+    return all.filter((journal) => classKey(journal.class) === wanted)
+  }
+
+  async #readIn(
+    journals: readonly JournalEntry[],
     entry: ActorEntry,
     before: number,
     limit: number,
-    isLoose = false,
-  ): Promise<{ readonly found: readonly Found[]; readonly unreadable: readonly string[] }> {
-    const wanted = classKey(entry.options.class)
-    const journals = [...(this.#init.mesh.registry?.journals.values() ?? [])].filter(
-      (journal) => classKey(journal.class) === wanted,
-    )
+    isLoose: boolean,
+  ): Promise<Lines> {
     const unreadable: string[] = []
     const found = await Promise.all(
       journals.map(async (journal): Promise<readonly Found[]> => {
