@@ -167,3 +167,16 @@ test('only peers with the labels that its type requires have one', async () => {
   await at.mesh.clock.run(5000)
   expect(homes(at)).toEqual(all([at.ids[1]!]))
 })
+
+test('the daemon of a new peer can be called through a peer that has not heard of it yet', async () => {
+  const at = await meshWithAgents(3)
+  const [behind, fourth] = [otherThanHead(at), at.mesh.name(3)]
+  at.mesh.network.fate = (_from, to, { kind }) => (to === behind && kind === 'records' ? 'lost' : 0)
+  const { driver } = await at.mesh.start(fourth)
+  await at.mesh.until('it is admitted', () => driver.admitted)
+  expect(at.registry(behind).peers.has(fourth)).toBe(false)
+  const added = code(at.send(behind, fourth, 'add', ['first']))
+  await at.mesh.clock.run(50)
+  at.mesh.network.fate = undefined
+  expect(await at.mesh.await(added)).toMatch('"size":1')
+})

@@ -39,9 +39,9 @@ test('20 seeds in which a minority of the disks is damaged at any moment', { tim
 test.each(FIXTURES)(
   'seed $seed, which found that $why',
   { timeout: 60_000 },
-  async ({ seed, agenda = false, asDrawn = false }) => {
+  async ({ seed, agenda = false, asDrawn = false, damage = false }) => {
     const without = { kv: false, daemons: false, encrypted: false, looksBack: false, renews: false }
-    await run([seed], () => (asDrawn ? {} : { agenda, ...without }))
+    await run([seed], damage ? withDamage : () => (asDrawn ? {} : { agenda, ...without }))
   },
 )
 

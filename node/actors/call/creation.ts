@@ -11,6 +11,7 @@ import { hasKey } from '../../../mesh/placement/candidates.ts'
 import type { ActorOptions, CommandResult, RegistryState } from '../../../mesh/registry/types.ts'
 import { BadInputError, UnknownTypeError } from '../../api/errors.ts'
 import { Fenced, type MeshHandle, question, SilentPeer } from '../../driver/mesh-handle.ts'
+import { live } from '../../driver/presence.ts'
 import type { Clock } from '../../ports.ts'
 import { encrypted, type Made } from '../messages/encryption.ts'
 import { isReserved } from '../type/reserved.ts'
@@ -72,6 +73,15 @@ export class Creation {
   }
 
   async #command({ key, name, init }: Target, info: TypeInfo): Promise<string> {
+    // The daemon's peer may be joining right now. A refusal is final, so it must not rest on an old registry.
+    if (info.daemon && this.#mesh.registry?.peers.has(peerId(name)) !== true) {
+      if (live(this.#mesh).some(({ peer }) => peer === name)) return 'its peer is just joining the mesh'
+      try {
+        await this.#mesh.catchUp(ATTEMPT_MS)
+      } catch {
+        return 'its peer is unknown here, and there is no head to ask'
+      }
+    }
     const options = optionsFor(info, name, this.#mesh.registry)
     const made = encrypted(key, { options, init }, this.#cipher)
     try {
