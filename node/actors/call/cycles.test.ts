@@ -178,12 +178,12 @@ test('Z1 a run that can still continue is in no cycle, however long it takes', a
   expect(mesh.clock.now - began).toBeGreaterThan(300)
 })
 
-/** Number of refused calls if two actors wait for each other, and one makes this many more calls between the two walks. */
-function refusedAfter(changes: number): number {
+/** Number of refused calls if two actors wait for each other, and one makes this many more calls between the two walks. It may also wait for a third, which is at work. */
+function refusedAfter(changes: number, waitsForBusy = false): number {
   const clock = new TestClock()
   const boot = bootId(peerId('a'), 'boot')
   const run = (name: string): Waits => new Waits(actorKey('Account', name), name, 1, clock, () => {})
-  const runs = { ada: run('ada'), bob: run('bob') }
+  const runs = { ada: run('ada'), bob: run('bob'), cem: run('cem') }
   const call = (from: Waits, to: Waits): void => {
     const awaited = {
       actor: to.actor,
@@ -195,13 +195,18 @@ function refusedAfter(changes: number): number {
   }
   call(runs.ada, runs.bob)
   call(runs.bob, runs.ada)
+  if (waitsForBusy) call(runs.ada, runs.cem)
   let looks = 0
   const refusals: RefuseFrame[] = []
   const cycles = new Cycles({
     boot: () => boot,
     holder: ({ actor }) => {
       if (++looks === 3) for (let made = 0; made < changes; made++) call(runs.ada, runs.bob)
-      return { waits: actor === runs.ada.actor ? runs.ada : runs.bob, isQueued: true, isStart: false }
+      return {
+        waits: Object.values(runs).find((each) => each.actor === actor),
+        isQueued: true,
+        isStart: false,
+      }
     },
     refuse: (frame) => refusals.push(frame),
     send: () => {},
@@ -209,6 +214,10 @@ function refusedAfter(changes: number): number {
   cycles.look(runs.ada)
   return refusals.length
 }
+
+test('Z1 a run that also waits for one at work is in no cycle', () => {
+  expect([refusedAfter(0), refusedAfter(0, true)]).toEqual([1, 0])
+})
 
 test('Z2 a cycle that changed since the first walk does not count', () => {
   expect([refusedAfter(0), refusedAfter(1)]).toEqual([1, 0])
