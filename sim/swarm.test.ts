@@ -41,7 +41,10 @@ test.each(FIXTURES)(
   { timeout: 60_000 },
   async ({ seed, agenda = false, asDrawn = false, damage = false }) => {
     const without = { kv: false, daemons: false, encrypted: false, looksBack: false, renews: false }
-    await run([seed], damage ? withDamage : () => (asDrawn ? {} : { agenda, ...without }))
+    await run([seed], () => ({
+      nested: false,
+      ...(damage ? withDamage(seed) : asDrawn ? {} : { agenda, ...without }),
+    }))
   },
 )
 

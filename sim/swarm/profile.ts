@@ -90,6 +90,8 @@ export interface Profile {
   readonly agenda: boolean
   /** Clients also use the key-value store. */
   readonly kv: boolean
+  /** Clients also call an actor with a nested state. */
+  readonly nested: boolean
   /** Some of the called actors are daemons. */
   readonly daemons: boolean
   /** Everything is encrypted, and one peer does not have the key. */
@@ -162,6 +164,7 @@ export function profileOf(seed: number): Profile {
     rawJournals: chance(0.15),
     agenda: chance(0.35),
     kv: drawLater(seed, 0x6b76, 0.25) && durability !== 'synced',
+    nested: true,
     encrypted: drawLater(seed, 0xe4c4, 0.15) && drawPlacing(seed) === undefined,
     daemons: drawLater(seed, 0xdae0, 0.2) && durability !== 'synced',
     wire: seed % WIRE_EVERY === 0,
@@ -211,6 +214,7 @@ function halfBroken(seed: number, profile: Profile): Profile {
     rawJournals: false,
     agenda: false,
     kv: false,
+    nested: false,
     daemons: false,
     encrypted: false,
     isolated: false,

@@ -85,6 +85,7 @@ function rescueProfile(seed: number): Profile {
     faults: faults.size > 0 ? faults : new Map([['kill', 1]]),
     rawJournals: false,
     kv: false,
+    nested: false,
     daemons: false,
     encrypted: false,
     wire: false,

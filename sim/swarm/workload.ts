@@ -4,6 +4,7 @@
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId } from '../../mesh/ids.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
+import type { ActorClass } from '../../node/api/actor.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { LedgerHistory } from '../history.ts'
@@ -56,11 +57,11 @@ export class Workload {
     this.actors = [...ledgers, ...daemons.map((name) => ({ type, name, key: actorKey(type, name) }))]
   }
 
-  /** Adds a runtime to a new process, and starts its clients. */
-  start(mesh: SimMesh, peer: SimPeer, cipher?: Cipher): Runtime {
+  /** Adds a runtime to a new process, and starts its clients. `others`: its classes besides the ledgers. */
+  start(mesh: SimMesh, peer: SimPeer, others: readonly ActorClass[], cipher?: Cipher): Runtime {
     const { driver, store, clock } = peer
     const { idleMs, isSliced } = this.#profile
-    const types = ledgersOf(this.demand, this.#profile)
+    const types = [...ledgersOf(this.demand, this.#profile), ...others]
     const threads = new SimThreads(types, clock, this.#random)
     this.threads.set(peer.id, threads)
     const runtime = new Runtime({

@@ -14,10 +14,12 @@ import type { Fate } from '../../testnet/in-process/network.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { Availability } from '../availability.ts'
 import { Invariants } from '../invariants.ts'
+import { NESTED_TYPES } from '../nested.ts'
 import { Oracle } from '../oracle.ts'
 import { decidedSets, outlivesLossOf } from './budget.ts'
 import { KvWork } from './kv-work.ts'
 import type { Named } from './looking-back.ts'
+import { NestedWork } from './nested-work.ts'
 import { offers } from './placing.ts'
 import type { FaultKind, Profile } from './profile.ts'
 import { Workload } from './workload.ts'
@@ -49,6 +51,8 @@ export class World {
   readonly work: Workload
   /** Undefined if the seed does not use the key-value store. */
   readonly kv: KvWork | undefined
+  /** Undefined if the seed has no actor with a nested state. */
+  readonly nested: NestedWork | undefined
   readonly invariants: Invariants
   readonly oracle: Oracle
   /** Undefined if only safety is checked. */
@@ -83,6 +87,7 @@ export class World {
     const able = peers.filter((id) => this.#cipherOf(id) === this.#cipher)
     this.work = new Workload(profile, seededRandom(seed ^ 0x0a11), able)
     this.kv = profile.kv ? new KvWork(profile, seededRandom(seed ^ 0x0b22)) : undefined
+    this.nested = profile.nested ? new NestedWork(profile, seededRandom(seed ^ 0x0c33)) : undefined
     // Has another class than the actors, so their journals contain only their own records.
     this.oracle = new Oracle({
       level: profile.durability === 'replicated' ? 'replicated' : 'synced',
@@ -91,7 +96,7 @@ export class World {
     this.mesh = new SimMesh({
       seed,
       settings: profile.settings,
-      types: [KV_TYPE, DEAD_LETTERS_TYPE, 'DaemonLedger', 'Ledger', 'SyncedLedger'],
+      types: [KV_TYPE, DEAD_LETTERS_TYPE, 'DaemonLedger', 'Ledger', 'SyncedLedger', ...NESTED_TYPES],
       wire: profile.wire,
       describe: (id) => {
         const cipher = this.#cipherOf(id)
@@ -131,7 +136,7 @@ export class World {
   }
   /** Actors that can change their home by moves and kills. */
   get movable(): readonly Named[] {
-    return [...this.work.actors, ...(this.kv?.shards ?? [])]
+    return [...this.work.actors, ...(this.kv?.shards ?? []), ...(this.nested ? [this.nested.actor] : [])]
   }
   get now(): number {
     return this.mesh.clock.now
@@ -284,6 +289,7 @@ export class World {
       ...this.oracle.wrong,
       ...this.work.history.wrong,
       ...(this.kv?.wrong ?? []),
+      ...(this.nested?.wrong ?? []),
       ...[...this.outdated].map((id) => `${id} runs on an old state of its disk and does not know it`),
     ]
   }
@@ -383,8 +389,14 @@ export class World {
     })
     this.onStarted(peer)
     this.oracle.watch(peer)
-    const runtime = this.work.start(this.mesh, peer, this.#cipherOf(peer.id))
+    const runtime = this.work.start(
+      this.mesh,
+      peer,
+      this.nested?.classes(peer) ?? [],
+      this.#cipherOf(peer.id),
+    )
     this.kv?.start(this.mesh, peer, runtime)
+    this.nested?.start(this.mesh, peer, runtime)
     if (this.profile.rawJournals) this.oracle.write(this.mesh, peer)
     this.say(`${peer.id} runs as ${peer.driver.boot.slice(-6)}`)
   }

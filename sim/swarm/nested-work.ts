@@ -1,0 +1,180 @@
+// Clients of an actor with a nested state (../nested.ts). Each makes a write and a read at about the same time. Every
+// answer is compared with a plain object that has made the same steps. So a wrong replay, a change that a throw has left
+// behind, and a reader that sees two states are violations. linearizability.ts checks the steps themselves.
+
+import { actorKey } from '../../mesh/ids.ts'
+import type { Runtime } from '../../node/actors/runtime.ts'
+import { ActorError, MeshError } from '../../node/api/errors.ts'
+import { sleep } from '../../node/timing.ts'
+import { checkList, type ListOperation } from '../../testnet/check/linearizability.ts'
+import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
+import { changesOf, type Found, firstState, linesOf, NESTED_TYPES, nestedClasses } from '../nested.ts'
+import { SIM_ISOLATION } from '../sim-thread.ts'
+import type { Named } from './looking-back.ts'
+import type { Profile } from './profile.ts'
+
+/** The longest pause of a method, and between a write and its read. */
+const PAUSE_MS = 30
+/** These clients pause this many times as long as those of ledgers, so that they add little to the cost of a seed. */
+const SLOWER = 5
+const READS = ['read', 'readSlowly', 'readSlowly', 'pages', 'pages', 'readInTurn'] as const
+
+/** What plain JavaScript gives for the steps of the actor. Answers show only durable steps, so they have one order. */
+class Model {
+  readonly #state = firstState()
+  /** By the number of steps: what the last one has returned, and the state after it. */
+  readonly #after = [{ returned: [] as string[], state: [...linesOf(this.#state)] }]
+
+  /** Undefined if another answer had other steps. */
+  after(steps: readonly number[]): Readonly<Record<'returned' | 'state', readonly string[]>> | undefined {
+    const state = this.#state
+    if (state.steps.some((step, index) => step !== (steps[index] ?? step))) return undefined
+    for (const step of steps.slice(state.steps.length))
+      this.#after.push({ returned: [...changesOf(state, step)], state: [...linesOf(state)] })
+    return this.#after[steps.length]
+  }
+}
+
+interface Client {
+  readonly runtime: Runtime
+  readonly now: () => number
+  readonly alive: () => boolean
+}
+
+export class NestedWork {
+  readonly wrong: string[] = []
+  readonly actor: Named
+  readonly #profile: Profile
+  readonly #random: () => number
+  readonly #model = new Model()
+  readonly #operations: ListOperation[] = []
+  /** Peers with a running call. */
+  readonly #under = new Set<SimPeer>()
+  #nextStep: number
+  running = true
+
+  constructor(profile: Profile, random: () => number) {
+    this.#profile = profile
+    this.#random = random
+    this.#nextStep = Math.floor(random() * 1e9)
+    const type = this.#pick(NESTED_TYPES)
+    this.actor = { type, name: 'one', key: actorKey(type, 'one') }
+  }
+
+  /** The classes for a new process. */
+  classes({ clock }: SimPeer): ReturnType<typeof nestedClasses> {
+    const { durability, isolated } = this.#profile
+    const options = {
+      ...(durability === 'synced' && { durability }),
+      ...(isolated && { isolation: SIM_ISOLATION }),
+    }
+    return nestedClasses(options, () => sleep(clock, this.#random() * PAUSE_MS))
+  }
+
+  start(mesh: SimMesh, peer: SimPeer, runtime: Runtime): void {
+    const client = clientOf(mesh, peer, runtime)
+    const later = (): void =>
+      void mesh.clock.set(this.#profile.paceMs * SLOWER * 2 * this.#random(), async () => {
+        if (!client.alive() || !this.running) return
+        this.#under.add(peer)
+        const reading = sleep(peer.clock, this.#random() * PAUSE_MS)
+        await Promise.all([this.#write(client), reading.then(() => this.#read(client, this.#pick(READS)))])
+        this.#under.delete(peer)
+        later()
+      })
+    later()
+  }
+
+  /** Waits for the clients, reads the last state, and checks the order of all answers. */
+  async finish(mesh: SimMesh, peer: SimPeer, runtime: Runtime, ms: number): Promise<void> {
+    const isOver = (): boolean => [...this.#under].every((each) => mesh.peers.get(each.id) !== each)
+    await mesh.until(`every call of ${this.actor.key} has ended`, isOver, ms)
+    const client = clientOf(mesh, peer, runtime)
+    const last = async (): Promise<void> => {
+      while (!(await this.#read(client, 'readInTurn'))) await sleep(peer.clock, 1000)
+    }
+    await mesh.await(last(), ms)
+    for (const text of checkList(this.#operations).wrong) this.wrong.push(`${this.actor.key}: ${text}`)
+  }
+
+  async #write(client: Client): Promise<void> {
+    const step = this.#nextStep++
+    const throws = this.#random() < 0.25
+    const method = this.#pick(['change', 'changeSlowly'])
+    const begun: ListOperation = { kind: 'append', value: String(step), start: client.now() }
+    const index = throws ? undefined : this.#operations.push(begun) - 1
+    const found = await this.#answer(client, () => this.#call(client, method, step, throws))
+    if (found === undefined || index === undefined) return
+    this.#compare(method, found, 'returned')
+    this.#operations[index] = { ...begun, end: client.now(), place: { life: 0, size: found.steps.length } }
+  }
+
+  /** False if there was no answer. */
+  async #read(client: Client, what: (typeof READS)[number]): Promise<boolean> {
+    const start = client.now()
+    const found = await this.#answer(client, () =>
+      what === 'pages' ? this.#pages(client) : this.#call(client, what),
+    )
+    if (found === undefined) return false
+    this.#compare(what, found, 'state')
+    const values = found.steps.map(String)
+    const place = { life: 0, size: values.length }
+    // A local read may show any earlier state.
+    const isLocal = this.actor.type === 'LocalNested' && what !== 'readInTurn'
+    if (!isLocal) this.#operations.push({ kind: 'read', what, start, end: client.now(), place, values })
+    return true
+  }
+
+  #call({ runtime }: Client, method: string, ...args: unknown[]): Promise<Found> {
+    const { type, name } = this.actor
+    return runtime.call(type, name, method, args, {
+      timeoutMs: this.#profile.callTimeoutMs,
+    }) as Promise<Found>
+  }
+
+  async #pages({ runtime }: Client): Promise<Found> {
+    const { type, name } = this.actor
+    const items = runtime.iterate(type, name, 'pages', [], { timeoutMs: this.#profile.callTimeoutMs })
+    const pages: Found[] = []
+    for await (const page of items) pages.push(page as Found)
+    return { steps: pages[0]!.steps, lines: pages.flatMap(({ lines }) => lines) }
+  }
+
+  /** Undefined if the call has failed, or its process is dead. */
+  async #answer({ alive }: Client, call: () => Promise<Found>): Promise<Found | undefined> {
+    try {
+      const found = await call()
+      return alive() ? found : undefined
+    } catch (error) {
+      const isExpected =
+        error instanceof ActorError
+          ? error.message === 'boom'
+          : error instanceof MeshError && !isOfState(error)
+      if (alive() && !isExpected)
+        this.wrong.push(`${this.actor.key}: ${error instanceof Error ? error.stack : error}`)
+      return undefined
+    }
+  }
+
+  #compare(method: string, { steps, lines }: Found, part: 'returned' | 'state'): void {
+    const plain = this.#model.after(steps)?.[part].join(' ')
+    const what = `${this.actor.key}.${method} after ${steps.length} steps, the last of them ${steps.at(-1)},`
+    if (plain === undefined) this.wrong.push(`${what} has seen other steps than an earlier call`)
+    else if (plain !== lines.join(' '))
+      this.wrong.push(`${what} gave\n  ${lines.join(' ')}\nand plain JavaScript gives\n  ${plain}`)
+  }
+
+  #pick<Item>(items: readonly Item[]): Item {
+    return items[Math.floor(this.#random() * items.length)]!
+  }
+}
+
+/** No fault is a reason for these. */
+const isOfState = ({ code }: MeshError): boolean =>
+  code === 'BAD_STATE_CHANGE' || code === 'UNSERIALISABLE_STATE'
+
+const clientOf = (mesh: SimMesh, peer: SimPeer, runtime: Runtime): Client => ({
+  runtime,
+  now: () => mesh.clock.now,
+  alive: () => mesh.peers.get(peer.id) === peer,
+})
