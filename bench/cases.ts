@@ -7,6 +7,7 @@ import { idle, memory } from './cases/idle.ts'
 import { largeCalls } from './cases/large-calls.ts'
 import { reads } from './cases/reads.ts'
 import { recovery, restore } from './cases/recovery.ts'
+import { shapes } from './cases/shapes.ts'
 import { activation, spawn } from './cases/spawn.ts'
 import { start } from './cases/start.ts'
 import { strangers } from './cases/strangers.ts'
@@ -20,6 +21,7 @@ export const CASES: readonly Case[] = [
   calls,
   durable,
   reads,
+  shapes,
   spawn,
   activation,
   recovery,
@@ -32,9 +34,11 @@ export const CASES: readonly Case[] = [
     'bench/large-state.ts',
   ]),
   largeCalls,
-  program('packets', 'processor time of one message over a stream, with and without our changes to noise', [
-    'bench/packets.ts',
-  ]),
+  program(
+    'packets',
+    'processor time of one message over a stream: noise with its own ciphers, and with libsodium',
+    ['bench/packets.ts'],
+  ),
   peersCalls,
   peersDurable,
   peersRecovery,

@@ -1,13 +1,15 @@
 // The jobs of a process that is one peer of a mesh and calls its actors.
 
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
-import { createNode } from '../../node/index.ts'
+import { type BlockAppended, createNode } from '../../node/index.ts'
 import { makeInstruments } from '../../node/metrics/instruments.ts'
 import { measuredNodes } from '../../node/metrics/offer.ts'
 import { PrometheusMeter } from '../../node/metrics/prometheus.ts'
 import { drive, each, type Plan, payload } from '../harness/drive.ts'
 import { type Measured, measured } from '../harness/statistics.ts'
 import * as actors from './actors.ts'
+import * as shapedActors from './shaped-actors.ts'
 
 const POLL_MS = 10
 
@@ -33,7 +35,7 @@ const until = async (what: string, holds: () => boolean, forMs = 60_000): Promis
 
 /** Resolves with the peer's ID. */
 export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Promise<string> {
-  node = await createNode({ ...options, actors: { ...actors } })
+  node = await createNode({ ...options, actors: { ...actors, ...shapedActors } })
   return node.peerId
 }
 
@@ -84,6 +86,27 @@ export function calls({ type, method, names, ...plan }: Target & Plan): Promise<
   const data = payload(plan.bytes)
   return drive((n) => running().call(type, names[n % names.length]!, method, [data]), plan)
 }
+
+/** Calls the actors and their methods in turn, in a loop, with the number of each call. Resolves with how many there were. */
+export async function mixed(
+  plan: Omit<Target & Plan, 'method' | 'bytes'> & { readonly methods: readonly string[] },
+): Promise<number> {
+  const { type, names, methods } = plan
+  let count = 0
+  const next = (n: number): Promise<unknown> => {
+    count++
+    return call({ type, name: names[n % names.length]!, method: methods[n % methods.length]!, args: [n] })
+  }
+  await drive(next, { ...plan, bytes: 0 })
+  return count
+}
+
+export const call = (one: {
+  readonly type: string
+  readonly name: string
+  readonly method: string
+  readonly args: readonly unknown[]
+}): Promise<unknown> => running().call(one.type, one.name, one.method, one.args, { timeoutMs: 120_000 })
 
 /** Calls each actor once. Returns the time of each call. */
 export function once(
@@ -146,6 +169,27 @@ export function watchPassivations(): void {
   running().on('actor:passivated', () => {
     rested += 1
   })
+}
+
+const lost: string[] = []
+export function watchLosses(): void {
+  running().on('peer:lost', ({ name }) => void lost.push(name))
+}
+/** The names of the peers that this one has lost since {@link watchLosses}. */
+export const losses = (): readonly string[] => lost
+
+let appendedBytes = 0
+const countAppend = (block: unknown): void => {
+  appendedBytes += (block as BlockAppended).bytes
+}
+export function watchAppends(): void {
+  appendedBytes = 0
+  subscribe('actor-mesh:append', countAppend)
+}
+/** Ends {@link watchAppends}. Returns the bytes that this peer has written into its journals since then. */
+export function appended(): number {
+  unsubscribe('actor-mesh:append', countAppend)
+  return appendedBytes
 }
 
 /** Waits until the peer no longer counts as alive. */
