@@ -68,6 +68,7 @@ export class LedgerHistory {
       for (const [life, list] of lists) lives.set(`${actor} ${life}`, list)
     }
     for (const [key, tokens] of lives) this.#checkTokens(key, tokens, lives, final)
+    for (const [key, tokens] of lives) this.#checkParts(key, tokens)
     this.#checkLives(lives)
     return this.wrong
   }
@@ -113,6 +114,17 @@ export class LedgerHistory {
       const there = lives.get(`${other} ${life}`)?.[size - 1]
       if (size > 0 && there !== undefined && brief(there) !== last)
         this.wrong.push(`${key}: was told of ${last} at ${size - 1} of ${other}, there is ${there}`)
+    }
+  }
+
+  /** The sends of one call take effect in their order (outbox S4). */
+  #checkParts(key: string, tokens: readonly string[]): void {
+    const newest = new Map<string, string>()
+    for (const token of tokens) {
+      const [call, part] = token?.split('.part') ?? []
+      if (call === undefined || part === undefined) continue
+      if (part < (newest.get(call) ?? '')) this.wrong.push(`${key}: a later send has overtaken ${token}`)
+      newest.set(call, part)
     }
   }
 

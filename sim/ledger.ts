@@ -105,6 +105,13 @@ export class Ledger extends Actor<LedgerState> {
     await this.context.actor(type, name).send.addIfLucky!(`${token}.sent`)
     return this.add(token)
   }
+  /** Sends several tokens, which must arrive in order although one of them may need a retry. */
+  async postSeveral(token: string, type: string, name: string): Promise<Seen> {
+    const { send } = this.context.actor(type, name)
+    for (const [index, part] of partsOf(token).entries())
+      await send[index === 3 ? 'addIfLucky' : 'add']!(part)
+    return this.add(token)
+  }
   armUnsure(token: string, ms: number): Seen {
     this.schedule.after(ms, this.addIfLucky, `${token}.rung`)
     return this.add(token)
@@ -169,6 +176,10 @@ export class OwnSyncedLedger extends SyncedLedger {
 
 /** The checkpoint policy of ledgers that answer before they write. */
 export const LOOSELY: CheckpointPolicy = { everyMs: 300, everyCalls: 4 }
+
+/** What `postSeveral` sends. */
+export const partsOf = (token: string): string[] =>
+  Array.from({ length: 6 }, (_, index) => `${token}.part${index}`)
 
 /** The token without the list of what it has seen. */
 export const brief = (token: string): string => token.split(' saw ')[0]!

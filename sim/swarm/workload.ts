@@ -8,7 +8,7 @@ import type { ActorClass } from '../../node/api/actor.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { LedgerHistory } from '../history.ts'
-import type { Listed, Relayed, Seen } from '../ledger.ts'
+import { type Listed, partsOf, type Relayed, type Seen } from '../ledger.ts'
 import { SimThreads } from '../sim-thread.ts'
 import type { Named } from './looking-back.ts'
 import { LookingBack } from './looking-back.ts'
@@ -246,7 +246,10 @@ export class Workload {
     // Alarms that call each other in a circle would wait for each other until their time is up.
     const mayCall = this.actors.indexOf(actor) < this.actors.indexOf(other)
     const { type, name } = other
-    if (draw < 0.6) await put([[other, `${token}.sent`]], draw < 0.45 ? 'post' : 'postUnsure', type, name)
+    const parts = partsOf(token).map((part) => [other, part] as const)
+    if (draw < 0.27) await put(parts, 'postSeveral', type, name)
+    else if (draw < 0.6)
+      await put([[other, `${token}.sent`]], draw < 0.45 ? 'post' : 'postUnsure', type, name)
     else if (draw < 0.7) await put([[actor, `${token}.rung`]], 'armUnsure', delayMs)
     else if (draw < 0.8 || !mayCall) await put([[actor, `${token}.rung`]], 'arm', delayMs)
     else {

@@ -38,6 +38,12 @@ export class AnsweredCalls {
     return this.#log.calls.lookup(id).kind === 'expired'
   }
 
+  /** False for a send that must not begin yet (outbox S8), or whose sender has ended while it waited (callers Y1). */
+  isInTurn({ id, after }: CallFrame): boolean {
+    if (after === undefined) return true
+    return this.#log.calls.lookup({ ...id, n: after }).kind !== 'new' && !this.#isGone(id.caller)
+  }
+
   /** False if the call is new. */
   answer(frame: CallFrame, reply: Reply): boolean {
     const unrecorded = this.#log.unrecorded?.lookup(attemptOf(frame))

@@ -157,7 +157,9 @@ export class Jobs {
   }
 
   /** Generators take nobody's place, because they never give theirs to others (mailbox M3). */
-  #makeRoom({ id, stream }: CallFrame): boolean {
+  #makeRoom({ id, stream, after }: CallFrame): boolean {
+    // A send that follows another one can wait at its sender, and leaves the room to calls that would fail.
+    if (after !== undefined) return this.size < this.#services.limits.mailboxLimit / 2
     if (this.size < this.#services.limits.mailboxLimit) return true
     const giving = stream ? undefined : this.#mailbox.giveWay(id.caller)
     if (giving !== undefined) this.answer(giving, this.#full(giving.frame))

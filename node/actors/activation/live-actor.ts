@@ -324,7 +324,10 @@ export class LiveActor {
   }
 
   #run(job: Job): Later {
-    return isSuspect(this.#init, job) ? this.#runSuspect(job) : this.#execution.run(job)
+    if (this.#answeredCalls.isInTurn(job.frame))
+      return isSuspect(this.#init, job) ? this.#runSuspect(job) : this.#execution.run(job)
+    this.#jobs.answer(job, { kind: 'retry', why: 'the send before it has not taken effect' })
+    return undefined
   }
 
   async #runSuspect(job: Job): Promise<void> {

@@ -15,6 +15,13 @@ export const MAX_AHEAD_MS = 10 * 366 * 24 * 3600 * 1000
 /** Length of an ID that the app chooses. */
 export const MAX_ID_LENGTH = 256
 
+/** Sends to one target that are on their way at once. More of them would not make its blocks cheaper. */
+export const MAX_UNDER_WAY = 256
+/** Bytes of their arguments. A larger send goes alone. */
+export const MAX_UNDER_WAY_BYTES = 1024 * 1024
+/** Sends that take longer only wait in the mailbox of a slow target, so fewer of them leave at once. */
+export const PROMPT_ANSWER_MS = 500
+
 /** An answered send is removed by the actor's next record, or after this time by a record of its own. */
 export const SETTLE_MS = 200
 /** The pause between two attempts to deliver a send to an unreachable target. */

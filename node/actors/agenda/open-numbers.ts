@@ -2,6 +2,13 @@
 
 import { type Agenda, numbersFrom } from '../../../checkpoint/records/agenda.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { Ascending, type Place } from '../call/ascending.ts'
+
+interface OpenSend {
+  readonly target: ActorKey
+  readonly amongAll: Place
+  readonly amongOwn: Place
+}
 
 export class OpenNumbers {
   readonly #agenda: Agenda
@@ -11,8 +18,9 @@ export class OpenNumbers {
    * Numbers of sends, ascending, because they are opened in this order. The dead letter of an alarm may come late, and its
    * number is still among those of the alarms.
    */
-  #sends: Map<number, ActorKey> | undefined
-  #byTarget: Map<ActorKey, Set<number>> | undefined
+  readonly #all = new Ascending()
+  readonly #byTarget = new Map<ActorKey, Ascending>()
+  readonly #sends = new Map<number, OpenSend>()
   #alarms: Set<number> | undefined
 
   /** `generation` and `epoch` belong to the home (agenda Q2). */
@@ -31,11 +39,11 @@ export class OpenNumbers {
 
   /** A number that is open already keeps its place, and gets another target. */
   openSend(n: number, target: ActorKey): void {
-    this.#leaveTarget(n)
-    this.#sends ??= new Map()
-    this.#sends.set(n, target)
-    this.#byTarget ??= new Map()
-    this.#byTarget.set(target, (this.#byTarget.get(target) ?? new Set()).add(n))
+    const known = this.#sends.get(n)
+    if (known !== undefined) this.#leaveTarget(known)
+    const own = this.#byTarget.get(target) ?? new Ascending()
+    this.#byTarget.set(target, own)
+    this.#sends.set(n, { target, amongAll: known?.amongAll ?? this.#all.add(n), amongOwn: own.add(n) })
   }
 
   openAlarm(n: number): void {
@@ -45,33 +53,29 @@ export class OpenNumbers {
 
   close(n: number): void {
     this.#alarms?.delete(n)
-    this.#leaveTarget(n)
-    this.#sends?.delete(n)
+    const send = this.#sends.get(n)
+    if (send === undefined) return
+    this.#sends.delete(n)
+    this.#all.remove(send.amongAll)
+    this.#leaveTarget(send)
   }
 
-  #leaveTarget(n: number): void {
-    const target = this.#sends?.get(n)
-    if (target === undefined) return
-    const numbers = this.#byTarget?.get(target)
-    numbers?.delete(n)
-    if (numbers?.size === 0) this.#byTarget?.delete(target)
+  #leaveTarget({ target, amongOwn }: OpenSend): void {
+    const own = this.#byTarget.get(target)!
+    own.remove(amongOwn)
+    if (own.lowest === undefined) this.#byTarget.delete(target)
   }
 
   /** The lowest open number; if none is open, a number above all that were given. */
   lowest(): number {
-    return Math.min(firstOf(this.#sends?.keys()) ?? this.#above(), ...(this.#alarms ?? []))
+    return Math.min(this.#all.lowest ?? this.#above(), ...(this.#alarms ?? []))
   }
 
   lowestTo(target: ActorKey): number {
-    return firstOf(this.#byTarget?.get(target)) ?? this.#above()
+    return this.#byTarget.get(target)?.lowest ?? this.#above()
   }
 
   #above(): number {
     return Math.max(this.#next, this.#agenda.last) + 1
   }
-}
-
-function firstOf(numbers: Iterable<number> | undefined): number | undefined {
-  for (const n of numbers ?? []) return n
-  return undefined
 }

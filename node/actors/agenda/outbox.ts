@@ -6,7 +6,7 @@
 //     deliveries of former homes (guarantees G3), and keeps them while the incarnation may repeat them.
 //  S3 A number counts as open in the floors until the record that removes its entry is acknowledged. So if another home
 //     delivers the entry again, it gets the first answer, and never `expired`.
-//  S4 Each target gets one entry at a time, in the order in which they were added, and no target waits for another. No
+//  S4 Entries take effect at their target in the order in which they were added, and no target waits for another. No
 //     record of the target mentions an error. So after an error, the next entry waits until the failed one has succeeded,
 //     or is a dead letter for good. Otherwise a repetition could take effect later.
 //  S5 An entry is meant for one incarnation of its target. Another incarnation is another actor.
@@ -14,6 +14,8 @@
 //     that number stays open. It may be lower than those of earlier letters, so their floor is the lowest of all.
 //  S7 A retry is another attempt under the same number: the target's state changes once, whichever attempt succeeds. But
 //     it gets no remembered error, neither of the target nor of the actors that the target calls.
+//  S8 An entry that leaves before the one in front of it is answered names that one. The target begins it only if that
+//     one is in its call table, or below the floor. So S4 holds whatever is lost, refused or overtaken (send-queue.ts).
 
 import type { AgendaChange, SendEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallFloors } from '../../../checkpoint/records/call-table.ts'
@@ -21,8 +23,9 @@ import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../..
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../timing.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
 import { causeOf, DEAD_LETTERS, retryInMs } from './failed-work.ts'
-import { DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS, SETTLE_MS } from './limits.ts'
+import { DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS, MAX_UNDER_WAY, SETTLE_MS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
+import { type Deliver, SendQueue } from './send-queue.ts'
 import type { AgendaServices } from './services.ts'
 
 export interface OutboxInit {
@@ -48,7 +51,7 @@ const lineOf = ({ n, target, origin, failures }: SendEntry): Line => (origin && 
 export class Outbox {
   readonly #init: OutboxInit
   /** Entries that may be sent, by line. The first one of each is on its way, or waits for its retry. */
-  readonly #queues = new Map<Line, SendEntry[]>()
+  readonly #queues = new Map<Line, SendQueue>()
   /** Ends all pauses. */
   readonly #stopping: Signal
   #answered: number[] = []
@@ -58,7 +61,7 @@ export class Outbox {
   constructor(init: OutboxInit) {
     this.#init = init
     this.#stopping = new Signal(init.services.clock)
-    this.#settle = new Debounce(init.services.clock, SETTLE_MS, () => void this.#commit().catch(() => {}))
+    this.#settle = new Debounce(init.services.clock, SETTLE_MS, () => this.#commitAnswered())
   }
 
   /** True if nothing is on its way, and nothing has to be written. */
@@ -70,7 +73,7 @@ export class Outbox {
   add(entry: SendEntry): void {
     const line = lineOf(entry)
     const queue = this.#queues.get(line)
-    if (queue === undefined) void this.#serve(line, [entry])
+    if (queue === undefined) void this.#serve(line, entry)
     else queue.push(entry)
   }
 
@@ -87,15 +90,17 @@ export class Outbox {
     if (this.#stopped) return
     this.#stopped = true
     this.#stopping.raise()
-    this.#commit().catch(() => {})
+    this.#commitAnswered()
   }
 
   /** Ends when the queue is empty, or when the actor has ended here. */
-  async #serve(line: Line, queue: SendEntry[]): Promise<void> {
+  async #serve(line: Line, first: SendEntry): Promise<void> {
+    const queue = new SendQueue(this.#init.services.clock, this.#attempt)
+    queue.push(first)
     this.#queues.set(line, queue)
     try {
-      for (let entry = queue[0]; entry !== undefined && !this.#stopped; entry = queue[0]) {
-        await this.#carryOut(entry)
+      for (let entry = queue.first; entry !== undefined && !this.#stopped; entry = queue.first) {
+        await this.#carryOut(queue, entry)
         queue.shift() // S4
       }
     } catch {
@@ -104,8 +109,8 @@ export class Outbox {
     this.#queues.delete(line)
   }
 
-  /** Resolves when the entry was answered, or is a dead letter. Rejects if the actor has ended here. */
-  async #carryOut(entry: SendEntry): Promise<void> {
+  /** Resolves when the first entry was answered, or is a dead letter. Rejects if the actor has ended here. */
+  async #carryOut(queue: SendQueue, entry: SendEntry): Promise<void> {
     const { services, actor } = this.#init
     const { n, target, init, method, origin = { from: actor } } = entry
     const policy = services.target(target, init).info?.retry ?? DEFAULT_RETRY
@@ -114,7 +119,7 @@ export class Outbox {
       // The time may be that of another clock.
       if (retryAt !== undefined)
         await this.#stopping.wait(Math.min(retryAt - services.clock.wall(), pauseAfter(policy, failures)))
-      const error = await this.#deliver({ ...entry, failures })
+      const error = await this.#deliver(queue, failures)
       if (this.#stopped) return
       if (error === undefined) break
       failures++
@@ -130,13 +135,24 @@ export class Outbox {
       if (retryAt === undefined || this.#stopped) return
     }
     this.#answered.push(n)
-    this.#settle.ask()
+    // The target keeps a result for each until then, also in its snapshots (S3).
+    if (this.#answered.length >= MAX_UNDER_WAY) this.#commitAnswered()
+    else this.#settle.ask()
   }
 
-  /** Resolves with the error of the call, or with undefined for a result. Rejects if the actor has ended here. */
-  async #deliver(entry: SendEntry): Promise<unknown> {
-    const { services, actor, caller, open, deliveredUpTo } = this.#init
+  /** Resolves with the error of the first entry, or with undefined for a result. Rejects if the actor has ended here. */
+  async #deliver(queue: SendQueue, failures: number): Promise<unknown> {
     const pause = new Backoff(DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS)
+    for (;;) {
+      if (this.#stopped) throw new Error(`${this.#init.actor} has left this peer`)
+      const answer = await queue.answer(failures)
+      if (answer !== undefined) return answer.error
+      if (!this.#stopped) await this.#stopping.wait(pause.next()) // there was no answer, so the same number is sent again
+    }
+  }
+
+  readonly #attempt: Deliver = (entry, { after, isSuspect, onLost, isAbandoned }) => {
+    const { services, caller, open, deliveredUpTo } = this.#init
     const { n, target, incarnation, method, args, init, trace, failures, origin } = entry
     const own = (): number => (target === DEAD_LETTERS ? open.lowest() : open.lowestTo(target)) // S6
     const floors = (): CallFloors => ({ own: own(), all: open.lowest() }) // S3
@@ -150,20 +166,18 @@ export class Outbox {
       timeoutMs: NO_LIMIT_MS,
       retries: -1,
       signal: undefined,
-      lost: n <= deliveredUpTo ? 1 : 0,
+      lost: isSuspect || n <= deliveredUpTo ? 1 : 0,
+      onLost,
       trace,
       failures, // S7
+      after, // S8
       ...(origin?.alarm !== undefined && { alarm: true as const }),
     }
-    for (;;) {
-      if (this.#stopped) throw new Error(`${actor} has left this peer`)
-      try {
-        const { error } = await services.deliver(call, () => this.#stopped)
-        return error
-      } catch {
-        if (!this.#stopped) await this.#stopping.wait(pause.next()) // there was no answer, so the same number is sent again
-      }
-    }
+    return services.deliver(call, () => this.#stopped || isAbandoned())
+  }
+
+  #commitAnswered(): void {
+    this.#commit().catch(() => {}) // the actor has ended here, and its next home delivers them again
   }
 
   async #commit(...more: readonly AgendaChange[]): Promise<void> {

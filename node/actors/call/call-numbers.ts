@@ -3,6 +3,7 @@
 
 import type { CallFloors, CallId } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
+import { Ascending } from './ascending.ts'
 
 /** Identifies a call, wherever it is sent. */
 export interface CallIdentity {
@@ -43,41 +44,5 @@ export class CallNumbers {
         if (own.lowest === undefined) this.#perActor.delete(actor)
       },
     }
-  }
-}
-
-interface Place {
-  readonly n: number
-  lower: Place | undefined
-  higher: Place | undefined
-}
-
-/** Unanswered numbers in a linked list. A Set would rebuild its table all the time, and needs an iterator for its first item. */
-class Ascending {
-  #first: Place | undefined
-  #last: Place | undefined
-
-  get lowest(): number | undefined {
-    return this.#first?.n
-  }
-
-  /** The number is higher than all before. */
-  add(n: number): Place {
-    const place: Place = { n, lower: this.#last, higher: undefined }
-    if (this.#last === undefined) this.#first = place
-    else this.#last.higher = place
-    this.#last = place
-    return place
-  }
-
-  remove(place: Place): void {
-    const { lower, higher } = place
-    if (lower === undefined) this.#first = higher
-    else lower.higher = higher
-    if (higher === undefined) this.#last = lower
-    else higher.lower = lower
-    // Otherwise a removed place in V8's old generation would keep all later ones alive.
-    place.lower = undefined
-    place.higher = undefined
   }
 }

@@ -74,9 +74,13 @@ export interface OutgoingCallInit extends Outgoing {
   readonly trace?: TraceHeaders | undefined
   /** As in {@link CallFrame}. */
   readonly failures?: number | undefined
+  /** As in {@link CallFrame}. If the host cannot take such a call, it ends: its outbox sends it again in its turn. */
+  readonly after?: number | undefined
   readonly alarm?: true
   /** Number of hosts that may have been lost with earlier attempts by other callers. */
   readonly lost?: number
+  /** Called whenever a host is lost with this call. */
+  readonly onLost?: () => void
   /** This peer is leaving, so the call is never sent. It fails when the node closes. */
   readonly isTooLate?: true
 }
@@ -205,9 +209,10 @@ export class OutgoingCall implements Waiting, Listener {
   #sendAtOnce(): boolean {
     const { closed, mesh, repeats } = this.#services
     const { target, incarnation, timeoutMs, isTooLate } = this.#init
-    if (closed() || isTooLate || incarnation !== undefined || timeoutMs <= 0) return false
+    if (closed() || isTooLate || timeoutMs <= 0) return false
     const located = locate(mesh, target.key)
     if (located.kind !== 'home' || repeats.holds(located.home, target.key)) return false // C7
+    if (incarnation !== undefined && meantLife(incarnation) !== located.entry.incarnation) return false // C3
     return this.#send(located.entry, located.home, true)
   }
 
@@ -250,7 +255,8 @@ export class OutgoingCall implements Waiting, Listener {
     this.#forget()
     this.#init.signal?.removeEventListener('abort', this)
     this.#signal?.raise()
-    if (callEnded.hasSubscribers && this.#init.system !== true) this.#publish(error)
+    const isRepeated = result === undefined && this.#init.after !== undefined
+    if (callEnded.hasSubscribers && this.#init.system !== true && !isRepeated) this.#publish(error)
     this.#done?.(result, error)
   }
 
@@ -333,7 +339,7 @@ export class OutgoingCall implements Waiting, Listener {
     if (turnAt > now) return turnAt - now > PAUSE_MOST_MS ? this.#rest() : this.#wait(turnAt - now)
     this.#turn = undefined
     if (isNew && sent?.delivered && this.#wasLost(sent, entry)) {
-      if (this.#services.mesh.registry?.boots.get(sent.boot)?.status !== 'live') this.#lost++
+      if (this.#services.mesh.registry?.boots.get(sent.boot)?.status !== 'live') this.#noteLoss()
       this.#countRetry('its host was lost')
     }
     if (due && !this.#send(entry, home, isNew))
@@ -388,7 +394,7 @@ export class OutgoingCall implements Waiting, Listener {
 
   #send(entry: LifeNumbers & Pick<ActorEntry, 'restarts'>, home: BootId, isNew: boolean): boolean {
     const { exchange, clock, numbers } = this.#services
-    const { target, method, args, chain, system, durability, trace, failures, alarm } = this.#init
+    const { target, method, args, chain, system, durability, trace, failures, after, alarm } = this.#init
     this.#identity ??= this.#init.identity ?? numbers.take(target.key)
     const { epoch, incarnation } = entry
     const now = clock.now()
@@ -428,6 +434,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(durability && { durability }),
       ...(trace && { trace }),
       ...(failures ? { failures } : {}),
+      ...(after !== undefined && { after }),
       ...(alarm && { alarm }),
       ...(this.#lost > 0 && { lost: this.#lost }),
     }
@@ -487,6 +494,7 @@ export class OutgoingCall implements Waiting, Listener {
       throw fromFrame(answer.error, this.#services.makeRef)
     }
     if (answer.kind === 'expired') return this.#expire(answer.why, answer.executed)
+    if (answer.kind === 'retry' && this.#init.after !== undefined) throw new MeshUnavailableError(answer.why)
     if (answer.kind === 'retry' && answer.isHalted && this.#init.timeoutMs < NO_LIMIT_MS)
       throw halted(
         this.#init.target,
@@ -562,9 +570,14 @@ export class OutgoingCall implements Waiting, Listener {
 
   /** Ends the attempt as if its host had been lost. The next one may go to the same host. */
   #tryAgain(why: string): void {
-    this.#lost++
+    this.#noteLoss()
     this.#countRetry(why)
     if (this.#sent !== undefined) this.#sent.delivered = false
+  }
+
+  #noteLoss(): void {
+    this.#lost++
+    this.#init.onLost?.()
   }
 
   #countRetry(why: string): void {

@@ -53,6 +53,8 @@ export interface CallFrame extends ActorVersion {
   readonly lost?: number | undefined
   /** How many earlier attempts of this send have thrown; missing if none (outbox S7). */
   readonly failures?: number | undefined
+  /** The number of the caller's send that must have taken effect before this one begins (outbox S8). */
+  readonly after?: number | undefined
   /** It is the retry of an alarm's dead letter, so the method may be one that only the actor itself can call. */
   readonly alarm?: true | undefined
   /** The trace to which the call belongs, if its caller's app makes traces. */
@@ -173,6 +175,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     system: yes,
     durability: optional(durability),
     failures: optional(count),
+    after: optional(count),
     alarm: yes,
     lost: optional(count),
     trace: optional(record(text(MAX_HEADER), text(MAX_HEADER))),

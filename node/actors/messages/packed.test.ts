@@ -21,6 +21,7 @@ const call: fc.Arbitrary<CallFrame> = fc.record({
   leftMs: count,
 })
 const again = fc.tuple(call, count).map(([frame, lost]): CallFrame => ({ ...frame, lost }))
+const following = fc.tuple(call, count).map(([frame, after]): CallFrame => ({ ...frame, after }))
 const result: fc.Arbitrary<Frame> = fc.record({
   kind: fc.constant('answer' as const),
   token: text,
@@ -30,7 +31,7 @@ const result: fc.Arbitrary<Frame> = fc.record({
 describe('packed frames', () => {
   test('the usual call and its result come back unchanged', () => {
     fc.assert(
-      fc.property(fc.oneof(call, again, result), (frame) => {
+      fc.property(fc.oneof(call, again, following, result), (frame) => {
         expect(readBody(pack(frame))).toEqual(frame)
       }),
     )
@@ -41,6 +42,7 @@ describe('packed frames', () => {
     for (const more of [
       { stream: true },
       { system: true },
+      { lost: 1, after: 1 },
       { durability: 'synced' },
       { chain: ['A/a'] },
       { id: { ...usual!.id, path: 'a.0' } },
@@ -53,7 +55,7 @@ describe('packed frames', () => {
 
   test('incomplete bytes are not a frame', () => {
     fc.assert(
-      fc.property(fc.oneof(call, again), fc.nat(), (frame, at) => {
+      fc.property(fc.oneof(call, again, following), fc.nat(), (frame, at) => {
         const whole = pack({ ...frame, args: new Uint8Array() })!
         expect(readBody(whole.subarray(0, at % whole.length))).toBeUndefined()
       }),

@@ -10,6 +10,8 @@ const CALL = 1
 const RESULT = 2
 /** A call whose earlier host was lost. Thousands of them can come at once. */
 const CALL_AGAIN = 3
+/** A send that follows another one. */
+const CALL_AFTER = 4
 
 /** Reads a frame as it arrived, packed or not. Undefined if no peer sends such a frame. */
 export const readBody = (body: unknown): Frame | undefined => (isBytes(body) ? unpack(body) : readFrame(body))
@@ -18,11 +20,12 @@ export const readBody = (body: unknown): Frame | undefined => (isBytes(body) ? u
 export function pack(body: unknown): Uint8Array | undefined {
   const frame = body as Frame
   if (frame.kind === 'call') {
-    if (!isUsual(frame)) return undefined
-    const { token, id, floors, actor, incarnation, epoch, method, args, leftMs, lost } = frame
+    if (!isUsual(frame) || (frame.lost !== undefined && frame.after !== undefined)) return undefined
+    const { token, id, floors, actor, incarnation, epoch, method, args, leftMs, lost, after } = frame
     const counts = [id.n, floors.own, floors.all, incarnation, epoch, Math.ceil(leftMs)]
-    if (lost !== undefined) counts.push(lost)
-    return packFields(lost === undefined ? CALL : CALL_AGAIN, [token, id.caller, actor, method], counts, args)
+    const kind = lost !== undefined ? CALL_AGAIN : after !== undefined ? CALL_AFTER : CALL
+    if (kind !== CALL) counts.push(lost ?? after!)
+    return packFields(kind, [token, id.caller, actor, method], counts, args)
   }
   if (frame.kind !== 'answer' || frame.answer.kind !== 'result') return undefined
   return packFields(RESULT, [frame.token], [], frame.answer.result)
@@ -49,8 +52,9 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const epoch = reader.count()
   const leftMs = reader.count()
   const lost = bytes[0] === CALL_AGAIN ? reader.count() : undefined
+  const after = bytes[0] === CALL_AFTER ? reader.count() : undefined
   const args = reader.rest()
-  if ((bytes[0] !== CALL && lost === undefined) || !reader.isWhole) return undefined
+  if ((bytes[0] !== CALL && (lost ?? after) === undefined) || !reader.isWhole) return undefined
   const call: CallFrame = {
     kind: 'call',
     token,
@@ -64,5 +68,6 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     args,
     leftMs,
   }
+  if (after !== undefined) return { ...call, after }
   return lost === undefined ? call : { ...call, lost }
 }
