@@ -64,13 +64,11 @@ describe('sends', () => {
     expect(await got('y')).toEqual(['other'])
   })
 
-  test('sends wait for room in a small mailbox, keep their order, and leave room for calls', async () => {
+  test('sends wait for room in a small mailbox, and keep their order', async () => {
     const { mesh, sender, got, sent } = await stage('')
     for (const name of 'abc') await mesh.add(name, [Sender, Inbox], { limits: { mailboxLimit: 8 } })
     const texts = Array.from({ length: 100 }, (_, index) => String(index))
     await mesh.await(sender.send('x', ...texts))
-    const inbox = first(mesh).runtime.ref(Inbox, 'x')
-    for (let round = 0; round < 10; round++) await mesh.await(Promise.all([1, 2, 3].map(() => inbox.all())))
     await sent()
     expect(await got('x')).toEqual(texts)
   })

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
-import { parseBootId } from '../../../mesh/ids.ts'
+import { actorCaller, actorKey, type CallerId, parseBootId } from '../../../mesh/ids.ts'
 import { realClock } from '../../real-world.ts'
 import type { RuntimeLimits } from '../../runtime-limits.ts'
 import type { CallFrame } from '../messages/frames.ts'
@@ -44,4 +44,15 @@ test('J2 a late answer of a former object leaves the same call at its successor 
   jobs.answer(former, { kind: 'retry', why: '' })
   jobs.answer(again, { kind: 'result', result: new Uint8Array() })
   expect(answers).toEqual(['former lost', 'again result'])
+})
+
+test('sends that follow others take at most half of the room, and calls get the rest', () => {
+  const jobs = newJobs()
+  const added = (caller: CallerId, more: Partial<CallFrame>): number =>
+    Array.from({ length: 20 }, (_, n) => ({ ...frameOf({ caller, n, path: '' }), ...more })).filter((frame) =>
+      jobs.add(frame, () => {}),
+    ).length
+  const actor = actorKey('Inbox', 'x')
+  expect(added(actorCaller(actor, 1), { actor, after: 0 })).toBe(5)
+  expect(added(parseBootId('a/1'), { actor })).toBe(5)
 })
