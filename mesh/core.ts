@@ -236,7 +236,7 @@ export class MeshCore {
       case 'openJournal':
         return this.#journals.want(input.class, input.token)
       case 'appendJournal':
-        return this.#journals.append(input.journal, input.block, input.token)
+        return this.#journals.append(input.journal, input.block, input.token, input.recordBytes)
       case 'confirmJournal':
         return this.#journals.confirm(input.journal, input.token)
       case 'syncJournal':

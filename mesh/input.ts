@@ -33,6 +33,8 @@ export type Input =
       readonly token: number
       readonly journal: LogKey
       readonly block: Uint8Array
+      /** About the size of a record of which the block has a part. The journal makes room for all of it. */
+      readonly recordBytes?: number | undefined
     }
   | { readonly type: 'confirmJournal'; readonly token: number; readonly journal: LogKey }
   /** Sync the block with that index, and all before it, at a majority. */

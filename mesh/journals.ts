@@ -76,7 +76,7 @@ export class Journals {
     else this.#open(journalClass, [token])
   }
 
-  append(key: LogKey, block: Uint8Array, token: number): void {
+  append(key: LogKey, block: Uint8Array, token: number, recordBytes = 0): void {
     const journal = this.#written.get(key)
     // J3 nothing is appended to a journal that is gone (its owner was told) or whose closing length is already named.
     if (!journal || journal.state === 'closing') return
@@ -85,6 +85,9 @@ export class Journals {
     journal.writer.append(block, (index) => {
       slot.index = index
     })
+    // A large state is no history. Otherwise its own snapshot would roll the journal half-way, and begin again.
+    const { size, known } = journal.alive
+    if (recordBytes > size.bytes) journal.alive = { size: { ...size, bytes: recordBytes }, known }
     const mostlyHistory = isMostlyHistory(sizeOf(journal), journal.alive.size, this.#env.settings)
     if (mostlyHistory && journal.state === 'current') this.roll(key)
   }

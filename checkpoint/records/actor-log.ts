@@ -23,6 +23,7 @@ import type { CallerId, LogKey } from '../mesh-types.ts'
 import { Agenda, type AgendaChange } from './agenda.ts'
 import type { RecordSource } from './batcher.ts'
 import type { CallTable, SettledCall } from './call-table.ts'
+import { Chain } from './chain.ts'
 import { CIPHER_OVERHEAD_BYTES } from './cipher.ts'
 import { decodeUser, encode } from './codec.ts'
 import type { ActorLife } from './journal-index.ts'
@@ -41,12 +42,6 @@ import type { MakeRef } from './reference.ts'
 import { applyPatches, type StoredState } from './replay.ts'
 import { inSlices, type Sliced } from './slices.ts'
 
-/** With fewer bytes of deltas since the last snapshot, another snapshot saves nothing. */
-const MIN_CHAIN_BYTES = 1024
-/** A restore fetches one block per record of the chain. For a large state, a longer chain is worth it. */
-const MIN_CHAIN_RECORDS = 64
-const MAX_CHAIN_RECORDS = 2048
-const STATE_BYTES_PER_CHAIN_RECORD = 4096
 /** The number of changes that a snapshot lists. After a jam it may contain many more. */
 const MAX_FOLDED = 100
 
@@ -163,11 +158,9 @@ export class ActorLog implements RecordSource {
   #unacknowledged: { readonly sequence: number; readonly state: object }[] = []
   #waiters: Waiter[] = []
   #failure: { readonly error: unknown } | undefined
-  /** The journal with the present chain of records, and the size of the chain. */
+  /** The journal with the present chain of records. */
   #journal: LogKey | undefined
-  #snapshotBytes = 0
-  #chainBytes = 0
-  #chainRecords = 0
+  #chain = new Chain(0)
   #position: Position | undefined
   #released = false
   /** The number of changes of the call table that the newest snapshot contains. */
@@ -208,7 +201,7 @@ export class ActorLog implements RecordSource {
     this.#stateBytes = bytes
     if (snapshot === undefined) return
     this.#journal = snapshot.journal
-    this.#snapshotBytes = snapshot.bytes
+    this.#chain = new Chain(snapshot.bytes)
     this.#position = { journal: snapshot.journal, index: snapshot.index }
     this.#callsWritten = this.calls.changes
     this.#unrecordedWritten = this.unrecorded?.changes ?? 0
@@ -245,10 +238,10 @@ export class ActorLog implements RecordSource {
   /** The one record from which this log can be restored (A4); undefined if there is none. */
   get whole(): WrittenSnapshot | undefined {
     const isWritten = this.#durable === this.#sequence && this.#position?.journal === this.#journal
-    if (this.#position === undefined || !isWritten || this.#chainRecords > 0) return undefined
+    if (this.#position === undefined || !isWritten || !this.#chain.isEmpty) return undefined
     if (this.#callsWritten !== this.calls.changes || this.#failure !== undefined) return undefined
     if ((this.unrecorded?.changes ?? 0) !== this.#unrecordedWritten) return undefined
-    return { ...this.#position, bytes: this.#snapshotBytes }
+    return { ...this.#position, bytes: this.#chain.snapshotBytes }
   }
 
   /** Applies a call's change. Returns the decoded patches, whose values are now part of the state (A1, A2). `putOff`: see A5. */
@@ -464,14 +457,13 @@ export class ActorLog implements RecordSource {
     this.#journal = journal
     this.#callsWritten = calls
     this.#unrecordedWritten = unrecorded
-    this.#snapshotBytes = bytes
     this.#stateBytes = bytes
-    this.#chainBytes = 0
-    this.#chainRecords = 0
+    this.#chain = new Chain(bytes)
   }
 
-  acknowledged(sequence: number, journal: LogKey, index: number): void {
+  acknowledged(sequence: number, journal: LogKey, index: number, blockBytes = 0): void {
     if (this.#failure !== undefined || sequence <= this.#durable) return
+    this.#chain.addBlock(blockBytes)
     this.#durable = sequence
     this.#position = { journal, index }
     while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.sequence <= sequence) {
@@ -501,8 +493,7 @@ export class ActorLog implements RecordSource {
     if (!putOff) return this.#ask()
     this.#pendingBytes += sizeOf(item)
     // So many changes will be written as one snapshot. Until then, the last of them stands for all.
-    if (!this.#isTooLong(this.#chainRecords + this.#pending.length, this.#chainBytes + this.#pendingBytes))
-      return
+    if (!this.#chain.isTooLongWith(this.#pending.length, this.#pendingBytes)) return
     const isRelease = this.#pending.some(({ kind }) => kind === 'release')
     this.#pending = [{ sequence: item.sequence, kind: isRelease ? 'release' : 'snapshot' }]
     this.#pendingBytes = 0
@@ -517,18 +508,11 @@ export class ActorLog implements RecordSource {
     return this.#options.cipher?.encrypt({ what: 'record', ...head }, text) ?? text
   }
 
-  /** By now, a snapshot is cheaper to write or to read than more deltas. */
-  #isTooLong(records: number, bytes: number): boolean {
-    const wanted = Math.floor(this.#snapshotBytes / STATE_BYTES_PER_CHAIN_RECORD)
-    if (records > Math.min(MAX_CHAIN_RECORDS, Math.max(MIN_CHAIN_RECORDS, wanted))) return true
-    return bytes > Math.max(MIN_CHAIN_BYTES, 2 * this.#snapshotBytes)
-  }
-
   /** The changes as deltas; undefined if a snapshot was requested, or is cheaper by now. */
   #deltas(pending: readonly Pending[]): readonly EncodedRecord[] | undefined {
     const records: EncodedRecord[] = []
     const { actor, incarnation, epoch } = this.#options.life
-    let bytes = this.#chainBytes
+    let bytes = 0
     for (const { change, sequence, kind } of pending) {
       if (change === undefined) return undefined
       const { patches, call, agenda, method } = change
@@ -539,10 +523,8 @@ export class ActorLog implements RecordSource {
       records.push({ head, body, note: isNoted ? method : undefined })
       bytes += body.length
     }
-    const count = this.#chainRecords + records.length
-    if (this.#isTooLong(count, bytes)) return undefined
-    this.#chainBytes = bytes
-    this.#chainRecords = count
+    if (this.#chain.isTooLongWith(records.length, bytes)) return undefined
+    this.#chain.add(records.length, bytes)
     return records
   }
 }

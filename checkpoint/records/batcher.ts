@@ -18,15 +18,15 @@ import { cut, type EncodedRecord, encodeBlock, PART_BYTES, type RecordPart } fro
 export interface BlockLog {
   readonly key: LogKey
   readonly rolled: boolean
-  append(block: Uint8Array): Promise<number>
+  append(block: Uint8Array, recordBytes: number): Promise<number>
 }
 
 /** One actor's queue of changes. */
 export interface RecordSource {
   /** Returns all pending changes as records for this journal (B1). They go into the block that is being formed. */
   take(journal: LogKey): readonly EncodedRecord[]
-  /** All records up to this sequence are acknowledged. The last one is in block `index`. */
-  acknowledged(sequence: number, journal: LogKey, index: number): void
+  /** All records up to this sequence are acknowledged. The last one is in block `index`, which has that size. */
+  acknowledged(sequence: number, journal: LogKey, index: number, blockBytes: number): void
   /** The journal has rolled before all taken records were in it, so `take` must begin again with a snapshot. */
   cutOff(journal: LogKey): void
 }
@@ -185,7 +185,8 @@ export class Batcher {
       Math.round(clock.wall()),
     )
     const since = clock.now()
-    journal.append(block).then(
+    const { part } = pieces[0]! // a part of a large record fills its block
+    journal.append(block, part.parts * part.bytes.length).then(
       (index) => {
         if (this.#current === journal) {
           this.#inFlight--
@@ -194,7 +195,7 @@ export class Batcher {
         if (this.#dead) return
         // A large block costs little more than its bytes.
         if (bytes < blockBytes / 2) this.#awaitCallers(changes, clock.now() - since)
-        for (const { done } of pieces) done?.source.acknowledged(done.sequence, journal.key, index)
+        for (const { done } of pieces) done?.source.acknowledged(done.sequence, journal.key, index, bytes)
         this.#schedule()
       },
       (error: unknown) => this.#fail(error),

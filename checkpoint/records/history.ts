@@ -80,28 +80,24 @@ export async function historyOf(
   }
   let to = length
   while (to > 0 && lines.length < limit) {
-    const from = Math.max(0, to - READ_BLOCKS)
-    const blocks = await readAll(store, journal, from, to) // R10
-    if (blocks === undefined) return undefined
+    const blocks = await pageBefore(store, journal, to)
+    if (blocks.length === 0) return undefined
     for (const block of blocks.toReversed()) {
       look(block, lines)
       for (const older of carriedIn([block], question).toReversed()) look(older, carried)
     }
-    to = from
+    to -= blocks.length
   }
   return [...lines, ...carried].sort((a, b) => b.sequence - a.sequence).slice(0, limit)
 }
 
-async function readAll(
-  store: LogStore,
-  journal: LogKey,
-  from: number,
-  to: number,
-): Promise<readonly Uint8Array[] | undefined> {
+/** The last few blocks below `to` (R10); none if the log was deleted meanwhile. */
+async function pageBefore(store: LogStore, journal: LogKey, to: number): Promise<Uint8Array[]> {
+  const from = Math.max(0, to - READ_BLOCKS)
   const blocks: Uint8Array[] = []
   while (from + blocks.length < to) {
     const some = await store.read(journal, from + blocks.length, to)
-    if (some.length === 0) return undefined // the log was deleted meanwhile
+    if (some.length === 0) return []
     blocks.push(...some)
   }
   return blocks
@@ -147,16 +143,18 @@ export async function blocksUpTo(
     entry.incarnation === life.incarnation &&
     entry.epoch === life.epoch &&
     entry.sequence <= sequence
+  let page: Uint8Array[] = []
   for (let at = length - 1; at >= 0; at--) {
-    const [block] = await store.read(journal, at, at + 1) // R10
+    if (page.length === 0) page = await pageBefore(store, journal, at + 1)
+    const block = page.pop()
     if (block === undefined) return undefined
     for (const older of carriedIn([block], life))
       for (const entry of readHeader(older)) if (isOwn(entry)) carried.push({ at, entry })
     const own = readHeader(block).filter(isOwn)
     found ||= own.some((entry) => entry.sequence === sequence && entry.part === entry.parts - 1)
     if (!found || own.length === 0) continue
-    wanted.unshift(at)
-    if (own.some(isBeginning)) return wanted
+    wanted.push(at)
+    if (own.some(isBeginning)) return wanted.reverse()
   }
   // Carried records are in no particular order.
   const from = Math.max(...carried.flatMap(({ entry }) => (isBeginning(entry) ? [entry.sequence] : [])))

@@ -25,7 +25,7 @@ const BACK_LEAST = 16
 const BACK_MOST = 512
 
 interface Chain {
-  /** Blocks since the first part of the last complete snapshot, as far as they are read; ascending, without duplicates. */
+  /** Blocks since the first part of the last complete snapshot, in the order in which they were read. */
   blocks: number[]
   /** The earliest part that was read of the last complete snapshot; undefined if none was. 0: `blocks` lacks nothing. */
   firstPart: number | undefined
@@ -100,7 +100,7 @@ export class JournalIndex {
 
   #answer(key: string, length: number): readonly number[] {
     const chain = this.#chains.get(key)
-    const blocks = chain?.firstPart === 0 ? chain.blocks : []
+    const blocks = chain?.firstPart === 0 ? [...new Set(chain.blocks)].sort((a, b) => a - b) : []
     const { block, error } = this.#unreadable ?? { block: -1 }
     if (block >= 0 && block >= (blocks[0] ?? 0)) throw error
     return blocks.filter((each) => each < length) // R10
@@ -192,20 +192,16 @@ function addLater(chain: Chain, { kind, part, parts }: BlockEntry, block: number
 /** The entry comes before all that were read. */
 function addEarlier(chain: Chain, { kind, part, parts }: BlockEntry, block: number): void {
   if (chain.firstPart === 0) return
-  if (kind === 'delta') return unshift(chain.blocks, block)
+  if (kind === 'delta') return push(chain.blocks, block)
   const isOpen = chain.firstPart === undefined && part < parts - 1
   if (isOpen) chain.open ??= { blocks: [], firstPart: part }
   const snapshot = isOpen ? chain.open! : chain
-  unshift(snapshot.blocks, block)
+  push(snapshot.blocks, block)
   snapshot.firstPart = part
 }
 
 function push(blocks: number[], block: number): void {
   if (blocks.at(-1) !== block) blocks.push(block)
-}
-
-function unshift(blocks: number[], block: number): void {
-  if (blocks[0] !== block) blocks.unshift(block)
 }
 
 /** The indexes of a store's journals, made on first use and removed with their journal. */

@@ -53,25 +53,27 @@ export function* encodePieces(value: unknown, pieceBytes = PIECE_BYTES): Generat
     items = []
     weight = 0
   }
-  function* visit(item: unknown): Generator<Uint8Array, void> {
-    const bytes = weigh(item, pieceBytes)
-    if (bytes > pieceBytes && isDivisible(item)) {
-      yield* flush()
-      if (ArrayBuffer.isView(item)) yield* chunks(item, pieceBytes)
-      else yield* container(item)
-      return
+  // One loop for all children: a generator for each would take as long as encoding it.
+  function* visit(children: Iterable<unknown>): Generator<Uint8Array, void> {
+    for (const item of children) {
+      const bytes = weigh(item, pieceBytes)
+      if (bytes > pieceBytes && isDivisible(item)) {
+        yield* flush()
+        yield* ArrayBuffer.isView(item) ? chunks(item, pieceBytes) : container(item)
+        continue
+      }
+      items.push(item)
+      weight += bytes
+      if (weight >= pieceBytes) yield* flush()
     }
-    items.push(item)
-    weight += bytes
-    if (weight >= pieceBytes) yield* flush()
   }
   function* container(item: object): Generator<Uint8Array, void> {
     yield encode([OPEN, kindOf(item)] satisfies Piece)
-    for (const child of childrenOf(item)) yield* visit(child)
+    yield* visit(childrenOf(item))
     yield* flush()
     yield encode([CLOSE] satisfies Piece)
   }
-  yield* visit(value)
+  yield* visit([value])
   yield* flush()
 }
 
@@ -180,10 +182,13 @@ const isDivisible = (value: unknown): value is object =>
   typeof value === 'object' &&
   value !== null &&
   (ArrayBuffer.isView(value) ||
-    (Array.isArray(value) && holesIn(value) === 0) ||
+    (Array.isArray(value) && !hasHoles(value)) ||
     value instanceof Map ||
     value instanceof Set ||
     isPlain(value))
+
+/** Counting the holes of a long list takes a hundred times as long as this search. */
+const hasHoles = (list: readonly unknown[]): boolean => list.includes(undefined) && holesIn(list) > 0
 
 const kindOf = (value: object): Kind =>
   Array.isArray(value) ? 'array' : value instanceof Map ? 'map' : value instanceof Set ? 'set' : 'object'

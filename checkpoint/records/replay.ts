@@ -117,7 +117,7 @@ export function* replaying(
   cipher?: Keys,
   upTo = Number.POSITIVE_INFINITY,
 ): Sliced<Replayed | undefined> {
-  const records = wholeRecords(life, blocks).filter(({ entry }) => entry.sequence <= upTo)
+  const records = (yield* wholeRecords(life, blocks)).filter(({ entry }) => entry.sequence <= upTo)
   const start = records.findLastIndex((record) => record.entry.kind !== 'delta')
   if (start < 0) return undefined
   const first = records[start]!
@@ -193,10 +193,14 @@ function decodeSmall(body: Uint8Array, makeRef: MakeRef | undefined): LargeSnaps
 const joined = (parts: readonly Uint8Array[]): Uint8Array =>
   parts.length === 1 ? parts[0]! : Buffer.concat(parts)
 
-function wholeRecords(life: ActorLife, blocks: readonly Uint8Array[]): readonly Whole[] {
+/** Decoding the headers of this many blocks takes a millisecond, or some tens if they are crowded. */
+const HEADERS_PER_SLICE = 256
+
+function* wholeRecords(life: ActorLife, blocks: readonly Uint8Array[]): Sliced<readonly Whole[]> {
   const whole: Whole[] = []
   let parts: Uint8Array[] = []
-  for (const block of blocks) {
+  for (const [n, block] of blocks.entries()) {
+    if ((n + 1) % HEADERS_PER_SLICE === 0) yield undefined
     for (const entry of headerOf(block).get(life.actor) ?? []) {
       const { incarnation, epoch } = entry
       if (incarnation !== life.incarnation || epoch !== life.epoch) continue

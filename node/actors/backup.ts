@@ -6,7 +6,8 @@ import { BackupUnreadable, readBackup, writeBackup } from '../../checkpoint/reco
 import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import { readHeader } from '../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
-import { type Replayed, replay } from '../../checkpoint/records/replay.ts'
+import { type Replayed, replaying } from '../../checkpoint/records/replay.ts'
+import { inSlices } from '../../checkpoint/records/slices.ts'
 import { reasonOf } from '../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { ActorKey, LogKey } from '../../mesh/ids.ts'
@@ -35,6 +36,8 @@ export interface BackupsInit extends MomentsInit {
   /** Throws for an actor of the mesh's own. */
   readonly target: (type: string, name: string) => Target
   readonly makeRef: MakeRef
+  /** Lets other work run between two slices of a replay. */
+  readonly pause: () => Promise<void>
   readonly cipher: Keyring | undefined
 }
 
@@ -137,7 +140,8 @@ export class Backups {
     try {
       for (const { journal, epoch } of entry.sources) {
         const life = { actor, incarnation: entry.incarnation, epoch }
-        const restored = replay(life, blocks.get(journal) ?? [], makeRef, cipherFor(entry, cipher))
+        const work = replaying(life, blocks.get(journal) ?? [], makeRef, cipherFor(entry, cipher))
+        const restored = await inSlices(work, this.#init.pause)
         if (restored !== undefined) return { ...restored, entry }
       }
     } catch (cause) {

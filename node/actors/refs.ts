@@ -25,6 +25,7 @@ export interface RefsInit {
   readonly indexes: JournalIndexes
   readonly reader: JournalReader
   readonly makeRef: MakeRef
+  readonly pause: () => Promise<void>
   readonly cipher: Keyring | undefined
   /** The home of the present boot. */
   readonly home: () => Home
@@ -49,6 +50,7 @@ export class Refs {
       acknowledged,
       cipher: init.cipher,
       wall: () => clock.wall(),
+      pause: init.pause,
     })
   }
 

@@ -484,8 +484,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       key,
       class: journalClass,
       rolled: false,
-      append: (block) =>
-        this.#inJournal(key, (token) => ({ type: 'appendJournal', token, journal: key, block })),
+      append: (block, recordBytes) =>
+        this.#inJournal(key, (token) => ({ type: 'appendJournal', token, journal: key, block, recordBytes })),
       confirm: () => this.#inJournal(key, (token) => ({ type: 'confirmJournal', token, journal: key })),
       sync: (index) => this.#inJournal(key, (token) => ({ type: 'syncJournal', token, journal: key, index })),
     }

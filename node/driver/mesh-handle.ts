@@ -43,8 +43,9 @@ export interface OpenJournal {
    * block's index when a majority of the keepers has acknowledged it. Rejects with {@link Fenced} if this boot lost
    * its journals; then nobody knows whether the block survives. Never settles if the journal was rolled and closed
    * without the block: its records must then be written again into the next journal.
+   * `recordBytes` is about the size of a record of which the block has a part. The journal makes room for all of it.
    */
-  append(block: Uint8Array): Promise<number>
+  append(block: Uint8Array, recordBytes?: number): Promise<number>
   /** Starts a confirmation round. Resolves when a majority of the keepers has said that the log is not sealed. */
   confirm(): Promise<void>
   /**

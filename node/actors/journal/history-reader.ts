@@ -14,7 +14,8 @@ import { type HistoryLine, historyOf } from '../../../checkpoint/records/history
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { carriedIn } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import { replay, type StoredState } from '../../../checkpoint/records/replay.ts'
+import { replaying, type StoredState } from '../../../checkpoint/records/replay.ts'
+import { inSlices } from '../../../checkpoint/records/slices.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import {
@@ -52,6 +53,8 @@ export interface HistoryReaderInit {
   readonly acknowledged: (journal: LogKey) => number | undefined
   readonly cipher: Keyring | undefined
   readonly wall: () => number
+  /** Lets other work run between two slices of a replay. */
+  readonly pause: () => Promise<void>
 }
 
 export interface RecordedState extends StoredState {
@@ -168,7 +171,8 @@ export class HistoryReader {
     const cipher = this.#cipherOf(entry)
     try {
       const blocks = await this.#init.reader.readUpTo(source, life, record)
-      const restored = replay(life, [...carriedIn(blocks, life), ...blocks], makeRef, cipher, record)
+      const work = replaying(life, [...carriedIn(blocks, life), ...blocks], makeRef, cipher, record)
+      const restored = await inSlices(work, this.#init.pause)
       if (restored?.sequence !== record) return undefined
       const { state, version, fields, agenda } = restored
       return { state, version, fields, agenda, record, at }

@@ -261,7 +261,17 @@ export class JournalReader {
     return new Map(answer.slice(0, wanted.length).map((found, n) => [wanted[n]!, found]))
   }
 
+  /** A long chain comes bit by bit, so that no step takes long, and other actors get their blocks in between. */
   async #fetch(peer: PeerId, journal: LogKey, wanted: readonly number[]): Promise<readonly Uint8Array[]> {
+    const blocks: Uint8Array[] = []
+    while (blocks.length < wanted.length)
+      blocks.push(
+        ...(await this.#fetchSome(peer, journal, wanted.slice(blocks.length, blocks.length + MOST_DENSE))),
+      )
+    return blocks
+  }
+
+  async #fetchSome(peer: PeerId, journal: LogKey, wanted: readonly number[]): Promise<readonly Uint8Array[]> {
     const cached = wanted.map((index) => this.#cache.get(journal, index))
     const missing = wanted.filter((_, n) => cached[n] === undefined)
     const fetched = missing.length === 0 ? [] : await this.#blocksOf(peer, journal).get(missing)

@@ -129,7 +129,7 @@ export class JournalWriter {
       get rolled() {
         return journal.rolled
       },
-      append: (block) => this.#append(journal, written, block),
+      append: (block, recordBytes) => this.#append(journal, written, block, recordBytes),
       acknowledged: 0,
       underWay: 0,
     }
@@ -137,13 +137,18 @@ export class JournalWriter {
     return written
   }
 
-  async #append(journal: OpenJournal, written: Written, block: Uint8Array): Promise<number> {
+  async #append(
+    journal: OpenJournal,
+    written: Written,
+    block: Uint8Array,
+    recordBytes: number,
+  ): Promise<number> {
     const { clock, mesh } = this.#init
     if (this.#pause.isOn) await this.#pause.over()
     written.underWay++
     const bytes = block.length
     const since = blockAppended.hasSubscribers ? clock.now() : undefined
-    const index = await journal.append(block)
+    const index = await journal.append(block, recordBytes)
     if (since !== undefined)
       blockAppended.publish({ peer: mesh.self, bytes, durationMs: clock.now() - since })
     written.underWay--

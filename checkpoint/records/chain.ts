@@ -1,0 +1,57 @@
+// The deltas since an actor's last snapshot, and when they are worth another one: when they weigh about as much as it
+// does. A change then pays for a share of a snapshot that does not depend on the size of the state, and a restore takes
+// a few times as long as reading the snapshot, at most.
+//
+// A chain weighs its own bytes. But a restore reads whole blocks, with the records of other actors in them, so their
+// number and their size have limits, too. Each limit has a part that is free, and grows with the snapshot.
+
+/** A record's line in the header of its block. */
+const LINE_BYTES = 64
+/** With fewer bytes of deltas, another snapshot saves nothing. */
+const FREE_BYTES = 1536
+/** Reading this many blocks takes some tens of milliseconds. */
+const FREE_BLOCKS = 1024
+/** Beyond them, a block pays for this much of the next snapshot. */
+const BYTES_PER_BLOCK = 1024
+/** Reading blocks of this total size takes about as long. */
+const FREE_BLOCK_BYTES = 4 * 1024 * 1024
+/** Skipping this many bytes of other actors costs about as much as encoding one byte, and storing it at three keepers. */
+const SKIPPED_PER_BYTE = 32
+
+export class Chain {
+  readonly snapshotBytes: number
+  #records = 0
+  #bytes = 0
+  #blocks = 0
+  #blockBytes = 0
+
+  constructor(snapshotBytes: number) {
+    this.snapshotBytes = snapshotBytes
+  }
+
+  get isEmpty(): boolean {
+    return this.#records === 0
+  }
+
+  /** More deltas, whose bodies have that many bytes together. */
+  add(records: number, bytes: number): void {
+    this.#records += records
+    this.#bytes += bytes
+  }
+
+  /** Some of its records went into a block of that size. */
+  addBlock(bytes: number): void {
+    this.#blocks++
+    this.#blockBytes += bytes
+  }
+
+  /** A snapshot is better than these further deltas. */
+  isTooLongWith(records: number, bytes: number): boolean {
+    const { snapshotBytes } = this
+    return (
+      this.#bytes + bytes + LINE_BYTES * (this.#records + records) > FREE_BYTES + snapshotBytes ||
+      this.#blocks > FREE_BLOCKS + snapshotBytes / BYTES_PER_BLOCK ||
+      this.#blockBytes > FREE_BLOCK_BYTES + snapshotBytes * SKIPPED_PER_BYTE
+    )
+  }
+}
