@@ -9,6 +9,8 @@
 //                                                     `mesh chaos` over many seeds, with totals
 //   node bench/trials.ts scenarios --only 'bridge|deaf' --times 20 --clients 2 --pace 100
 //                                                     half-broken networks, one at a time (Linux)
+//   node bench/trials.ts overload --only counters --seconds 600
+//                                                     twice the load that the mesh can serve; kinds: see overload-peer.ts
 //
 // With --json, stdout gets only the figures, as JSON. Exits with 1 if a trial broke a promise.
 
@@ -18,6 +20,7 @@ import { damagedFiles } from './trials/damaged-files.ts'
 import { headAndHost } from './trials/head-and-host.ts'
 import { idle } from './trials/idle.ts'
 import { manyPeers } from './trials/many-peers.ts'
+import { overload } from './trials/overload.ts'
 import { scenarios } from './trials/scenarios.ts'
 import type { Outcome, Trial } from './trials/trial.ts'
 import { wholeMesh } from './trials/whole-mesh.ts'
@@ -31,6 +34,7 @@ const TRIALS: Readonly<
   'damaged-files': { peers: 3, run: damagedFiles },
   idle: { peers: 5, run: idle },
   chaos: { peers: 5, run: chaosSeeds },
+  overload: { peers: 3, run: overload },
   scenarios: { peers: 5, run: scenarios },
 }
 
@@ -41,6 +45,7 @@ async function main(): Promise<void> {
       times: { type: 'string', default: '20' },
       peers: { type: 'string' },
       minutes: { type: 'string', default: '10' },
+      seconds: { type: 'string', default: '600' },
       first: { type: 'string', default: '1' },
       parallel: { type: 'string', default: '1' },
       clients: { type: 'string', default: '4' },
@@ -54,7 +59,7 @@ async function main(): Promise<void> {
   const trial = TRIALS[name]
   if (trial === undefined || values.help) {
     process.stderr.write(
-      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
+      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
     )
     process.exitCode = values.help ? 0 : 2
     return
@@ -66,6 +71,7 @@ async function main(): Promise<void> {
       times: Number(values.times),
       peers: Number(values.peers ?? trial.peers),
       minutes: Number(values.minutes),
+      seconds: Number(values.seconds),
       first: Number(values.first),
       parallel: Number(values.parallel),
       clients: Number(values.clients),

@@ -64,6 +64,7 @@ export {
   MeshError,
   MeshUnavailableError,
   NotNeededError,
+  OverloadedError,
   PortInUseError,
   ReentrantCallError,
   SetAsideError,

@@ -5,6 +5,8 @@ import { PIECE_BYTES } from '../checkpoint/records/pieces.ts'
 export interface RuntimeLimits {
   /** Waiting and running calls per actor. More are refused, because the actor would never catch up with such a long queue. */
   readonly mailboxLimit: number
+  /** The weight of the app's unanswered calls. More are refused, because they would fill the memory. See {@link weightOfCall}. */
+  readonly pendingBytes: number
   /** Encoded size of a call's arguments, of its result and of its change, which must fit into one frame. */
   readonly maxBytes: number
   /** An actor is passivated after this time without a call, unless its type says otherwise. 0: never. */
@@ -17,6 +19,8 @@ export interface RuntimeLimits {
 
 export const defaultLimits: RuntimeLimits = {
   mailboxLimit: 10_000,
+  // More than 100,000 small calls, which a mesh answers within seconds.
+  pendingBytes: 256 * 1024 * 1024,
   maxBytes: 64 * 1024 * 1024,
   // A thousand times the cost of loading the actor again, and short enough that memory follows the actors in use.
   idleMs: 10 * 60_000,
@@ -24,3 +28,6 @@ export const defaultLimits: RuntimeLimits = {
   largeBytes: 256 * 1024,
   sliceBytes: PIECE_BYTES,
 }
+
+/** About the memory that an unanswered call takes, in bytes. */
+export const weightOfCall = (args: Uint8Array): number => 2048 + args.length

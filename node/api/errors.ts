@@ -84,6 +84,14 @@ export class MailboxFullError extends MeshError {
   }
 }
 
+/** This peer or the actor's host has more calls than it can answer: call again after a pause, or wait for answers. */
+export class OverloadedError extends MeshError {
+  override name = 'OverloadedError'
+  constructor(message: string) {
+    super('OVERLOADED', message, { executed: 'no' })
+  }
+}
+
 /** Three hosts were lost while they ran this call. It is refused for half a minute, then longer each time; `killActor` ends that. */
 export class SetAsideError extends MeshError {
   override name = 'SetAsideError'

@@ -27,8 +27,10 @@ export const EARLY_FRAMES = 32
 export const EARLY_WRITES = 2
 /** One frame: a state of 64 MiB with its envelope. */
 export const MAX_FRAME_BYTES = 65 * 1024 * 1024
-/** Bytes that wait for one peer. Beyond this, service frames are refused, and a protocol frame closes the stream. */
+/** Bytes that wait for one peer. Beyond this, a protocol frame closes the stream. */
 export const MAX_QUEUED_BYTES = 192 * 1024 * 1024
+/** Service frames are refused earlier, so that no crowd of calls can close a stream. */
+export const MAX_QUEUED_SERVICE_BYTES = MAX_QUEUED_BYTES - MAX_FRAME_BYTES
 /** With more bytes waiting, frames for other peers are refused. They have other paths; this peer's own frames do not. */
 export const MAX_QUEUED_RELAYED_BYTES = 16 * 1024 * 1024
 /** A handshake message has a few hundred bytes. A stranger must not fill more memory. */

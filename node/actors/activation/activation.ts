@@ -193,7 +193,8 @@ export class Activation implements ActivatorOwner {
   }
 
   #start(make: () => Promise<LiveActor>): void {
-    this.#phase = { kind: 'starting', started: handled(Promise.resolve(this.#lastWords?.over).then(make)) }
+    const started = Promise.resolve(this.#lastWords?.over).then(() => this.#init.services.turns.take(make))
+    this.#phase = { kind: 'starting', started: handled(started) }
   }
 
   serve(live: LiveActor): void {
@@ -242,16 +243,15 @@ export class Activation implements ActivatorOwner {
    * Ends an object that nobody has called for the idle time of its class. When one record has everything, only its
    * position stays in memory. A call that arrives meanwhile gets a new object.
    */
-  passivate(): void {
+  passivate(): Promise<void> | undefined {
     const { info, services } = this.#init
     const idleMs = info?.idleMs ?? services.limits.idleMs
     const log = this.log.now
-    if (idleMs === 0 || log === undefined || this.#users > 0 || !this.isStaying) return
+    if (idleMs === 0 || log === undefined || this.#users > 0 || !this.isStaying) return undefined
     const isIdle = this.live?.isIdleSince(services.clock.now() - idleMs) ?? this.#phase.kind === 'idle'
-    if (!isIdle) return
-    if (log.durable === log.sequence)
-      void this.#passivate(log) // passive P1
-    else log.whenDurable(log.sequence).catch(() => {}) // what was put off is written first
+    if (!isIdle) return undefined
+    if (log.durable === log.sequence) return this.#passivate(log) // passive P1
+    return log.whenDurable(log.sequence).catch(() => {}) // what was put off is written first
   }
 
   async #passivate(log: ActorLog): Promise<void> {

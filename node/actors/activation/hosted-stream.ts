@@ -19,6 +19,7 @@ import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { STREAM_BYTES, STREAM_ITEMS, STREAM_SILENT_MS } from '../messages/stream-limits.ts'
 import { actorHere, publishRun } from './measured.ts'
+import type { ActorTurns } from './turns.ts'
 
 export interface HostedStreamInit {
   readonly entry: ActorEntry
@@ -28,6 +29,7 @@ export interface HostedStreamInit {
   readonly base: Version
   readonly gate: Promise<void>
   readonly clock: Clock
+  readonly turns: ActorTurns
   readonly waits: Waits
   /** Called once the generator has ended and nobody needs its items any more. */
   readonly ended: () => void
@@ -113,11 +115,11 @@ export class HostedStream {
 
   /** Runs the generator to its end. Resolves with its error, if it threw. */
   async #iterate(): Promise<ErrorFrame | undefined> {
-    const { gate } = this.#init
+    const { gate, turns } = this.#init
     const items = this.#begin()
     for (;;) {
       while (this.#isFull) await this.#nextRoom()
-      const step = this.#over ? undefined : await items.next()
+      const step = await turns.take(() => (this.#over ? undefined : items.next()))
       if (step === undefined || this.#over) {
         await items.end()
         return undefined

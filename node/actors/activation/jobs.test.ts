@@ -2,13 +2,15 @@ import { expect, test } from 'vitest'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { actorCaller, actorKey, type CallerId, parseBootId } from '../../../mesh/ids.ts'
 import { realClock } from '../../real-world.ts'
-import type { RuntimeLimits } from '../../runtime-limits.ts'
+import { defaultLimits as limits } from '../../runtime-limits.ts'
 import type { CallFrame } from '../messages/frames.ts'
+import { Backlog } from './backlog.ts'
 import { Jobs } from './jobs.ts'
 
-const limits = { mailboxLimit: 10 } as RuntimeLimits
-const newJobs = (): Jobs => new Jobs({ clock: realClock, limits, isGone: () => false }, () => true)
-const frameOf = (id: CallId): CallFrame => ({ id, token: '', leftMs: 1000 }) as CallFrame
+const backlog = new Backlog(realClock, { waitedMs: 0 }, limits)
+const newJobs = (): Jobs => new Jobs({ clock: realClock, limits, backlog, isGone: () => false }, () => true)
+const frameOf = (id: CallId): CallFrame =>
+  ({ id, token: '', args: new Uint8Array(), leftMs: 1000 }) as CallFrame
 
 test.each([
   [0, 1, 2],

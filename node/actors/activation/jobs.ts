@@ -5,6 +5,7 @@
 //     loaded yet. So a new object takes all of them out and checks each, before it runs any.
 //  J2 An object that is given up takes no more calls, and answers none. They belong to its successor, even if they have
 //     the IDs of calls that it had.
+//  J3 An unchecked call may be the retry of one that was executed. So its refusal does not say that it was not.
 
 import type { AlarmEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
@@ -19,6 +20,7 @@ import type { Waits } from '../call/waits.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
 import { type Activity, type RunDetails, type Running, type Unfinished, waitingOf } from './activity.ts'
+import { overloadedAnswer, Patience } from './backlog.ts'
 import { isSend } from './callers.ts'
 import type { HostedStream } from './hosted-stream.ts'
 import { Mailbox } from './mailbox.ts'
@@ -69,7 +71,7 @@ function unwatch(job: Job): void {
 
 const keyOf = ({ caller, n, path }: CallId): string => `${caller} ${n} ${path}`
 
-type Services = Pick<HomeServices, 'clock' | 'limits' | 'isGone'>
+type Services = Pick<HomeServices, 'clock' | 'limits' | 'isGone' | 'backlog'>
 
 export class Jobs {
   readonly #services: Services
@@ -77,6 +79,7 @@ export class Jobs {
   readonly #hasObject: () => boolean
   readonly #jobs = new Map<string, Job>()
   readonly #mailbox = new Mailbox<Job>()
+  readonly #patience = new Patience()
   /** The last call that had its turn, until it is answered. */
   #turn: Job | undefined
   #usedAt = 0
@@ -136,8 +139,9 @@ export class Jobs {
   add(frame: CallFrame, reply: Reply, alarm?: AlarmEntry): Job | undefined {
     // A repair gets in although the calls of a broken actor have filled the mailbox. It leaves again within moments.
     const isExempt = alarm !== undefined || (frame.system === true && !this.#hasObject())
-    if (!isExempt && !this.#makeRoom(frame)) {
-      reply(this.#full(frame))
+    const refused = isExempt ? undefined : this.#admit(frame)
+    if (refused !== undefined) {
+      reply(this.#truthful(frame, refused))
       return undefined
     }
     const arrivedAt = this.#clock.now()
@@ -153,7 +157,28 @@ export class Jobs {
       isRecorded: false,
     }
     this.#jobs.set(keyOf(frame.id), job)
+    this.#services.backlog.add(frame)
     return job
+  }
+
+  /** Makes room for a new call, or returns its refusal. */
+  #admit(frame: CallFrame): Answer | undefined {
+    const { backlog } = this.#services
+    const isFull = backlog.isFull && this.size > 0 // backlog Q4
+    if (isSend(frame.id)) {
+      if (isFull) return { kind: 'retry', why: 'its host is overloaded' }
+    } else {
+      // Calls that wait for a start are late for another reason, which their callers are told.
+      const first = this.#hasObject() ? this.#mailbox.firstOf(frame.id.caller) : undefined
+      if (isFull || backlog.isBehind(frame, first?.arrivedAt, this.#patience)) return overloadedAnswer()
+    }
+    return this.#makeRoom(frame) ? undefined : this.#full(frame)
+  }
+
+  /** J3. A generator changes nothing. */
+  #truthful({ stream }: CallFrame, refused: Answer): Answer {
+    if (this.#hasObject() || stream === true || refused.kind !== 'error') return refused
+    return { ...refused, error: { ...refused.error, executed: 'unknown' } }
   }
 
   /** Generators take nobody's place, because they never give theirs to others (mailbox M3). */
@@ -162,7 +187,7 @@ export class Jobs {
     if (after !== undefined) return this.size < this.#services.limits.mailboxLimit / 2
     if (this.size < this.#services.limits.mailboxLimit) return true
     const giving = stream ? undefined : this.#mailbox.giveWay(id.caller)
-    if (giving !== undefined) this.answer(giving, this.#full(giving.frame))
+    if (giving !== undefined) this.answer(giving, this.#truthful(giving.frame, this.#full(giving.frame)))
     return giving !== undefined
   }
 
@@ -244,7 +269,7 @@ export class Jobs {
   /** Does nothing if the call has begun, or is not here. */
   refuse(id: CallId, answer: Answer): void {
     const job = this.#find(id)
-    if (job?.isQueued) this.answer(job, answer)
+    if (job?.isQueued) this.answer(job, this.#truthful(job.frame, answer))
   }
 
   /**
@@ -281,6 +306,7 @@ export class Jobs {
   drop(job: Job): boolean {
     if (!this.#has(job)) return false
     this.#jobs.delete(keyOf(job.frame.id))
+    this.#services.backlog.remove(job.frame)
     if (job.isQueued) this.#mailbox.remove(job.frame.id.caller, job)
     job.isQueued = false
     if (this.#turn === job) this.#turn = undefined

@@ -1,8 +1,8 @@
 // A live actor has an object at its home, for one incarnation and epoch. It takes its calls from jobs.ts, execution.ts
 // runs them, and output-gate.ts sends the answers. The rules are for all four.
 //
-// A call whose method returns no promise runs, and its record goes to the log, before `receive` returns. `Later` marks
-// what may take longer.
+// A call whose method returns no promise runs, and its record goes to the log, before `receive` returns, unless it has
+// to wait for its turn (turns.ts). `Later` marks what may take longer.
 //
 //  L1 Writes run one at a time, each on a draft of the state that the previous one left. The next one starts when the
 //     previous one has returned, not when its record is acknowledged.
@@ -48,8 +48,6 @@ const LAST_READS_MS = 1000
 const LONG_CALL_MS = 200
 /** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */
 const HANGING_MS = 10_000
-/** After running waiting calls for this long, the actor lets heartbeats, timers and other actors run. */
-const TURN_MS = 20
 
 export class LiveActor {
   readonly log: ActorLog
@@ -250,11 +248,23 @@ export class LiveActor {
     if (job === undefined) return
     outside(() => {
       if (job.frame.stream === true) this.#stream(job)
-      else if (this.#runsBeside(job.frame, job.alarm)) void this.#run(job)
+      else if (this.#runsBeside(job.frame, job.alarm)) this.#read(job)
       else {
         this.#jobs.queue(job)
         this.#pump()
       }
+    })
+  }
+
+  /** A read needs a turn like any call, but waits for no write. */
+  #read(job: Job): void {
+    const { turns, clock } = this.#init.services
+    if (turns.isFree) return void turns.run(() => this.#run(job))
+    turns.wait(() => {
+      if (!this.#mayBegin(job.frame)) this.#jobs.answer(job, MOVING)
+      else if (job.replies.size === 0 || clock.now() > job.deadline)
+        this.#jobs.answer(job, TOO_LATE) // L5
+      else void turns.run(() => this.#run(job))
     })
   }
 
@@ -268,6 +278,7 @@ export class LiveActor {
       entry,
       executor,
       clock: services.clock,
+      turns: services.turns,
       frame,
       reply: (answer) => tell(job, answer),
       base,
@@ -281,29 +292,34 @@ export class LiveActor {
     void job.stream.run()
   }
 
-  /** Runs waiting calls, at once as long as no method returns a promise. */
-  #pump(): void {
+  /** Runs waiting calls, at once as long as no method returns a promise and the host has time. */
+  #pump(hasTurn = false): void {
     if (this.#pumping) return
     this.#pumping = true
-    const { clock } = this.#init.services
-    const until = clock.now() + TURN_MS
+    const { turns } = this.#init.services
     let later: Later
     try {
-      while (later === undefined && this.#hasWork) {
-        if (clock.now() > until) later = sleep(clock, 0)
-        else later = this.#execution.prepare()?.then(() => this.#next()) ?? this.#next()
-      }
+      for (let may = hasTurn; later === undefined && this.#hasWork && (may || turns.isFree); may = false)
+        later = turns.run(() => this.#execution.prepare()?.then(() => this.#next()) ?? this.#next())
     } finally {
       this.#pumping = later !== undefined
     }
-    const over = (goesOn: boolean): void => {
-      this.#pumping = false
-      if (goesOn) this.#pump()
+    if (later !== undefined)
+      later.then(
+        () => this.#goOn(false),
+        () => {
+          this.#pumping = false // the actor ends here, or is being replaced
+        },
+      )
+    else if (this.#hasWork) {
+      this.#pumping = true
+      turns.wait(() => this.#goOn(true))
     }
-    later?.then(
-      () => over(true),
-      () => over(false), // the actor ends here, or is being replaced
-    )
+  }
+
+  #goOn(hasTurn: boolean): void {
+    this.#pumping = false
+    this.#pump(hasTurn)
   }
 
   get #hasWork(): boolean {

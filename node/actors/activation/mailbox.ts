@@ -20,6 +20,11 @@ export class Mailbox<Call> {
     for (const waiting of this.#callers.values()) yield* waiting
   }
 
+  /** The caller's call that has waited longest. */
+  firstOf(caller: CallerId): Call | undefined {
+    return this.#callers.get(caller)?.[0]
+  }
+
   push(caller: CallerId, call: Call): void {
     this.#size++
     const waiting = this.#callers.get(caller)

@@ -17,9 +17,11 @@ import type { HistoryReader } from '../journal/history-reader.ts'
 import type { JournalReader } from '../journal/journal-reader.ts'
 import type { JournalWriter } from '../journal/journal-writer.ts'
 import type { RestoredFrom } from '../journal/restore.ts'
+import type { Backlog } from './backlog.ts'
 import type { Elsewhere } from './elsewhere.ts'
 import type { Restarts } from './restarts.ts'
 import type { Trials } from './trials.ts'
+import type { ActorTurns } from './turns.ts'
 import type { Versions } from './versions.ts'
 
 export interface HomeServices {
@@ -43,6 +45,8 @@ export interface HomeServices {
   /** The committed registry refuses this caller's calls for ever. */
   readonly isGone: (caller: CallerId) => boolean
   readonly agenda: AgendaServices
+  readonly turns: ActorTurns
+  readonly backlog: Backlog
   readonly restarts: Restarts
   readonly trials: Trials
   readonly versions: Versions

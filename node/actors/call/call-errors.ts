@@ -11,6 +11,7 @@ import {
   type Executed,
   MeshError,
   MeshUnavailableError,
+  OverloadedError,
   ReentrantCallError,
 } from '../../api/errors.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
@@ -67,6 +68,11 @@ export function unavailable(
 
 export const halted = ({ key }: Target, why: string, executed: Executed): ActorUnavailableError =>
   new ActorUnavailableError(`${key} is unavailable: ${why}`, why, 0, { executed })
+
+export const tooManyCalls = (calls: number, bytes: number): OverloadedError =>
+  new OverloadedError(
+    `this peer has ${calls} unanswered calls and sends, which take ${Math.round(bytes / 2 ** 20)} MiB, and has refused this one. Call again after a pause, or wait for answers before you make more calls`,
+  )
 
 export function lostInStream(
   { key }: Target,

@@ -9,15 +9,16 @@ import type { CallOptions } from '../../api/call-options.ts'
 import { BadInputError, MeshUnavailableError, TooLargeError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
-import type { RuntimeLimits } from '../../runtime-limits.ts'
-import { MAX_TIMEOUT_MS, NO_LIMIT_MS, Sweep } from '../../timing.ts'
+import { type RuntimeLimits, weightOfCall } from '../../runtime-limits.ts'
+import { MAX_TIMEOUT_MS, NO_LIMIT_MS, Sweep, sleep } from '../../timing.ts'
 import { tracing } from '../../tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import { DEAD_LETTERS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
-import { about, cancelled, tooDeep } from './call-errors.ts'
+import { about, cancelled, tooDeep, tooManyCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
+import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
 import { OutgoingStream } from './outgoing-stream.ts'
 import { type CallScope, currentScope } from './scope.ts'
@@ -49,6 +50,8 @@ export class Client {
   /** One timer for all open calls, because most are answered long before it fires. */
   #timer: { readonly at: number; readonly cancel: () => void } | undefined
   #isShut = false
+  /** The weight of the app's unanswered calls and sends. */
+  #pendingBytes = 0
 
   constructor(services: CallServices, limits: RuntimeLimits) {
     this.#services = services
@@ -151,8 +154,9 @@ export class Client {
           span?.end(typeOfError(error))
           reject(about(target.key, error))
         }
-        if (scope === undefined) this.#start(scope, call, done, failed)
-        else this.#startNested(scope, call, done, failed).catch(failed)
+        if (scope !== undefined) this.#startNested(scope, call, done, failed).catch(failed)
+        else if (how === 'call' && this.#isFull(target)) this.#refuse().then(failed)
+        else this.#start(scope, call, done, failed)
       })
     } catch (error) {
       throw about(target.key, error)
@@ -265,10 +269,23 @@ export class Client {
       throw new MeshUnavailableError('this node is leaving its mesh. Send through another one', {
         executed: 'no',
       })
+    if (this.#isFull(target)) throw about(target.key, await this.#refuse())
     const call = { ...prepared, trace: tracing.tracer?.later() }
     this.#start(undefined, call, nothing, (error) =>
       this.#services.sendFailed(target, method, call.args, about(target.key, error)),
     )
+  }
+
+  /** A send that has failed must still become a dead letter. */
+  #isFull({ type }: Target): boolean {
+    return this.#pendingBytes >= this.#limits.pendingBytes && type !== DEAD_LETTERS_TYPE
+  }
+
+  /** Resolves with the error. */
+  async #refuse(): Promise<Error> {
+    const [calls, bytes] = [this.#calls.size, this.#pendingBytes]
+    await sleep(this.#services.clock, REFUSAL_PAUSE_MS)
+    return tooManyCalls(calls, bytes)
   }
 
   /** Makes one attempt to deliver an entry of an agenda. Rejects if nobody answers, or when `over` returns true. */
@@ -320,7 +337,10 @@ export class Client {
     const lost = this.#unanswered.lostWith(init)
     const call = new OutgoingCall(this.#services, lost > 0 ? { ...init, lost } : init)
     const waited = waitFor(call, scope, init.target)
+    const weight = scope === undefined ? weightOfCall(init.args) : 0
+    this.#pendingBytes += weight
     this.#send(call, this.#calls, scope === undefined && !init.isTooLate, (result, error) => {
+      this.#pendingBytes -= weight
       waited()
       this.#unanswered.ended(init, call.givenUpAt)
       if (result === undefined) failed(error)

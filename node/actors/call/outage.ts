@@ -8,6 +8,8 @@ import type { Target } from './target.ts'
 
 const PAUSE_FIRST_MS = 10
 export const PAUSE_MOST_MS = 500
+/** A refusal for too much load takes this long. A loop that calls again at once would otherwise let nothing else run. */
+export const REFUSAL_PAUSE_MS = 10
 
 /** The part that calls and streams have in common. */
 export interface Outgoing {

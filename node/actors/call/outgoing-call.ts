@@ -20,6 +20,8 @@
 //  C9 Nor does an attempt count that reached its host after the actor had ended: this peer's registry was behind. So a
 //     call that begins after a deletion reaches a new actor. Only the host knows that, so the call waits for its word.
 //  C10 A planned stop or a move uses up no retry, unless it may have interrupted the call.
+//  C11 A refusal is about one frame. If that was the only one, the call was not executed, whatever the host knows
+//     (jobs J3). If there were more, an overloaded host may have forgotten its refusal when the next one arrives.
 
 import { type ActorKey, type BootId, type CallerId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { nextLife } from '../../../mesh/registry/life-numbers.ts'
@@ -28,18 +30,18 @@ import type { Durability } from '../../api/call-options.ts'
 import { callEnded } from '../../api/channels.ts'
 import { CallExpiredError, type Executed, MeshUnavailableError } from '../../api/errors.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
-import { NO_LIMIT_MS, Signal } from '../../timing.ts'
+import { NO_LIMIT_MS, Signal, sleep } from '../../timing.ts'
 import type { TraceHeaders } from '../../tracing.ts'
 import type { Awaited } from '../messages/cycle-frames.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
-import { fromFrame } from '../messages/remote-error.ts'
+import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
 import { cancelled, halted, recreated, retriesUsedUp } from './call-errors.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
 import { type Absent, createOrConfirm, HAS_ENDED, type Located, locate, notConnected } from './locate.ts'
-import { Outage, type Outgoing, PAUSE_MOST_MS } from './outage.ts'
+import { Outage, type Outgoing, PAUSE_MOST_MS, REFUSAL_PAUSE_MS } from './outage.ts'
 import type { Waiting } from './waits.ts'
 
 /**
@@ -490,7 +492,8 @@ export class OutgoingCall implements Waiting, Listener {
       if (this.#services.clock.now() >= this.#deadline)
         throw this.#outage.timedOut(this.#init, this.#executed)
       this.#isFinal = true
-      this.#hasThrown = answer.isRefusal !== true
+      if (answer.isRefusal === true) return this.#refused(answer.error)
+      this.#hasThrown = true
       throw fromFrame(answer.error, this.#services.makeRef)
     }
     if (answer.kind === 'expired') return this.#expire(answer.why, answer.executed)
@@ -511,6 +514,17 @@ export class OutgoingCall implements Waiting, Listener {
     else if (answer.kind === 'missed') this.#outage.note(HAS_ENDED)
     else if (answer.kind === 'retry' || answer.kind === 'lost') this.#outage.note(answer.why)
     await this.#wait(this.#outage.pause.next())
+  }
+
+  /** C11. Calls of actors get the same ID in each run of their method, so their first frame may be a retry. */
+  async #refused(error: ErrorFrame): Promise<void> {
+    const { clock, makeRef } = this.#services
+    const isForLoad = error.code === 'OVERLOADED' || error.code === 'MAILBOX_FULL'
+    let { executed } = error
+    if (this.#sent?.frames !== 1) executed = isForLoad ? 'unknown' : executed
+    else if (this.#attempts === 1 && this.#init.identity === undefined) executed = 'no'
+    if (isForLoad) await sleep(clock, REFUSAL_PAUSE_MS)
+    throw fromFrame({ ...error, executed }, makeRef)
   }
 
   get #outage(): Outage {

@@ -13,10 +13,12 @@ import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, reportSend, whatFollows } from '../../runtime-events.ts'
 import type { RuntimeLimits } from '../../runtime-limits.ts'
+import { Backlog } from '../activation/backlog.ts'
 import { isOver } from '../activation/callers.ts'
 import { Elsewhere } from '../activation/elsewhere.ts'
 import { Restarts } from '../activation/restarts.ts'
 import { Trials } from '../activation/trials.ts'
+import { ActorTurns } from '../activation/turns.ts'
 import { Versions } from '../activation/versions.ts'
 import { WakeUps } from '../agenda/alarm-clock.ts'
 import { DEAD_LETTERS } from '../agenda/failed-work.ts'
@@ -89,6 +91,7 @@ export function makeHome(init: HomeInit): Home {
   const wakeUps = new WakeUps(clock, (actor) => host.wake(actor))
   const warn = ({ key }: ActorEntry, text: string, error: unknown): void =>
     logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
+  const turns = new ActorTurns(clock, init.pause)
   const host: Host = new Host({
     boot,
     wakeUps,
@@ -111,6 +114,8 @@ export function makeHome(init: HomeInit): Home {
     context,
     openExecutor: init.openExecutor,
     isGone: (caller) => isOver(mesh.registry, caller),
+    turns,
+    backlog: new Backlog(clock, turns, init.limits),
     restarts: new Restarts({ mesh, clock, boot }),
     trials: new Trials({ mesh, clock, boot }),
     versions: new Versions({ mesh, clock, boot }),

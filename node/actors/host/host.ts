@@ -375,8 +375,14 @@ export class Host {
     this.#init.events.passivated?.({ actor: key, epoch: passive.epoch })
   }
 
-  #passivate(): void {
-    for (const activation of [...this.#activations.values()]) activation.passivate()
+  /** Thousands may fall idle together. */
+  #passivate(rest = [...this.#activations.values()].values()): void {
+    const { turns } = this.#init
+    for (let next = rest.next(); next.done !== true && !this.#over; next = rest.next()) {
+      const activation = next.value
+      void turns.run(() => activation.passivate())
+      if (!turns.isFree) return turns.wait(() => this.#passivate(rest))
+    }
     if (this.#activations.size > 0) this.#idle.ask()
   }
 

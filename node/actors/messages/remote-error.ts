@@ -17,6 +17,7 @@ import {
   MailboxFullError,
   MeshError,
   MeshUnavailableError,
+  OverloadedError,
   ReentrantCallError,
   SetAsideError,
   StateError,
@@ -166,6 +167,7 @@ const CATALOGUE: ReadonlyMap<string | undefined, Rebuild> = new Map<string, Rebu
     BAD_INPUT: (frame) => new BadInputError(frame.message, because(frame)),
     CALL_EXPIRED: (frame) => new CallExpiredError(frame.message, because(frame)),
     MAILBOX_FULL: (frame) => new MailboxFullError(frame.message),
+    OVERLOADED: (frame) => new OverloadedError(frame.message),
     SET_ASIDE: (frame) => new SetAsideError(frame.message),
     AGENDA_FULL: (frame) => new AgendaFullError(frame.message),
     REENTRANT_CALL: (frame) => new ReentrantCallError(frame.message),
@@ -197,7 +199,8 @@ function alone(frame: ErrorFrame, makeRef: MakeRef): MeshError {
   const data = dataOf(frame, makeRef)
   if (frame.kind === 'user') return new ActorError({ ...frame, data })
   const rebuild = CATALOGUE.get(frame.code)
-  return rebuild?.(frame, data) ?? new MeshError(frame.code ?? 'UNKNOWN', frame.message, because(frame))
+  const error = rebuild?.(frame, data) ?? new MeshError(frame.code ?? 'UNKNOWN', frame.message)
+  return Object.assign(error, because(frame)) // a refusal may know less than its class says
 }
 
 /** If the data is unreadable, the error still has its message. */

@@ -22,6 +22,7 @@ export {
   MeshError,
   MeshUnavailableError,
   NotNeededError,
+  OverloadedError,
   PortInUseError,
   ReentrantCallError,
   SetAsideError,

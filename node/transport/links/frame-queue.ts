@@ -4,6 +4,7 @@
 // O2 Handshake, control and membership frames always go first, because they are small and failure detection waits for them.
 // O3 Among the others, the more urgent lane goes first, but a lane that has waited for PATIENCE_CHUNKS gets a turn.
 
+import { Fifo } from '../../fifo.ts'
 import { HEADER_BYTES, LANES, Lane, writeHeader } from '../chunks.ts'
 import { CHUNK_BYTES, COPIED_BYTES, PATIENCE_CHUNKS } from '../limits.ts'
 
@@ -15,7 +16,7 @@ interface Chunk {
 }
 
 export class FrameQueue {
-  readonly #lanes: Chunk[][] = LANES.map(() => [])
+  readonly #lanes = LANES.map(() => new Fifo<Chunk>())
   readonly #waited: number[] = LANES.map(() => 0)
   #bytes = 0
   /** A large chunk whose header was the end of the last batch. */
@@ -28,7 +29,7 @@ export class FrameQueue {
 
   /** The frame must not change any more. */
   push(lane: Lane, frame: Uint8Array): void {
-    const queue = this.#lanes[lane] as Chunk[]
+    const queue = this.#lanes[lane]!
     this.#bytes += frame.length
     let bytes = frame
     for (; bytes.length > CHUNK_BYTES; bytes = bytes.subarray(CHUNK_BYTES))
@@ -38,7 +39,7 @@ export class FrameQueue {
 
   /** Frames of one chunk, of which no byte was taken. Leaves out the first chunk, which may end a longer frame. */
   untouched(lane: Lane): readonly Uint8Array[] {
-    const chunks = this.#lanes[lane] as Chunk[]
+    const chunks = this.#lanes[lane]!.toArray()
     return chunks.filter(({ isLast }, at) => isLast && chunks[at - 1]?.isLast).map(({ bytes }) => bytes)
   }
 
@@ -57,7 +58,7 @@ export class FrameQueue {
     while (size < maxBytes && this.#large === undefined) {
       const lane = this.#next()
       if (lane === undefined) break
-      const chunk = (this.#lanes[lane] as Chunk[]).shift() as Chunk
+      const chunk = this.#lanes[lane]!.shift()!
       this.#served(lane)
       chunks.push(chunk)
       size += HEADER_BYTES
@@ -81,7 +82,7 @@ export class FrameQueue {
   #next(): Lane | undefined {
     let first: Lane | undefined
     for (const lane of LANES) {
-      if ((this.#lanes[lane] as Chunk[]).length === 0) continue
+      if (this.#lanes[lane]!.size === 0) continue
       first ??= lane
       if (first <= Lane.membership) return first // O2
       if ((this.#waited[lane] ?? 0) >= PATIENCE_CHUNKS) return lane // O3
@@ -91,7 +92,7 @@ export class FrameQueue {
 
   #served(lane: Lane): void {
     for (let other = 0; other < LANES.length; other++) {
-      if (other === lane || (this.#lanes[other] as Chunk[]).length === 0) this.#waited[other] = 0
+      if (other === lane || this.#lanes[other]!.size === 0) this.#waited[other] = 0
       else this.#waited[other] = (this.#waited[other] ?? 0) + 1
     }
   }

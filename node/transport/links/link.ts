@@ -17,7 +17,13 @@ import {
   readBytesFrame,
 } from '../codec.ts'
 import type { Introduction } from '../handshake.ts'
-import { LINK_DEAD_MS, LINK_IDLE_MS, MAX_FRAME_BYTES, MAX_QUEUED_RELAYED_BYTES } from '../limits.ts'
+import {
+  LINK_DEAD_MS,
+  LINK_IDLE_MS,
+  MAX_FRAME_BYTES,
+  MAX_QUEUED_RELAYED_BYTES,
+  MAX_QUEUED_SERVICE_BYTES,
+} from '../limits.ts'
 import type { FramedStream, StreamEnd } from './framed-stream.ts'
 
 export interface LinkEvents {
@@ -89,7 +95,10 @@ export class Link {
       this.#events.unknown(this, `a frame for "${frame.service}" of ours that cannot be sent`)
       return false
     }
-    if (frame.to === undefined && frame.from === undefined) return this.stream.send(Lane.service, bytes)
+    if (frame.to === undefined && frame.from === undefined)
+      return (
+        this.stream.queued + bytes.length <= MAX_QUEUED_SERVICE_BYTES && this.stream.send(Lane.service, bytes)
+      )
     return this.stream.queued < MAX_QUEUED_RELAYED_BYTES && this.stream.send(Lane.relayed, bytes)
   }
 
