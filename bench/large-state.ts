@@ -2,11 +2,13 @@
 // It uses real processes on this machine, and kills one of them. `of work` is the part of a stall in which the thread
 // itself worked; for the rest, other processes had the processor. `npx node bench/large-state.ts [Items|Blobs]`
 
-import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
+import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { deserialize, serialize } from 'node:v8'
 import { createTestnet } from '../testnet/testnet.ts'
+import { blobOf, itemOf } from './large-state/actors.ts'
 
 const SHAPES = { Items: { total: 200_000, step: 5000 }, Blobs: { total: 100, step: 5 } } as const
 const PEERS = 4
@@ -50,7 +52,7 @@ async function measure(type: keyof typeof SHAPES): Promise<void> {
     const lines = [...gauges(since).values()].filter((of) => of.length > 0)
     const most = (what: keyof Line) => lines.map((of) => Math.max(...of.map((line) => line[what])))
     process.stdout.write(
-      `${type.padEnd(6)} ${name.padEnd(24)} ${String(tookMs).padStart(6)} ms   stalls ${most('stallMs').join(' ')} ms   of work ${most('workMs').join(' ')} ms   rss ≤ ${Math.max(...most('rssMb'))} MB   ${JSON.stringify(result) ?? ''}\n`,
+      `${type.padEnd(6)} ${name.padEnd(26)} ${String(tookMs).padStart(6)} ms   stalls ${most('stallMs').join(' ')} ms   of work ${most('workMs').join(' ')} ms   rss ≤ ${Math.max(...most('rssMb'))} MB   ${JSON.stringify(result) ?? ''}\n`,
     )
   }
   try {
@@ -65,15 +67,32 @@ async function measure(type: keyof typeof SHAPES): Promise<void> {
     await step('rests: a snapshot', () => sleep(15_000))
     await step('wakes: read back', () => call('touch', 2))
     await step('a small change', () => call('touch', 3))
-    await step('its host is killed', async () => {
+    await step('its host is killed: a read', async () => {
       await net.kill(host)
-      return call('touch', 4)
+      return call('sum')
     })
+    await step('then a small change', () => call('touch', 4))
     await step('copied at the new host', () => sleep(10_000))
     await step('what it holds', () => call('sum'))
   } finally {
     for (const each of undo.reverse()) await each()
   }
+  process.stdout.write(`${type.padEnd(6)} floor: a file and v8.deserialize take ${floorMs(type)} ms\n`)
+}
+
+/** The same state comes back without a mesh. */
+function floorMs(type: keyof typeof SHAPES): number {
+  const ids = Array.from({ length: SHAPES[type].total }, (_, id) => id)
+  const file = join(directory, 'floor')
+  writeFileSync(
+    file,
+    serialize(type === 'Items' ? new Map(ids.map((id) => [`key-${id}`, itemOf(id)])) : ids.map(blobOf)),
+  )
+  const since = performance.now()
+  deserialize(readFileSync(file))
+  const tookMs = performance.now() - since
+  rmSync(file)
+  return Math.round(tookMs)
 }
 
 const wanted = process.argv.slice(2) as (keyof typeof SHAPES)[]

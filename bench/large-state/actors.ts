@@ -31,7 +31,7 @@ if (directory !== undefined) {
 }
 
 /** After this time without a call, the actor writes a snapshot of everything and is passivated. */
-const options = { idleMs: 4000 } as const
+const options = { idleMs: 4000, readOnly: ['sum'] } as const
 
 interface Item {
   readonly id: number
@@ -41,21 +41,19 @@ interface Item {
   count: number
 }
 
+export function itemOf(id: number): Item {
+  const name = `item ${id}`
+  return { id, name, tags: ['a', `b${id}`], note: `${name} `.repeat(36), count: 0 }
+}
+
+export const blobOf = (n: number): Uint8Array => new Uint8Array(2 ** 20).fill(n)
+
 /** 200,000 objects of some 500 bytes in one Map. */
 export class Items extends Actor<{ items: Map<string, Item>; touched: number }> {
   static readonly options = options
   override state = { items: new Map<string, Item>(), touched: 0 }
   fill(from: number, to: number): number {
-    for (let id = from; id < to; id++) {
-      const name = `item ${id}`
-      this.state.items.set(`key-${id}`, {
-        id,
-        name,
-        tags: ['a', `b${id}`],
-        note: `${name} `.repeat(36),
-        count: 0,
-      })
-    }
+    for (let id = from; id < to; id++) this.state.items.set(`key-${id}`, itemOf(id))
     return this.state.items.size
   }
   touch(n: number): number {
@@ -72,11 +70,11 @@ export class Blobs extends Actor<{ blobs: Uint8Array[]; touched: number }> {
   static readonly options = options
   override state = { blobs: [] as Uint8Array[], touched: 0 }
   fill(from: number, to: number): number {
-    for (let n = from; n < to; n++) this.state.blobs.push(new Uint8Array(2 ** 20).fill(n))
+    for (let n = from; n < to; n++) this.state.blobs.push(blobOf(n))
     return this.state.blobs.length
   }
   touch(n: number): number {
-    this.state.blobs[n % this.state.blobs.length] = new Uint8Array(2 ** 20).fill(n)
+    this.state.blobs[n % this.state.blobs.length] = blobOf(n)
     return ++this.state.touched
   }
   sum(): string {
