@@ -66,7 +66,7 @@ async function offerTwice(kind: Kind, peers: readonly Worker<Jobs>[], trial: Tri
   const rssMb: number[][] = []
   const watch = async (): Promise<void> => {
     for (let n = 1; n <= SAMPLES; n++) {
-      await sleep((seconds * 1000 * n) / SAMPLES - (performance.now() - since))
+      await sleep(Math.max(0, (seconds * 1000 * n) / SAMPLES - (performance.now() - since)))
       const all = await sample()
       const [atS, { open, outcomes }] = [round((performance.now() - since) / 1000), all.at(-1)!]
       rssMb.push(all.map((peer) => round(peer.rssMb)))

@@ -82,6 +82,8 @@ export class Jobs {
   readonly #patience = new Patience()
   /** The last call that had its turn, until it is answered. */
   #turn: Job | undefined
+  /** Made once: thousands of calls may be refused in one round of the event loop, and an error costs more than a call. */
+  #fullAnswer: Answer | undefined
   #usedAt = 0
   #problem = ''
   #arrived: () => void = () => {}
@@ -195,7 +197,8 @@ export class Jobs {
   #full({ id, actor }: CallFrame): Answer {
     if (isSend(id)) return { kind: 'retry', why: 'its mailbox is full' }
     const message = `${typeOfActor(actor)} has ${this.#services.limits.mailboxLimit} waiting calls, which is its limit. Call it less often, or wait for answers`
-    return refusal(new MailboxFullError(message))
+    this.#fullAnswer ??= refusal(new MailboxFullError(message))
+    return this.#fullAnswer
   }
 
   queue(job: Job): void {
