@@ -52,7 +52,7 @@ let idle: Writer | undefined
 
 /**
  * Returns a tag that only this project uses, and its list, if the value needs one. It is asked about instances of other
- * classes, lists that may have holes, and texts with half of a surrogate pair.
+ * classes or of none, lists that may have holes, and texts with half of a surrogate pair.
  */
 export type OwnForm = (
   value: object | string,

@@ -1,8 +1,8 @@
 // Tests an actor's log, its blocks, their index and the replay together. For every prefix of the journal, the replay
 // gives the state and the calls that the live actor had at that record.
 
+import { isDeepStrictEqual } from 'node:util'
 import fc from 'fast-check'
-import { create } from 'mutative'
 import { describe, expect, test } from 'vitest'
 import { bootId, logKey, parseActorKey, peerId } from '../../mesh/ids.ts'
 import { MemoryDisk } from '../store/memory-disk.ts'
@@ -12,6 +12,7 @@ import { CallTable } from './call-table.ts'
 import { Cipher } from './cipher.ts'
 import { decode, encode } from './codec.ts'
 import { type ActorLife, JournalIndex } from './journal-index.ts'
+import { KEYS, PIECES, VALUE } from './patches.ts'
 import { cut, encodeBlock, type RecordPart, readHeader, UnreadableBlock } from './records.ts'
 import { replay } from './replay.ts'
 
@@ -86,9 +87,17 @@ const makeLog = (state: object, slicing?: Slicing, cipher?: Cipher) =>
     mark: () => {},
   })
 
+const appending = (length: number, item: unknown) => encode([KEYS, [], 'list', [PIECES, [0, length, [item]]]])
+
+/** Replaces the fields that the change has altered. */
 function commit(log: ActorLog, n: number, made: Change): boolean {
-  const [, patches] = create(log.state as State, made, { enablePatches: true })
-  if (patches.length === 0) return false
+  const [before, after] = [log.state as State, structuredClone(log.state) as State]
+  made(after)
+  const altered = (Object.keys(after) as (keyof State)[]).filter(
+    (key) => !isDeepStrictEqual(before[key], after[key]),
+  )
+  if (altered.length === 0) return false
+  const patches = [KEYS, [], ...altered.flatMap((key) => [key, [VALUE, after[key]]])]
   log.commit(encode(patches), { caller, n, path: '', floors: { own: 0, all: 0 }, result: encode(n) })
   return true
 }
@@ -122,7 +131,7 @@ describe('actor log', () => {
             void log.writeSnapshot().catch(() => {})
             const blocks: Uint8Array[] = []
             const after = new Map<number, { state: object; calls: number }>([
-              [1, { state: log.state, calls: 0 }],
+              [1, { state: structuredClone(log.state), calls: 0 }],
             ])
             const flush = (): void => {
               // Parts are small, so that snapshots are split over blocks like large ones.
@@ -136,10 +145,11 @@ describe('actor log', () => {
             for (const [n, [made, full]] of changes.entries()) {
               // A snapshot shows a moment between changes, and another one may be requested while it is being made.
               for (let turn = slicing === undefined ? 0 : (n * 7 + seed) % 5; turn > 0; turn--) await null
-              if (commit(log, n, made)) after.set(log.sequence, { state: log.state, calls: log.calls.size })
+              if (commit(log, n, made))
+                after.set(log.sequence, { state: structuredClone(log.state), calls: log.calls.size })
               if (full) void log.writeSnapshot().catch(() => {})
               if ((n + seed) % 3 === 0) flush()
-              after.set(log.sequence, { state: log.state, calls: log.calls.size })
+              after.set(log.sequence, { state: structuredClone(log.state), calls: log.calls.size })
             }
             flush()
             for (let turn = slicing === undefined ? 0 : 500; turn > 0; turn--) {
@@ -188,12 +198,13 @@ describe('actor log', () => {
       isGone: () => false,
       mark: () => void marked++,
     })
+    log.keepDurable()
     log.migrate({ state: { list: [] }, version: 1, fields: [] })
     expect([marked, log.sequence, log.durable]).toEqual([1, 5, 4])
     expect(log.take(J)).toMatchObject([{ head: { kind: 'snapshot', sequence: 5 } }])
     log.acknowledged(5, J, 0)
     await log.whenDurable(5)
-    expect(log.durableState).toEqual({ list: [] })
+    expect(log.durableCopy?.state).toEqual({ list: [] })
   })
 
   describe('A5 changes that are put off', () => {
@@ -213,7 +224,7 @@ describe('actor log', () => {
       log.acknowledged(1, J, 0)
       marked = 0
       const putOff = (n: number): void => {
-        const patches = encode([{ op: 'add', path: ['list', n], value: n }])
+        const patches = appending(n, n)
         log.commit(patches, { caller, n, path: '', floors: { own: n, all: n }, result: encode(n) }, [], true)
       }
       return { log, putOff, marked: () => marked }
@@ -221,6 +232,7 @@ describe('actor log', () => {
 
     test('are written when somebody waits for them, or with the next ordinary change', async () => {
       const { log, putOff, marked } = started()
+      log.keepDurable()
       putOff(0)
       putOff(1)
       expect([marked(), log.sequence, log.durable]).toEqual([0, 3, 1])
@@ -231,7 +243,7 @@ describe('actor log', () => {
       log.acknowledged(3, J, 1)
       await durable
       // Changes after the take are in no record, and not part of the durable state.
-      expect((log.durableState as State).list).toEqual([0, 1])
+      expect((log.durableCopy!.state as State).list).toEqual([0, 1])
       expect((log.state as State).list).toEqual([0, 1, 2])
       expect(marked()).toBe(1)
       commit(log, 9, (state) => void state.list.push(3))
@@ -314,6 +326,22 @@ describe('actor log', () => {
     expect(replay(life, [block])).toMatchObject({ sequence: 1, state: initial() })
   })
 
+  test('A6 a snapshot in slices shows its moment, although changes come meanwhile', async () => {
+    const list = Array.from({ length: 50 }, (_, n) => n)
+    const log = makeLog({ list: [...list] }, inSmallSlices)
+    void log.writeSnapshot()
+    let records = log.take(J)
+    while (records.length === 0) {
+      log.commit(appending(list.length, -1), undefined)
+      list.push(-1)
+      await Promise.resolve()
+      records = log.take(J)
+    }
+    const first = replay(life, [encodeBlock(cut(records[0]!))])
+    expect([first?.sequence, first?.state]).toEqual([1, { list: list.slice(0, 50) }])
+    expect(log.state).toEqual({ list })
+  })
+
   test('A1 a snapshot contains the version of its state, and a replay returns it', () => {
     const log = makeLog(initial())
     const blocks: Uint8Array[] = []
@@ -324,9 +352,9 @@ describe('actor log', () => {
     flush()
     expect(replay(life, blocks)).toMatchObject({ version: 0, sequence: 2 })
     log.migrate({ state: { list: ['1'] }, version: 7, fields: [] })
-    log.commit(encode([{ op: 'add', path: ['list', 1], value: '2' }]), undefined)
+    log.commit(appending(1, '2'), undefined)
     flush()
-    log.commit(encode([{ op: 'add', path: ['list', 2], value: '3' }]), undefined)
+    log.commit(appending(2, '3'), undefined)
     flush()
     expect(replay(life, blocks)).toMatchObject({ version: 7, sequence: 5, state: { list: ['1', '2', '3'] } })
     expect(replay(life, blocks.slice(0, 2))).toMatchObject({ version: 0, state: { list: [1] } })

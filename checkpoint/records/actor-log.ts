@@ -18,17 +18,17 @@
 //  A9 Nobody waits for a rolled journal, whose keepers may be gone. If records there are not acknowledged yet, everything
 //     is written into the next one at once. The first acknowledgement counts.
 
-import type { Patches } from 'mutative'
 import type { CallerId, LogKey } from '../mesh-types.ts'
 import { Agenda, type AgendaChange } from './agenda.ts'
 import type { RecordSource } from './batcher.ts'
 import type { CallTable, SettledCall } from './call-table.ts'
 import { Chain } from './chain.ts'
 import { CIPHER_OVERHEAD_BYTES } from './cipher.ts'
-import { decodeUser, encode } from './codec.ts'
+import { encode } from './codec.ts'
 import type { ActorLife } from './journal-index.ts'
 import type { Keys } from './keyring.ts'
 import { encodeLarge, type LargeSnapshot } from './large-snapshot.ts'
+import { NO_PATCH } from './patches.ts'
 import {
   type EncodedRecord,
   encodeDelta,
@@ -39,8 +39,9 @@ import {
   type RecordKind,
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
-import { applyPatches, type StoredState } from './replay.ts'
+import type { StoredState } from './replay.ts'
 import { inSlices, type Sliced } from './slices.ts'
+import { StateCopies, type StateCopy } from './state-copies.ts'
 
 /** The number of changes that a snapshot lists. After a jam it may contain many more. */
 const MAX_FOLDED = 100
@@ -98,6 +99,8 @@ interface Making {
   parts: readonly Uint8Array[] | undefined
 }
 
+type First = Omit<StoredState, 'state'> & { readonly copy: StateCopy }
+
 interface Waiter {
   readonly sequence: number
   readonly resolve: () => void
@@ -134,7 +137,6 @@ export interface ActorLogOptions {
   readonly mark: (source: RecordSource) => void
 }
 
-const NO_PATCHES = encode([])
 const NOTHING = new Uint8Array()
 
 export class ActorLog implements RecordSource {
@@ -143,19 +145,20 @@ export class ActorLog implements RecordSource {
   /** Answers of calls that changed nothing. They are no part of the state, and only {@link writeWhole} writes them. */
   unrecorded: CallTable | undefined
   readonly #options: Pick<ActorLogOptions, 'life' | 'isGone' | 'makeRef' | 'cipher' | 'mark' | 'slicing'>
-  #state: object
+  readonly #copies: StateCopies
   #version: number
   #fields: readonly string[]
   #sequence: number
   #durable: number
-  #durableState: object
+  /** Held, from {@link keepDurable} on. */
+  #durableCopy: StateCopy | undefined
   #pending: Pending[] = []
   /** Size of the pending changes. */
   #pendingBytes = 0
   /** The batcher has been asked to write the records up to this one (A5). */
   #asked: number
-  /** For each batch of records that is not acknowledged yet, the state after its last one. Oldest first. */
-  #unacknowledged: { readonly sequence: number; readonly state: object }[] = []
+  /** For each batch of records that is not acknowledged yet, its last one, and perhaps the state after it. Oldest first. */
+  #unacknowledged: { readonly sequence: number; readonly copy: StateCopy | undefined }[] = []
   #waiters: Waiter[] = []
   #failure: { readonly error: unknown } | undefined
   /** The journal with the present chain of records. */
@@ -171,8 +174,8 @@ export class ActorLog implements RecordSource {
   /** About the size of the state. Grows with each change, until a snapshot measures it. */
   #stateBytes: number
   #making: Making | undefined
-  /** Record 1, until it is taken. */
-  #first: StoredState | undefined
+  /** Record 1, whose state is held until it is taken. */
+  #first: First | undefined
 
   constructor(options: ActorLogOptions) {
     const {
@@ -191,10 +194,9 @@ export class ActorLog implements RecordSource {
     this.calls = calls
     this.agenda = agenda ?? new Agenda()
     this.unrecorded = unrecorded
-    this.#state = state
+    this.#copies = new StateCopies(state)
     this.#version = version
     this.#fields = fields
-    this.#durableState = state
     this.#sequence = sequence
     this.#durable = sequence
     this.#asked = sequence
@@ -207,8 +209,12 @@ export class ActorLog implements RecordSource {
     this.#unrecordedWritten = this.unrecorded?.changes ?? 0
   }
 
+  /** The next change alters it in place. To read it for longer, hold {@link copy}. */
   get state(): object {
-    return this.#state
+    return this.copy.state
+  }
+  get copy(): StateCopy {
+    return this.#copies.newest
   }
   get version(): number {
     return this.#version
@@ -223,12 +229,13 @@ export class ActorLog implements RecordSource {
   get bytes(): number {
     return this.#stateBytes
   }
-  /** The last acknowledged sequence, and the state after it. */
+  /** The last acknowledged sequence. */
   get durable(): number {
     return this.#durable
   }
-  get durableState(): object {
-    return this.#durableState
+  /** The state after it, once it has reached the record at which {@link keepDurable} was called. */
+  get durableCopy(): StateCopy | undefined {
+    return this.#durableCopy
   }
   /** Undefined until a record of this life was acknowledged. */
   get position(): Position | undefined {
@@ -244,28 +251,31 @@ export class ActorLog implements RecordSource {
     return { ...this.#position, bytes: this.#chain.snapshotBytes }
   }
 
-  /** Applies a call's change. Returns the decoded patches, whose values are now part of the state (A1, A2). `putOff`: see A5. */
+  /** From now on, keeps {@link durableCopy}. That costs memory and time, so it is only for who needs it. */
+  keepDurable(): void {
+    this.#durableCopy ??= this.copy.hold()
+  }
+
+  /** Applies a call's change (A1, A2). `putOff`: see A5. */
   commit(
     patches: Uint8Array | undefined,
     call: SettledCall | undefined,
     agenda: readonly AgendaChange[] = [],
     putOff = false,
     method = '',
-  ): Patches {
-    const change = { patches: patches ?? NO_PATCHES, call, agenda, method }
-    const decoded = decodeUser(change.patches, this.#options.makeRef) as Patches
-    this.#state = applyPatches(this.#state, decoded)
+  ): void {
+    const change = { patches: patches ?? NO_PATCH, call, agenda, method }
+    this.#copies.apply(change.patches, this.#options.makeRef, this.#stateBytes)
     this.#stateBytes += change.patches.length
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta' }, putOff)
     if (call !== undefined) this.calls.settle(call, this.#sequence)
     for (const each of agenda) this.agenda.apply(each)
-    return decoded
   }
 
   /** Replaces the state by its migrated form, in a record of its own that contains everything. */
   migrate({ state, version, fields }: StoredState): void {
     this.#fields = fields
-    this.#state = state
+    this.#copies.replace(state)
     this.#version = version
     this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' })
   }
@@ -343,6 +353,7 @@ export class ActorLog implements RecordSource {
     this.#first = undefined
     const deltas = this.#journal === journal ? this.#deltas(pending) : undefined // A3
     const records = deltas ?? (first && this.#fromFirst(first, pending, journal))
+    first?.copy.release()
     if (records !== undefined) return records
     const kind = pending.some((item) => item.kind === 'release') ? 'release' : 'snapshot'
     return this.#takeSnapshot({ ...this.#options.life, sequence: last.sequence, kind }, pending, journal)
@@ -353,7 +364,7 @@ export class ActorLog implements RecordSource {
    * Undefined where there are none, or one snapshot of all is better.
    */
   #fromFirst(
-    { state, version, fields }: StoredState,
+    { copy: { state }, version, fields }: First,
     pending: readonly Pending[],
     journal: LogKey,
   ): readonly EncodedRecord[] | undefined {
@@ -374,7 +385,7 @@ export class ActorLog implements RecordSource {
     this.#pending = []
     this.#pendingBytes = 0
     this.#asked = sequence
-    this.#unacknowledged.push({ sequence, state: this.#state })
+    this.#unacknowledged.push({ sequence, copy: this.#durableCopy && this.copy.hold() })
   }
 
   /**
@@ -405,10 +416,11 @@ export class ActorLog implements RecordSource {
       fields: this.#fields,
     }
     if (slicing !== undefined && this.#stateBytes >= slicing.largeBytes) {
-      void this.#make(snapshot, { state: this.#state, ...tables }, slicing)
+      const copy = this.copy.hold() // A6
+      void this.#make(snapshot, { state: copy.state, ...tables }, slicing).finally(() => copy.release())
       return []
     }
-    const body = this.#encrypted(head, encodeSnapshot({ state: encode(this.#state), ...tables }))
+    const body = this.#encrypted(head, encodeSnapshot({ state: encode(this.state), ...tables }))
     this.#wrote(snapshot, body.length, journal)
     return [recordOf(snapshot, body)]
   }
@@ -467,7 +479,10 @@ export class ActorLog implements RecordSource {
     this.#durable = sequence
     this.#position = { journal, index }
     while (this.#unacknowledged.length > 0 && this.#unacknowledged[0]!.sequence <= sequence) {
-      this.#durableState = this.#unacknowledged.shift()!.state
+      const { copy } = this.#unacknowledged.shift()!
+      if (copy === undefined) continue
+      this.#durableCopy?.release()
+      this.#durableCopy = copy
     }
     if (this.#waiters.length === 0) return
     const waiters = this.#waiters
@@ -488,7 +503,7 @@ export class ActorLog implements RecordSource {
     if (item.kind === 'release') this.#released = true
     this.#sequence = item.sequence
     if (item.sequence === 1 && item.change === undefined)
-      this.#first = { state: this.#state, version: this.#version, fields: this.#fields }
+      this.#first = { copy: this.copy.hold(), version: this.#version, fields: this.#fields }
     this.#pending.push(item)
     if (!putOff) return this.#ask()
     this.#pendingBytes += sizeOf(item)

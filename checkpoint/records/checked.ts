@@ -21,7 +21,7 @@ export class UnserialisableValue extends Error {
 /** Deeper nesting is nearly always a mistake, and the recursion must end before the stack does. */
 const MAX_DEPTH = 500
 export const isTooDeep = (levels: number): boolean => levels > MAX_DEPTH
-export const TOO_DEEP = `nested more than ${MAX_DEPTH} levels deep`
+const TOO_DEEP = `nested more than ${MAX_DEPTH} levels deep`
 
 /**
  * An object that is used in several places is written out in each. A few levels that each use the next one twice make
@@ -52,15 +52,28 @@ const ARRAY_TYPES: ReadonlySet<unknown> = new Set([
 /** The name of a value in errors. A function is called only for an error. */
 type Root = string | (() => string)
 
-/** Returns about how many bytes the value has when it is encoded. Throws {@link UnserialisableValue}; `root` names the value in it. */
-export function checkUser(value: unknown, root: Root): number {
+/**
+ * Returns about how many bytes the value has when it is encoded. Throws {@link UnserialisableValue}; `root` names the
+ * value in it. `levels`: how deep in a state the value will be.
+ */
+export function checkUser(value: unknown, root: Root, levels = 0): number {
   try {
-    const check = new Check(root)
+    const check = new Check(root, levels)
     check.value(value)
     return check.bytes
   } catch (error) {
     handleRejections(value)
     throw error
+  }
+}
+
+/** Whether the object itself can be stored, whatever its members are. */
+export function isOrdinary(value: object): boolean {
+  try {
+    new Check('', undefined).value(value)
+    return true
+  } catch {
+    return false
   }
 }
 
@@ -81,6 +94,8 @@ function handleRejections(refused: unknown): void {
 
 class Check {
   readonly #root: Root
+  /** Undefined: members are not checked. */
+  readonly #levels: number | undefined
   /** The containers around the present value, up to `#depth`… */
   readonly #above: object[] = []
   /** …and the place of the next one in each: a key or an index. In a Map, keys and values are counted in turn. */
@@ -91,8 +106,9 @@ class Check {
   /** Those after the first {@link MAX_REPEATED}: few values have as many, and only theirs are worth remembering. */
   #seen: Set<object> | undefined
 
-  constructor(root: Root) {
+  constructor(root: Root, levels: number | undefined) {
     this.#root = root
+    this.#levels = levels
   }
 
   value(value: unknown): void {
@@ -108,7 +124,7 @@ class Check {
     const depth = this.#depth
     for (let level = 0; level < depth; level++)
       if (this.#above[level] === value) this.#refuse('a reference to an object that contains it')
-    if (isTooDeep(depth)) this.#refuse(TOO_DEEP)
+    if (isTooDeep(depth + (this.#levels ?? 0))) this.#refuse(TOO_DEEP)
     const type = classHere(typeOf(value))
     this.bytes += HEAD_BYTES
     if (type === Reference) return
@@ -139,6 +155,7 @@ class Check {
   #below(step: string | number, value: unknown): void {
     if (typeof value !== 'object' && typeof value !== 'symbol' && typeof value !== 'function')
       return this.#leaf(value)
+    if (this.#levels === undefined) return
     this.#steps[this.#depth++] = step
     this.value(value)
     this.#depth--
@@ -193,8 +210,8 @@ class Check {
 
   /** Dates, Maps, Sets and binary data come back without properties of their own, so they must not have any. */
   #bare(value: object, what: string): void {
-    // The dates of fake timers hide their class behind a `constructor` of their own.
-    const property = Reflect.ownKeys(value).find((key) => key !== 'constructor' || !types.isDate(value))
+    // Hidden ones are the methods of a draft's view. The dates of fake timers have a `constructor` of their own.
+    const property = Object.keys(value).find((key) => key !== 'constructor' || !types.isDate(value))
     if (property !== undefined) this.#refuse(`${what} with a property ${String(property)}`)
   }
 
@@ -216,7 +233,7 @@ function nameOf(type: unknown): string {
 }
 
 /** Whether a key is that of a list's item. */
-export const isIndex = (key: string): boolean => String(Number(key) >>> 0) === key
+export const isIndex = (key: string): boolean => String(Number(key) >>> 0) === key && key !== '4294967295'
 
 /** The keys of a list cost a string for each item, so longer lists are judged by their values. */
 const SHORT_LIST = 1000

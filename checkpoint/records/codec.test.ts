@@ -30,7 +30,7 @@ const { value } = fc.letrec((tie) => ({
     leaf,
     fc.array(tie('value'), { maxLength: 5 }),
     fc.sparseArray(tie('value'), { maxNumElements: 3, maxLength: 9 }),
-    fc.dictionary(key, tie('value'), { maxKeys: 5, noNullPrototype: true }),
+    fc.dictionary(key, tie('value'), { maxKeys: 5 }),
     fc
       .array(fc.tuple(fc.oneof(text, fc.double(), fc.bigInt()), tie('value')), { maxLength: 4 })
       .map((entries) => new Map(entries)),
@@ -76,7 +76,7 @@ describe('codec', () => {
       ...lengths.flatMap((n) => ['x'.repeat(n), `${'x'.repeat(n)}é🙂`, Buffer.alloc(n, 1), Array(n).fill(1)]),
       ...[...arrays, Float32Array, Float64Array].map((type) => type.of(1, 2, 3).subarray(1)),
       ...[BigUint64Array.of(1n), BigInt64Array.of(-1n), new Set([1, {}]), new Map([[{ a: 1 }, { a: 2 }]])],
-      Object.assign(Object.create(null), { b: 1, a: { a: { a: 1, b: 2 }, b: 3 } }),
+      { b: 1, a: { a: { a: 1, b: 2 }, b: 3 } },
       // More kinds of objects than there are tags for them.
       Array.from({ length: 1000 }, (_, n) => ({ [`key ${n % 300}`]: n, inner: { n } })),
     ]

@@ -45,7 +45,3 @@ function ofOwnTag(tag: number, content: readonly unknown[], makeRef?: MakeRef): 
 export function encodeUser(value: unknown, root: string): Uint8Array {
   return encode(value, checkUser(value, root))
 }
-
-/** Dates and binary data: a draft cannot notice changes inside them. */
-export const isOpaque = (value: unknown): value is Date | ArrayBufferView =>
-  value instanceof Date || ArrayBuffer.isView(value)

@@ -8,6 +8,7 @@ import { Cipher } from './cipher.ts'
 import { encode } from './codec.ts'
 import type { ActorLife } from './journal-index.ts'
 import { Keyring } from './keyring.ts'
+import { KEYS, VALUE } from './patches.ts'
 import { cut, type EncodedRecord, encodeBlock, PART_BYTES } from './records.ts'
 import { Reencryption } from './reencryption.ts'
 import { replay } from './replay.ts'
@@ -32,7 +33,7 @@ function records(of = life(), key: Cipher | null = cipher): EncodedRecord[] {
   void log.writeSnapshot()
   const taken = [...log.take(J)]
   for (const n of [1, 2, 3]) {
-    const patches = encode([{ op: 'replace', path: ['n'], value: n }])
+    const patches = encode([KEYS, [], 'n', [VALUE, n]])
     const floors = { own: 0, all: 0 }
     const result = encode(SECRET)
     log.commit(patches, { caller: bootId(peerId('p'), 'b'), n, path: '', floors, result })

@@ -1,11 +1,12 @@
-// CBOR has no form for half of a surrogate pair, or for a hole in a list. Such values get a special form, which keeps
-// them as they are.
+// CBOR has no form for half of a surrogate pair, a hole in a list, or an object without a prototype. Such values get a
+// special form, which keeps them as they are.
 
 import { isBytes } from '../realms.ts'
 
 /** The content of the special form's tag. */
 export type Special =
   | readonly ['text', units: Uint8Array]
+  | readonly ['bare', members: object]
   | readonly ['holes', items: readonly unknown[], ...indexes: number[]]
 
 /**
@@ -26,7 +27,8 @@ export function isPlain(value: object): boolean {
 export function specialOf(value: unknown): Special | undefined {
   if (typeof value === 'string')
     return value.isWellFormed() ? undefined : ['text', Buffer.from(value, 'utf16le')]
-  if (!Array.isArray(value)) return undefined
+  if (!Array.isArray(value))
+    return Object.getPrototypeOf(value) === null ? ['bare', { ...(value as object) }] : undefined
   const holes = [...value.keys()].filter((index) => !(index in value))
   return holes.length === 0 ? undefined : ['holes', [...value], ...holes]
 }
@@ -34,6 +36,8 @@ export function specialOf(value: unknown): Special | undefined {
 /** The value for a {@link Special}. Throws for other content. */
 export function ofSpecial([kind, value, ...holes]: readonly unknown[]): unknown {
   if (kind === 'text' && isBytes(value)) return Buffer.from(value).toString('utf16le')
+  if (kind === 'bare' && typeof value === 'object' && value !== null && isPlain(value))
+    return Object.setPrototypeOf(value, null)
   if (kind !== 'holes' || !Array.isArray(value) || !holes.every(Number.isInteger))
     throw new Error('a value of no kind that is known here')
   for (const index of holes) delete value[index as number]

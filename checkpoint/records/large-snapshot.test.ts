@@ -27,7 +27,7 @@ const { value } = fc.letrec((tie) => ({
     { maxDepth: 4 },
     leaf,
     fc.array(tie('value'), { maxLength: 12 }),
-    fc.dictionary(key, tie('value'), { maxKeys: 12, noNullPrototype: true }),
+    fc.dictionary(key, tie('value'), { maxKeys: 12 }),
     fc
       .array(fc.tuple(fc.oneof(fc.string(), fc.integer(), fc.constant(undefined)), tie('value')), {
         maxLength: 9,

@@ -17,7 +17,8 @@ const CLOSE = 2
 const BYTES = 3
 const CHUNK = 4
 
-type Kind = 'array' | 'object' | 'map' | 'set'
+/** `bare`: an object without a prototype. */
+type Kind = 'array' | 'object' | 'bare' | 'map' | 'set'
 type Piece =
   | readonly [typeof ITEMS, readonly unknown[]]
   | readonly [typeof OPEN, Kind]
@@ -157,7 +158,7 @@ function containerOf(kind: Kind): Container {
     const value = new Map()
     return { value, put: inPairs((key, child) => void value.set(key, child)) }
   }
-  const value: Record<string, unknown> = {}
+  const value: Record<string, unknown> = kind === 'bare' ? Object.create(null) : {}
   return {
     value,
     put: inPairs((key, child) => {
@@ -190,8 +191,12 @@ const isDivisible = (value: unknown): value is object =>
 /** Counting the holes of a long list takes a hundred times as long as this search. */
 const hasHoles = (list: readonly unknown[]): boolean => list.includes(undefined) && holesIn(list) > 0
 
-const kindOf = (value: object): Kind =>
-  Array.isArray(value) ? 'array' : value instanceof Map ? 'map' : value instanceof Set ? 'set' : 'object'
+function kindOf(value: object): Kind {
+  if (Array.isArray(value)) return 'array'
+  if (value instanceof Map) return 'map'
+  if (value instanceof Set) return 'set'
+  return Object.getPrototypeOf(value) === null ? 'bare' : 'object'
+}
 
 function* childrenOf(value: object): Generator<unknown, void> {
   if (Array.isArray(value) || value instanceof Set) yield* value

@@ -1,15 +1,14 @@
 // Rebuilds an actor from blocks: the last complete snapshot and the deltas after it. The result equals the live actor's
 // state after the last of these records, value for value, because a live actor applies its own decoded patches too.
 
-import { apply, type Patches } from 'mutative'
 import { Agenda } from './agenda.ts'
 import { CallTable } from './call-table.ts'
 import { isEncryptedPart } from './cipher.ts'
 import { decodeUser } from './codec.ts'
-import { MAX_HOLES } from './exact.ts'
 import { type ActorLife, headerOf } from './journal-index.ts'
 import type { Keys } from './keyring.ts'
 import { decodeLarge, isLarge, type LargeSnapshot } from './large-snapshot.ts'
+import { decodePatch, patched } from './patches.ts'
 import { PIECE_BYTES } from './pieces.ts'
 import { type BlockEntry, decodeDelta, decodeSnapshot, type RecordKind } from './records.ts'
 import type { MakeRef } from './reference.ts'
@@ -37,57 +36,6 @@ export interface Replayed extends StoredState {
   /** Approximate size of the encoded state. */
   readonly bytes: number
 }
-
-/** Any `mark` turns off mutative's own `splice`, with which n items for one list take n² steps. */
-const LINEAR = { mark: () => undefined }
-
-/** Applies patches that came from bytes. A first patch with an empty path replaces the whole state. */
-export function applyPatches(state: object, patches: Patches): object {
-  const [first] = patches
-  if (first === undefined) return state
-  if (first.path.length === 0) return first.value as object
-  return isShallow(state, patches)
-    ? assigned({ ...state }, patches)
-    : (apply(state, patches, LINEAR) as object)
-}
-
-/** Most changes only set members of the state itself. They need no draft. */
-const isShallow = (state: object, patches: Patches): boolean =>
-  Object.getPrototypeOf(state) === Object.prototype && patches.every(setsMember)
-
-function assigned(state: object, patches: Patches): object {
-  for (const { path, value } of patches) (state as Record<string, unknown>)[path[0]!] = value
-  return state
-}
-
-const setsMember = ({ op, path }: Patches[number]): boolean =>
-  path.length === 1 && op !== 'remove' && String(path[0]) !== '__proto__'
-
-/** The same for a state that nobody else uses, so unchanged parts need no copy. No list may get longer than `longest`. */
-function applyInPlace(state: object, patches: Patches, longest: number): object {
-  const [first] = patches
-  if (first === undefined) return state
-  if (first.path.length === 0) return first.value as object
-  if (isShallow(state, patches)) return assigned(state, patches)
-  for (const patch of patches) {
-    if (lengthens(state, patch, longest)) throw new Error('a record makes a list longer than its bytes allow')
-    apply(state, [patch], { mutable: true })
-  }
-  return state
-}
-
-/** A list of 2^32 holes takes a few bytes to make, and minutes to move by one place. */
-function lengthens(state: object, { path, value }: Patches[number], longest: number): boolean {
-  if (!Array.isArray(path)) return true
-  const size: unknown = path.at(-1) === 'length' ? value : path.at(-1)
-  if (typeof size !== 'object' && !(Number(size) > longest)) return false
-  return Array.isArray(path.slice(0, -1).reduce(childOf, state))
-}
-
-const childOf = (parent: unknown, key: unknown): unknown =>
-  parent instanceof Map
-    ? parent.get(key)
-    : Object(parent instanceof Set ? [...parent] : parent)[key as string]
 
 /** The work of a small delta, expressed in bytes of a large one. */
 const DELTA_WORK = 1024
@@ -144,8 +92,8 @@ export function* replaying(
       yield undefined
       work = 0
     }
-    // Each item of a list took at least one byte.
-    state = applyInPlace(state, decodeUser(delta.patches, makeRef) as Patches, bytes + MAX_HOLES)
+    const patch = decodePatch(delta.patches, makeRef)
+    if (patch !== undefined) state = patched(state, patch) as object
     for (const call of delta.calls) calls.settle(call, entry.sequence)
     for (const change of delta.agenda) agenda.apply(change) // agenda Q1
     last = entry

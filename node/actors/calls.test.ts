@@ -151,16 +151,14 @@ describe('calls', () => {
     }
   })
 
-  test('a Date or typed array changed in place fails the call, and is undone', async () => {
+  test('a Date or typed array can be changed in place', async () => {
     const mesh = await threePeers()
     const store = mesh.node('a').runtime.ref(Store, 's')
     await mesh.await(store.put('bytes', new Uint8Array([1, 2])))
     await mesh.await(store.put('when', new Date(77)))
-    for (const key of ['bytes', 'when']) {
-      expect(await mesh.await(failure(store.scribble(key)))).toBeInstanceOf(StateError)
-    }
-    expect(await mesh.await(store.get('bytes'))).toEqual(new Uint8Array([1, 2]))
-    expect(await mesh.await(store.get('when'))).toEqual(new Date(77))
+    for (const key of ['bytes', 'when']) await mesh.await(store.scribble(key))
+    expect(await mesh.await(store.get('bytes'))).toEqual(new Uint8Array([99, 2]))
+    expect(await mesh.await(store.get('when'))).toEqual(new Date(0))
   })
 
   test('a read-only method that changes the state fails', async () => {

@@ -4,7 +4,6 @@
 //
 // The actor puts a sentence about its letters into the registry. So every peer can warn of them without waking it.
 
-import { original } from 'mutative'
 import { decodeUser } from '../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { hasMethod } from '../../mesh/abilities.ts'
@@ -132,14 +131,13 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#publishing.ask()
   }
 
-  /** The letters from before this call, without a draft for each. */
   #all(): readonly Letter[] {
-    return [...original(this.state).letters.values()]
+    return [...this.state.letters.values()]
   }
 
   /** Removes the letters, and returns them in the order in which they failed. */
   #take(ids: readonly number[]): readonly Letter[] {
-    const { letters } = original(this.state)
+    const { letters } = this.state
     const unknown = ids.find((id) => !letters.has(id))
     if (unknown !== undefined)
       throw new BadInputError(

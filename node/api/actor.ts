@@ -44,7 +44,7 @@ export function construct<A>(context: ActorContext, make: () => A): A {
  */
 // biome-ignore lint/complexity/noBannedTypes: an actor without state has nothing in it
 export abstract class Actor<State extends object = {}> {
-  /** Inside a method: the draft of this call. Replace Dates and typed arrays in it; do not change them in place. */
+  /** Inside a method: this call's view of the state. To keep a part of it after the call, copy it with `snapshot`. */
   declare state: State
   readonly context: ActorContext
 

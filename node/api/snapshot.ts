@@ -1,4 +1,4 @@
-// Plain copies of a state. `structuredClone` refuses proxies, and `this.state` is one.
+// Plain copies of a state. `structuredClone` cannot read the views that a method gets of it.
 
 import { types } from 'node:util'
 import { classHere, isMap, isSet, typeOf } from '../../checkpoint/realms.ts'
@@ -40,7 +40,7 @@ function copyOf(value: unknown, copies: Map<object, unknown>): unknown {
   if (types.isArrayBuffer(value)) return value.slice(0)
   const type = classHere(typeOf(value))
   if (type !== Object && type !== Array && type !== undefined) return value
-  const copy = begin(Array.isArray(value) ? new Array(value.length) : {})
+  const copy = begin(Array.isArray(value) ? new Array(value.length) : type ? {} : Object.create(null))
   // An assignment to `__proto__` would set the prototype.
   for (const [key, item] of Object.entries(value))
     Object.defineProperty(copy, key, {

@@ -3,6 +3,7 @@
 
 import type { SettledCall } from '../../checkpoint/records/call-table.ts'
 import { encode } from '../../checkpoint/records/codec.ts'
+import { KEYS, PIECES, VALUE } from '../../checkpoint/records/patches.ts'
 import {
   encodeBlock,
   encodeDelta,
@@ -133,12 +134,9 @@ export const attacks: Readonly<Record<string, Readonly<Record<string, Buffer>>>>
       [],
       [{ caller: 'p/0', n: 1, path: '', floors: { own: 0, all: 0 }, result: 2 ** 24 } as never],
     ),
-    'a list that gets very long, and is moved': patched([
-      { op: 'replace', path: ['list', 2 ** 24], value: 1 },
-      { op: 'add', path: ['list', 0], value: 1 },
-    ]),
-    'lists of holes': patched([{ op: 'add', path: ['list', 0], value: times(3, holes) }]),
-    'a prototype': patched([{ op: 'add', path: ['list', ['__proto__'], 'a'], value: 1 }]),
+    'a list that gets very long': patched([KEYS, [], 'list', [PIECES, [0, 2 ** 24], 2 ** 24, [VALUE, 1]]]),
+    'lists of holes': patched([KEYS, [], 'list', [PIECES, [times(3, holes), 0, 1]]]),
+    'a prototype': patched([KEYS, [], '__proto__', [KEYS, [], 'a', [VALUE, 1]]]),
   },
   'facts-file': { 'headers that claim the rest': claims('AMF2', Buffer.from(noFacts)) },
   'write-ahead-file': { 'headers that claim the rest': claims('AMW1', hex('00')) },

@@ -6,7 +6,7 @@ import { parseAst } from 'rolldown/parseAst'
 
 /** This project without the fuzzer itself, and the libraries that parse for it. */
 const PROJECT = /^(mesh|checkpoint|node|test\/fuzz\/test-support)\//
-const LIBRARIES = /\/node_modules\/(cbor-x\/decode\.js|mutative\/|@multiformats\/multiaddr\/)/
+const LIBRARIES = /\/node_modules\/(cbor-x\/decode\.js|@multiformats\/multiaddr\/)/
 const ROOT = new URL('../..', import.meta.url).href
 const MOST_BRANCHES = 1 << 16
 

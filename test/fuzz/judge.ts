@@ -50,7 +50,7 @@ async function attempt(target: Target, bytes: Buffer): Promise<{ value: unknown 
 
 /** The least that the input costs in several runs. It uses processor time, which a busy machine does not stretch. */
 async function tooExpensive(target: Target, input: Buffer): Promise<Fault | undefined> {
-  const size = input.length * (target.leeway ?? 1)
+  const size = input.length
   let [ms, used] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]
   for (let run = 0; run < CONFIRMATIONS; run++) {
     const bytes = Buffer.from(input)
@@ -82,7 +82,7 @@ export async function judge(
   coverage: Coverage,
 ): Promise<{ readonly isNew: boolean; readonly fault: Fault | undefined }> {
   const bytes = Buffer.from(input) // a decoder may change its bytes
-  const size = input.length * (target.leeway ?? 1)
+  const size = input.length
   Coverage.reset()
   const [began, usedBefore] = [performance.now(), memory()]
   const outcome = await attempt(target, bytes)

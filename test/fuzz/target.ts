@@ -15,8 +15,6 @@ export interface Target<Value = unknown> {
   check?(value: Value, bytes: Buffer): void
   /** For bytes with checksums or lengths, which would stop nearly every changed input at once. */
   readonly envelope?: Envelope
-  /** Each byte may take this many times the usual time and memory. */
-  readonly leeway?: number
   /** Executions in one round; 100 by default. Targets that use a file or a socket get fewer. */
   readonly share?: number
 }

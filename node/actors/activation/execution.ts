@@ -1,7 +1,6 @@
 // Runs the calls of one live actor: gives each method its state, and its change to the log. live-actor.ts decides when a
 // call runs, output-gate.ts when its answer leaves.
 
-import type { Patches } from 'mutative'
 import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
@@ -339,9 +338,8 @@ export class Execution {
     const relaxed = isKnown ? undefined : gate.relaxed(job.frame) // live-actor L6
     const putOff = relaxed !== undefined
     this.#record(changes, patches, () => {
-      const applied = log.commit(patches, call, changes, putOff, did)
+      log.commit(patches, call, changes, putOff, did)
       job.isRecorded = true
-      return applied
     })
     executor.notify(false)
     const record = log.sequence
@@ -349,10 +347,10 @@ export class Execution {
     this.#answer(job, { kind: 'result', result }, record, opening)
   }
 
-  #record(changes: readonly AgendaChange[], patches: Uint8Array | undefined, commit: () => Patches): void {
+  #record(changes: readonly AgendaChange[], patches: Uint8Array | undefined, commit: () => void): void {
     const { agenda, executor, log } = this.#init
-    const applied = agenda.record(changes, commit)
-    if (patches !== undefined) executor.changed(versionOf(log), patches, applied)
+    agenda.record(changes, commit)
+    if (patches !== undefined) executor.changed(versionOf(log), patches)
   }
 
   #threw(job: Job, error: ErrorFrame, base: number, gate: Gate): void {

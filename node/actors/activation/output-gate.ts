@@ -36,6 +36,7 @@ export class OutputGate {
   constructor(init: ActorParts) {
     this.#init = init
     this.#begun = init.log.sequence
+    if (init.info.localReads) init.log.keepDurable()
   }
 
   /** The first call comes next. */
@@ -82,7 +83,7 @@ export class OutputGate {
     const { log, info } = this.#init
     // Until the first state is durable, there is no older one that a local read could show.
     if (info.localReads && log.durable >= this.#begun) {
-      const base = { sequence: log.durable, state: log.durableState, durable: log.durable }
+      const base = { ...versionOf(log), sequence: log.durable, copy: log.durableCopy! }
       return { base, gate: OPEN, leave: () => Promise.resolve() }
     }
     const base = versionOf(log)

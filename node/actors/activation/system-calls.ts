@@ -5,6 +5,7 @@
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { type Agenda, type AgendaChange, agendaChange } from '../../../checkpoint/records/agenda.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StoredState } from '../../../checkpoint/records/replay.ts'
 import { bytes, count, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
@@ -92,7 +93,7 @@ export function encodeWithin({ limits }: HomeServices, value: unknown): Uint8Arr
   return encoded
 }
 
-export const replacing = (state: object): unknown => [{ op: 'replace', path: [], value: state }]
+export const replacing = (state: object): Patch => [VALUE, state]
 
 /** An actor that was made again may have set the same alarms again. Those of the former life take their place. */
 export function withAlarms(agenda: Agenda, { alarms }: Replacement): readonly AgendaChange[] {

@@ -38,7 +38,7 @@ export interface CallState {
   /** Encodes the method's result. Call it before {@link finish}. */
   encodeResult(result: unknown): Uint8Array
   /** Returns the change as encoded patches, or undefined if there is none. Throws for values that cannot be stored. */
-  finish(base: object): Uint8Array | undefined
+  finish(): Uint8Array | undefined
   discard(): void
 }
 

@@ -1,79 +1,60 @@
 import fc from 'fast-check'
-import type { Patches } from 'mutative'
-import { describe, expect, test } from 'vitest'
-import { decode, encode } from '../../../checkpoint/records/codec.ts'
-import { applyPatches } from '../../../checkpoint/records/replay.ts'
+import { expect, test } from 'vitest'
+import { KEYS, PIECES, patched, VALUE } from '../../../checkpoint/records/patches.ts'
 import { difference } from './diff.ts'
+import { copy, exactly, state } from './test-support/draft.ts'
 
-const copy = <Value>(value: Value): Value => decode(encode(value)) as Value
+function check(before: unknown, after: unknown): void {
+  expect(difference(copy(after), copy(after))).toBeUndefined()
+  const patch = difference(copy(before), copy(after))
+  expect(exactly(patch === undefined ? copy(before) : patched(copy(before), copy(patch)))).toBe(
+    exactly(copy(after)),
+  )
+}
 
-/** Applies the encoded patches to the decoded value, as a replay does. */
-const applied = (before: object, patches: Patches): object => applyPatches(copy(before), copy(patches))
+test('its patch turns one value into the other, in every detail', () => {
+  fc.assert(fc.property(state, state, check), { numRuns: 1000 })
+})
 
-/** All values that a state can contain, with their order. */
-const text = (value: unknown): string =>
-  JSON.stringify(value, (_key, item: unknown) => {
-    if (item instanceof Map) return { map: [...item] }
-    if (item instanceof Set) return { set: [...item] }
-    if (ArrayBuffer.isView(item)) return { bytes: [...(item as Uint8Array)] }
-    return typeof item === 'bigint' ? `${item}n` : item
-  })
+test('that holds for lists and texts that have much in common', () => {
+  const list = fc.array(fc.nat(2), { maxLength: 30, size: 'max' })
+  fc.assert(
+    fc.property(list, list, list, list, (a, b, c, d) => {
+      const [before, after] = [
+        [...a, ...b, ...c],
+        [...b, ...d, ...c],
+      ]
+      check(before, after)
+      check(...([before, after].map((all) => all.map((n) => ({ n }))) as [unknown, unknown]))
+      check([...a, ...b, ...c].join('😀'), [...a, ...d, ...c].join('😀'))
+    }),
+    { numRuns: 500 },
+  )
+})
 
-const leaf = fc.oneof(
-  fc.integer({ min: 0, max: 3 }),
-  fc.constantFrom('', 'a', null, undefined, true, 5n),
-  fc.nat(2).map((at) => new Date(at)),
-  fc.uint8Array({ maxLength: 2 }),
-)
-const key = fc.constantFrom('a', 'b', 'c', 'length', '0')
-const { value } = fc.letrec((tie) => ({
-  value: fc.oneof(
-    { depthSize: 'small' },
-    leaf,
-    fc.array(tie('value'), { maxLength: 4 }),
-    fc.dictionary(key, tie('value'), { maxKeys: 4 }),
-    fc.array(fc.tuple(fc.oneof(key, fc.nat(2)), tie('value')), { maxLength: 4 }).map((all) => new Map(all)),
-    fc.array(leaf, { maxLength: 3 }).map((all) => new Set(all)),
-  ),
-}))
-const state = fc.dictionary(key, value, { maxKeys: 4 })
+test('equal parts are not in the patch, even if they have moved', () => {
+  const before = {
+    items: Array.from({ length: 500 }, (_, id) => ({ id, done: false })),
+    by: new Map([['x', { n: 1 }]]),
+  }
+  const after = copy(before)
+  after.items[7]!.done = true
+  after.items.push({ id: 500, done: false })
+  after.items.splice(300, 0, { id: -1, done: false })
+  after.items.shift()
+  after.by.get('x')!.n = 2
+  const pieces = [1, 300, [{ id: -1, done: false }], 300, 500, [{ id: 500, done: false }]]
+  expect(difference(before.items, after.items)).toEqual([
+    PIECES,
+    pieces,
+    7,
+    [KEYS, [], 'done', [VALUE, true]],
+  ])
+  expect(difference(before.by, after.by)).toEqual([KEYS, [], 'x', [KEYS, [], 'n', [VALUE, 2]]])
+})
 
-describe('difference', () => {
-  test('its patches turn one value into the other, in every detail', () => {
-    let found = 0
-    fc.assert(
-      fc.property(state, state, (before, after) => {
-        const patches = difference(copy(before), after)
-        expect(difference(after, copy(after))).toEqual([])
-        if (patches === undefined) return
-        found++
-        expect(text(applied(before, patches))).toBe(text(copy(after)))
-      }),
-      { numRuns: 3000 },
-    )
-    expect(found).toBeGreaterThan(1000)
-  })
-
-  test('unchanged parts are not in the patches', () => {
-    const before = {
-      items: Array.from({ length: 500 }, (_, id) => ({ id, done: false })),
-      by: new Map([['x', { n: 1 }]]),
-    }
-    const after = copy(before)
-    after.items[7]!.done = true
-    after.items.push({ id: 500, done: false })
-    after.by.get('x')!.n = 2
-    expect(difference(before, after)).toEqual([
-      { op: 'replace', path: ['items', 7, 'done'], value: true },
-      { op: 'add', path: ['items', 500], value: { id: 500, done: false } },
-      { op: 'replace', path: ['by', 'x', 'n'], value: 2 },
-    ])
-  })
-
-  test('a completely different value is written as a whole', () => {
-    const list = Array.from({ length: 5000 }, (_, n) => n)
-    expect(difference({ list }, { list: list.map((n) => n + 1) })).toBeUndefined()
-    expect(difference({ a: 1, b: 2 }, { b: 2, a: 1 })).toBeUndefined()
-    expect(difference({ a: 1 }, new Map([['a', 1]]))).toBeUndefined()
-  })
+test('a completely different value is written as a whole', () => {
+  const list = Array.from({ length: 5000 }, (_, n) => n)
+  for (const after of [list.map((n) => -n), { a: 1 }, new Set(list)])
+    expect(difference(list, after)).toEqual([VALUE, after])
 })

@@ -1,114 +1,228 @@
-// Computes the difference of two values as patches, for states that are read as a whole after each call. This visits
-// the whole state, as `getState()` does, but avoids writing all of it.
+// Finds the patch between a stored value and one that takes its place: a list that a method has filtered, a text with
+// more at its end, or the whole state of a class with its own fields. Parts that are the very same objects are skipped.
+// The new value may be anything. What cannot be stored ends up in the patch, where `encodePatch` refuses it.
 
-import type { Patches } from 'mutative'
-import { encode, isOpaque } from '../../../checkpoint/records/codec.ts'
-import { holesIn } from '../../../checkpoint/records/exact.ts'
+import { types } from 'node:util'
+import { classHere, typeOf } from '../../../checkpoint/realms.ts'
+import { isIndex, isOrdinary } from '../../../checkpoint/records/checked.ts'
+import { checkUser, encode, memberPath } from '../../../checkpoint/records/codec.ts'
+import {
+  type Binary,
+  type Collection,
+  ENTRIES,
+  entriesOf,
+  KEYS,
+  type Patch,
+  PIECES,
+  VALUE,
+} from '../../../checkpoint/records/patches.ts'
+import { Reference } from '../../../checkpoint/records/reference.ts'
 
-/** With more patches, the whole value is the simpler record. */
-const MAX_PATCHES = 1000
+type Members = Readonly<Record<string, unknown>>
 
-type Patch = Patches[number]
-type Key = string | number
+export const isObject = (value: unknown): value is object => typeof value === 'object' && value !== null
 
-/**
- * Returns patches that turn `before` into `after`, including the order of keys; undefined if there is no short list of
- * them. Both values are plain data.
- */
-export function difference(before: object, after: object): Patches | undefined {
-  const comparison = new Comparison()
-  comparison.compare(before, after)
-  const { patches } = comparison
-  return patches.length <= MAX_PATCHES && patches[0]?.path.length !== 0 ? (patches as Patches) : undefined
+/** Undefined if they are equal, including the order of keys. */
+export function difference(before: unknown, after: unknown): Patch | undefined {
+  if (Object.is(before, after)) return undefined
+  if (typeof before === 'string' && typeof after === 'string') return ofRows(before, after)
+  if (!isObject(before) || !isObject(after)) return [VALUE, after]
+  if (classHere(typeOf(before)) !== classHere(typeOf(after)) || !isOrdinary(after)) return [VALUE, after]
+  if (Array.isArray(before)) return ofLists(before, after as unknown[])
+  if (types.isTypedArray(before)) return ofRows(before, after as Binary)
+  if (!types.isDate(before) && !(before instanceof Reference)) return ofTables(before, after)
+  return Buffer.compare(encode(before), encode(after)) === 0 ? undefined : [VALUE, after]
 }
 
-class Comparison {
-  readonly patches: Patch[] = []
-  /** The path of the present value. */
-  readonly #path: Key[] = []
+/** Keeping fewer characters or numbers saves nothing. */
+const LEAST_KEPT = 32
 
-  compare(before: unknown, after: unknown): void {
-    if (Object.is(before, after) || this.patches.length > MAX_PATCHES) return
-    const isTwo = typeof before === 'object' && typeof after === 'object' && before !== null && after !== null
-    if (!isTwo) return this.#add('replace', after)
-    if (isWhole(before) && isWhole(after)) return this.#lists(before, after)
-    if (before instanceof Map && after instanceof Map) {
-      const keys = [...before.keys()]
-      const wanted = [...after.keys()]
-      if (keepsOrder(keys, wanted)) return this.#members(keys, wanted, before, after)
-    } else if (isRecord(before) && isRecord(after)) {
-      const keys = Object.keys(before)
-      const wanted = Object.keys(after)
-      if (keepsOrder(keys, wanted)) return this.#members(keys, wanted, membersOf(before), membersOf(after))
-    } else if (isSame(before, after)) return
-    this.#add('replace', after)
+/** Text or binary data keeps its beginning and its end. */
+function ofRows<Row extends string | Binary>(before: Row, after: Row): Patch | undefined {
+  const agree = (at: number, atAfter: number, count: number): boolean =>
+    areEqual(cut(before, at, at + count), cut(after, atAfter, atAfter + count))
+  const [old, { length }] = [before.length, after]
+  const most = Math.min(old, length)
+  if (most < LEAST_KEPT) return areEqual(before, after) ? undefined : [VALUE, after]
+  const head = longest(most, (from, to) => agree(from, from, to - from))
+  if (head === old && head === length) return undefined
+  const tail = longest(most - head, (from, to) => agree(old - to, length - to, to - from))
+  if (head + tail < LEAST_KEPT) return [VALUE, after]
+  return [PIECES, [0, head, cut(after, head, length - tail), ...(tail > 0 ? [old - tail, old] : [])]]
+}
+
+const cut = (row: string | Binary, from: number, to: number): string | Binary =>
+  typeof row === 'string' ? row.slice(from, to) : row.subarray(from, to)
+
+const bytesOf = ({ buffer, byteOffset, byteLength }: Binary) => new Uint8Array(buffer, byteOffset, byteLength)
+
+const areEqual = (one: string | Binary, other: string | Binary): boolean =>
+  typeof one === 'string' ? one === other : Buffer.compare(bytesOf(one), bytesOf(other as Binary)) === 0
+
+/** How far from 0 things agree. It bisects, because the engine compares a range much faster than a loop can. */
+function longest(most: number, agree: (from: number, to: number) => boolean): number {
+  let [low, high] = [agree(0, most) ? most : 0, most]
+  while (high - low > 1) {
+    const middle = (low + high) >>> 1
+    if (agree(low, middle)) low = middle
+    else high = middle
   }
+  return low
+}
 
-  #lists(before: readonly unknown[], after: readonly unknown[]): void {
-    const common = Math.min(before.length, after.length)
-    for (let index = 0; index < common; index++) this.#below(index, before[index], after[index])
-    if (after.length < before.length) this.#add('replace', after.length, 'length')
-    for (let index = common; index < after.length && this.patches.length <= MAX_PATCHES; index++)
-      this.#add('add', after[index], index)
+const keysOf = (table: object): unknown[] =>
+  types.isMap(table) || types.isSet(table) ? [...table.keys()] : Object.keys(table)
+
+/** The value under a key of an object, Map or Set. */
+export const memberOf = (table: object, key: unknown): unknown =>
+  table instanceof Map ? table.get(key) : table instanceof Set || (table as Members)[key as string]
+
+/** Objects, Maps and Sets keep the keys that are still in order. The others are removed, or added at the end. */
+function ofTables(before: object, after: object): Patch | undefined {
+  const isCollection = before instanceof Map || before instanceof Set
+  if (isCollection && !(after instanceof Map || after instanceof Set)) return [VALUE, after] // of another realm
+  const [had, keys] = [keysOf(before), keysOf(after)]
+  if (isCollection && (had.some(isObject) || keys.some(isObject))) {
+    const patch = ofLists(entriesOf(before), entriesOf(after as Collection))
+    return patch && (patch[0] === VALUE ? [VALUE, after] : [ENTRIES, patch])
   }
-
-  #members(keys: readonly unknown[], wanted: readonly unknown[], before: Members, after: Members): void {
-    if (keys.length > 0)
-      for (const key of keys) if (!after.has(key)) this.#add('remove', undefined, key as Key)
-    for (const key of wanted) {
-      if (before.has(key)) this.#below(key as Key, before.get(key), after.get(key))
-      else this.#add('add', after.get(key), key as Key)
+  // An object sorts the keys that are indexes by itself, wherever they are added.
+  const isSorted = (key: unknown): boolean =>
+    !isCollection && !Object.hasOwn(before, key as string) && isIndex(key as string)
+  const wanted = [...keys.filter((key) => !isSorted(key)), ...keys.filter(isSorted)]
+  const [removed, members]: [unknown[], unknown[]] = [[], []]
+  let kept = 0
+  for (const key of had) {
+    if (kept === wanted.length || !Object.is(key, wanted[kept])) removed.push(key)
+    else {
+      const patch = difference(memberOf(before, key), memberOf(after, key))
+      if (patch !== undefined) members.push(key, patch)
+      kept++
     }
   }
+  for (const key of wanted.slice(kept)) members.push(key, [VALUE, memberOf(after, key)])
+  if (removed.length + members.length === 0) return undefined
+  return kept === 0 ? [VALUE, after] : (([KEYS, removed] as unknown[]).concat(members) as unknown as Patch)
+}
 
-  #below(key: Key, before: unknown, after: unknown): void {
-    if (Object.is(before, after)) return
-    this.#path.push(key)
-    this.compare(before, after)
-    this.#path.pop()
+const NEW = -1
+
+function ofLists(before: readonly unknown[], after: readonly unknown[]): Patch | undefined {
+  const origins = originsOf(before, after)
+  const [pieces, items]: [unknown[], unknown[]] = [[], []]
+  let kept = 0
+  for (let from = 0, to = 1; from < after.length; from = to++) {
+    const origin = origins[from]!
+    while (to < after.length && origins[to] === (origin === NEW ? NEW : origin + to - from)) to++
+    if (origin === NEW) pieces.push(after.slice(from, to))
+    else pieces.push(origin, origin + to - from)
+    for (let at = from; at < to && origin !== NEW; at++) {
+      const patch = difference(before[origins[at]!], after[at])
+      if (patch !== undefined) items.push(origins[at], patch)
+      if (patch?.[0] !== VALUE) kept++
+    }
   }
+  if (kept === before.length && kept === after.length && pieces.length <= 2 && items.length === 0)
+    return undefined
+  return items.length + pieces.length > 4 * kept ? [VALUE, after] : listPatch(pieces, items)
+}
 
-  #add(op: 'add' | 'replace' | 'remove', value: unknown, ...key: readonly Key[]): void {
-    const path = [...this.#path, ...key]
-    this.patches.push((op === 'remove' ? { op, path } : { op, path, value }) as Patch)
+export const listPatch = (pieces: readonly unknown[], items: readonly unknown[]): Patch =>
+  ([PIECES, pieces] as unknown[]).concat(items) as unknown as Patch
+
+/** For each item, the index of the old one that it takes the place of. Any choice gives a right patch; a good one, a short one. */
+function originsOf(before: readonly unknown[], after: readonly unknown[]): Int32Array {
+  const origins = new Int32Array(after.length).fill(NEW)
+  const isTaken = new Uint8Array(before.length)
+  let next = 0
+  const take = (at: number, origin: number): void => {
+    if (isTaken[origin] !== 0 || origin in before !== at in after) return
+    origins[at] = origin
+    isTaken[origin] = 1
+    next = origin + 1
   }
+  let indexes: Map<unknown, number> | undefined
+  for (let at = 0; at < after.length; at++) {
+    if (!isObject(after[at])) continue
+    if (after[at] !== before[next]) indexes ??= new Map(Array.from(before, (item, index) => [item, index]))
+    take(at, after[at] === before[next] ? next : (indexes?.get(after[at]) ?? NEW))
+  }
+  // The others go by their looks. After one that differs, the nearest place where the lists agree again says whether
+  // items were changed, dropped or inserted. That search has a limit, for lists that have nothing in common.
+  let steps = before.length + after.length
+  const agree = (origin: number, at: number): boolean =>
+    origin < before.length &&
+    at < after.length &&
+    [0, 1, 2].every(
+      (n) =>
+        origin + n >= before.length || at + n >= after.length || areAlike(before[origin + n], after[at + n]),
+    )
+  next = 0
+  for (let at = 0; at < after.length; at++) {
+    if (origins[at] !== NEW) next = origins[at]! + 1
+    else {
+      let shift = 0
+      const isChanged = isTaken[next] === 0 && !areAlike(before[next], after[at])
+      for (
+        let far = 1;
+        isChanged && shift === 0 && steps > 0 && !agree(next + far, at + far);
+        far++, steps--
+      ) {
+        if (next + far >= before.length && at + far >= after.length) break
+        shift = agree(next + far, at) ? far : agree(next, at + far) ? -far : 0
+      }
+      if (shift >= 0) take(at, next + shift)
+      else at -= shift + 1
+    }
+  }
+  return origins
 }
 
-interface Members {
-  has(key: unknown): boolean
-  get(key: unknown): unknown
+/** Looks only at the top of objects, so that the search costs little. */
+function areAlike(one: unknown, other: unknown): boolean {
+  if (!isObject(one) || !isObject(other) || ArrayBuffer.isView(one)) return Object.is(one, other)
+  for (const key in one) {
+    const member = (one as Members)[key]
+    if (!isObject(member) && !Object.is(member, (other as Members)[key])) return false
+  }
+  return true
 }
 
-const membersOf = (record: Readonly<Record<string, unknown>>): Members => ({
-  has: (key) => Object.hasOwn(record, key as string),
-  get: (key) => record[key as string],
-})
-
-/**
- * Whether patches give the right order of keys: they remove old keys and append new ones. Every key must also be
- * allowed in a path.
- */
-function keepsOrder(before: readonly unknown[], after: readonly unknown[]): boolean {
-  if (!after.every(isKey) || !before.every(isKey)) return false
-  if (before.length === after.length && before.every((key, index) => key === after[index])) return true
-  const there = new Set(after)
-  const had = new Set(before)
-  const wanted = [...before.filter((key) => there.has(key)), ...after.filter((key) => !had.has(key))]
-  return wanted.every((key, index) => key === after[index])
+/** `state.items`, `state.rows[3]`, `state.carts.get("ada")` */
+export function pathTo(path: string, container: unknown, key: unknown): string {
+  if (Array.isArray(container)) return `${path}[${String(key)}]`
+  if (!(container instanceof Map || container instanceof Set)) return memberPath(path, String(key))
+  return `${path}.get(${typeof key === 'string' ? JSON.stringify(key) : isObject(key) ? '…' : String(key)})`
 }
 
-const isKey = (key: unknown): key is Key =>
-  (typeof key === 'string' && key !== 'constructor' && key !== 'prototype') || typeof key === 'number'
+/** Encodes a patch for `state`. Throws UnserialisableValue, with the path, for a value that cannot be stored. */
+export const encodePatch = (state: object, patch: Patch): Uint8Array =>
+  encode(
+    patch,
+    checkPatch(state, patch, () => 'state', 0),
+  )
 
-const isRecord = (value: object): value is Readonly<Record<string, unknown>> => {
-  if (isOpaque(value)) return false
-  const prototype: unknown = Object.getPrototypeOf(value)
-  return prototype === Object.prototype || prototype === null
+/** Returns about the size of its values. */
+function checkPatch(before: unknown, patch: Patch, path: () => string, depth: number): number {
+  if (patch[0] === VALUE) return checkUser(patch[1], path, depth)
+  if (patch[0] === ENTRIES)
+    return checkPatch(entriesOf(before as Collection), patch[1], () => `[...${path()}]`, depth)
+  const below = (key: unknown) => () => pathTo(path(), before, key)
+  let bytes = 0
+  for (let at = 2; at < patch.length; at += 2) {
+    bytes += checkUser(patch[at], () => `a key of ${path()}`, depth + 1)
+    bytes += checkPatch(
+      memberOf(before as object, patch[at]),
+      patch[at + 1] as Patch,
+      below(patch[at]),
+      depth + 1,
+    )
+  }
+  if (patch[0] === KEYS || !Array.isArray(before)) return bytes
+  for (let at = 0, index = 0, pieces = patch[1]; at < pieces.length; at++) {
+    const piece = pieces[at]
+    if (!Array.isArray(piece)) index += (pieces[++at] as number) - (piece as number)
+    else for (const item of piece) bytes += checkUser(item, below(index++), depth + 1)
+  }
+  return bytes
 }
-
-/** Patches cannot express holes. */
-const isWhole = (value: object): value is readonly unknown[] => Array.isArray(value) && holesIn(value) === 0
-
-/** Compares dates, lists with holes, binary data, sets and references by their encoded form. */
-const isSame = (before: object, after: object): boolean =>
-  before.constructor === after.constructor && Buffer.compare(encode(before), encode(after)) === 0

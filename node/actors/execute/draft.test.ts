@@ -1,356 +1,312 @@
-// Compares the effects of methods on a state, and what they see of it, with the same actions on plain objects.
+// Holds drafts against plain JavaScript: what a method sees, and what its record makes of the state.
 
-import { inspect } from 'node:util'
+import { inspect, isDeepStrictEqual } from 'node:util'
+import { Ajv } from 'ajv'
 import fc from 'fast-check'
-import type { Patches } from 'mutative'
-import { expect, test } from 'vitest'
+import _ from 'lodash'
+import { describe, expect, test } from 'vitest'
+import { z } from 'zod'
 import { decodeUser, UnserialisableValue } from '../../../checkpoint/records/codec.ts'
-import { applyPatches } from '../../../checkpoint/records/replay.ts'
+import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
+import { snapshot } from '../../api/snapshot.ts'
 import { Draft } from './draft.ts'
-import { type Box, callsOn, copy, empty, exactly, put, type Shop, touch } from './test-support/draft.ts'
+import { type Box, copy, exactly, program, recorded, run, state } from './test-support/draft.ts'
 
-/** The state after a call with this action, according to its record. */
-function after<State extends object>(state: State, work: (state: State) => void): State {
-  const draft = new Draft(state)
-  work(draft.state as State)
-  const patches = draft.finish(state)
-  const next = patches && applyPatches(state, decodeUser(patches, undefined) as Patches)
-  return (next ?? state) as State
+const draftOf = (stored: object): Draft => new Draft(new StateCopies(stored).newest)
+
+/** Undefined for a value that cannot be stored, such as one that contains itself. */
+function ifStorable<Value>(make: () => Value): { readonly value: Value } | undefined {
+  try {
+    return { value: make() }
+  } catch (error) {
+    if (error instanceof UnserialisableValue) return undefined
+    throw error
+  }
 }
 
-test('whatever a method does to its state, the record equals the result for plain objects', () => {
+test('random programs give the results of plain JavaScript, and its state: in memory, for older readers, and after a replay', () => {
+  const call = fc.record({ steps: program, throws: fc.nat(5), readFor: fc.nat(3) })
   fc.assert(
-    fc.property(callsOn(), (calls) => {
-      let state = empty()
-      const plain = empty()
-      for (const steps of calls) {
-        state = after(state, (drafted) => {
-          for (const [run, given] of steps) run(drafted, given)
-        })
-        for (const [run, given] of steps) run(plain, given)
-        expect(exactly(state)).toBe(exactly(plain))
+    fc.property(state, fc.array(call, { maxLength: 6 }), (first, calls) => {
+      const [live, replayed] = [new StateCopies(copy(first)), new StateCopies(copy(first))]
+      const readers: { readonly draft: Draft; readonly saw: string; readonly until: number }[] = []
+      let expected: unknown = copy(first)
+      for (const [now, { steps, throws, readFor }] of calls.entries()) {
+        if (readFor > 0)
+          readers.push({ draft: new Draft(live.newest), saw: exactly(expected), until: now + readFor })
+        const [draft, plain] = [new Draft(live.newest), { state: copy(expected) }]
+        expect(run(draft, steps)).toEqual(run(plain, steps))
+        // A copy, because an object that is in two places becomes two.
+        const wanted = ifStorable(() => copy(plain.state))
+        if (wanted) expect(exactly(copy(draft.state))).toBe(exactly(wanted.value))
+        const record = throws === 0 ? undefined : ifStorable(() => draft.finish())
+        draft.discard()
+        expect(record === undefined).toBe(throws === 0 || wanted === undefined)
+        if (record !== undefined) expected = wanted?.value
+        for (const copies of [live, replayed]) {
+          if (record?.value !== undefined) copies.apply(record.value, undefined, 1e6)
+          expect(exactly(copies.newest.state)).toBe(exactly(expected))
+        }
+        for (const { draft, saw, until } of readers.filter(({ draft }) => !draft.isOver)) {
+          if (until > now + 1) continue
+          expect(exactly(copy(draft.state))).toBe(saw)
+          expect(draft.finish()).toBeUndefined()
+        }
       }
     }),
-    { numRuns: 1000 },
+    { numRuns: 500 },
   )
 })
 
-test.each<[string, (shop: Shop) => unknown]>([
-  ['a key of a Map is used again', ({ carts }) => touch(carts, 0)],
-  ['an item of a Set is used again', ({ seen }) => touch(seen, 0)],
-  ['a key of an object is used again', ({ items }) => touch(items, 0)],
-  ['a Map is cleared and filled backwards', ({ carts }) => [carts.clear(), carts.set('b', 2).set('a', 1)]],
-  ['a deleted member becomes undefined', ({ items }) => [delete items['a'], put(items, 'a', undefined)]],
+const SIZE = 2000
+const many = <Item>(item: (n: number) => Item): Item[] => Array.from({ length: SIZE }, (_, n) => item(n))
+const large = () => ({
+  list: many((id) => ({ id, at: new Date(id) })),
+  numbers: many((n) => (n * n) % 10),
+  map: new Map(many((n) => [`key ${n}`, { hits: 0 }])),
+  table: Object.fromEntries(many((n) => [n % 2 ? `key ${n}` : n * 2, { hits: 0 }])),
+  set: new Set(many(String)),
+  objects: new Set(many((id) => ({ id }))),
+  text: many(String).join(),
+  bytes: new Uint16Array(SIZE),
+})
+type Large = ReturnType<typeof large>
+const item = { id: -1, at: new Date(0) }
+
+test.each<[string, (state: Large) => unknown]>([
+  ['push and shift', ({ list }) => [list.push(item), list.shift()]],
+  ['splice in the middle', ({ list }) => list.splice(900, 2, item)],
+  ['a swap', ({ list }) => ([list[5], list[900]] = [list[900]!, list[5]!])],
+  ['a sort that moves one item', ({ list }) => list.sort((a, b) => (a.id || SIZE) - (b.id || SIZE))],
+  ['a filter', (state) => (state.list = state.list.filter(({ id, at }) => id !== 7 && at.getTime() !== 900))],
+  ['a map', (state) => (state.list = state.list.map((each) => (each.id === 7 ? { ...each, id: 0 } : each)))],
+  ['a spread', (state) => (state.list = [item, ...state.list.slice(0, -1)])],
+  ['a window of numbers', (state) => (state.numbers = [...state.numbers.slice(3), 1, 2, 3])],
+  ['a removal by lodash', ({ list }) => _.remove(list, { id: 7 })],
+  ['a deep copy with one change', (state) => Object.assign(state, _.set(_.cloneDeep(state), 'list.7.id', 0))],
+  ['a Date in place', ({ list }) => list[7]!.at.setUTCFullYear(2031)],
+  ['one entry of a Map', ({ map }) => map.get('key 7')!.hits++],
+  ['a key that is used again', ({ map }) => [map.delete('key 7'), map.set('key 7', { hits: 1 })]],
   [
-    'a loop deletes and adds entries ahead of it',
-    ({ carts }) =>
-      carts.forEach(
-        (_, key) => void (key === 'a' ? [carts.delete('b'), carts.set('c', 0)] : carts.set(key, 'visited')),
-      ),
+    'a table',
+    ({ table }) => [delete table['key 7'], table[8]!.hits++, Object.assign(table, { 9: { hits: 1 } })],
   ],
-  [
-    'a longer list gets into three places',
-    (shop) => [
-      shop.rows.push(1),
-      put(shop.items, 'x', shop.rows),
-      shop.seen.size,
-      put(shop, 'seen', shop.rows),
-    ],
-  ],
-  ['a hole becomes undefined', ({ rows }) => put(rows, 0, undefined)],
-])('the record has it when %s', (_, change) => {
-  const items = { a: { n: 1 }, b: 2 }
-  const plain = copy<Shop>({
-    items,
-    rows: Array(2),
-    carts: new Map(Object.entries(items)),
-    seen: new Set('ab'),
+  ['a spread table', (state) => (state.table = { ...state.table, 9: { hits: 1 } })],
+  ['a Set', ({ set }) => [set.delete('7'), set.add('new')]],
+  ['a Set of objects', ({ objects }) => [objects.delete([...objects][7]!), [...objects][9]!.id++]],
+  ['appended text', (state) => (state.text += 'more')],
+  ['inserted text', (state) => (state.text = state.text.replace(',900,', ',nine hundred,'))],
+  ['binary data in place', ({ bytes }) => bytes.fill(7, 900, 903)],
+])('a record is as small as its change: %s', (_, change) => {
+  const plain = large()
+  const { record, state } = recorded(plain, change)
+  change(plain)
+  expect(exactly(state)).toBe(exactly(plain))
+  expect(record?.length).toBeLessThan(200)
+})
+
+test('a change visits nothing else, and leaves the containers where they are', () => {
+  let visits = 0
+  const counted = <Value extends object>(value: Value): Value =>
+    new Proxy(value, {
+      get: (target, key) => ++visits && Reflect.get(target, key),
+      ownKeys: () => expect.unreachable(),
+    } as ProxyHandler<Value>)
+  const { list, table, map } = large()
+  const draft = draftOf({
+    list: counted(list),
+    table: counted(table),
+    map: new Map([...map].map(([key, value]) => [key, counted(value)])),
   })
-  const recorded = after(copy(plain), change)
-  change(plain)
-  expect(exactly(recorded)).toBe(exactly(plain))
+  const change = (state: Large) => [
+    state.list.push(item),
+    state.list.shift(),
+    state.table[8]!.hits++,
+    state.map.get('key 7')!.hits++,
+  ]
+  change(draft.state as Large)
+  const record = draft.finish()!
+  expect(visits).toBeLessThan(100)
+  const copies = new StateCopies({ list, table, map })
+  copies.apply(record, undefined, 0)
+  expect(Object.values(copies.newest.state).map((each, at) => each === [list, table, map][at])).toEqual([
+    true,
+    true,
+    true,
+  ])
 })
 
-interface Team {
-  members: Set<{ tasks: number[] }>
-  pairs: Set<number[]>
-  former?: { pairs: Set<number[]> }
+describe('libraries', () => {
+  const shop = () => ({
+    items: [
+      { sku: 'a', tags: new Set(['x']) },
+      { sku: 'b', tags: new Set<string>() },
+    ],
+    pairs: [{ n: 1 }, { n: 1 }],
+    carts: new Map([['ada', { since: new Date(5), bytes: Uint8Array.of(1) }]]),
+    byKind: Object.groupBy([1, 2, 3], (n) => (n % 2 ? 'odd' : 'even')),
+  })
+  type Shop = ReturnType<typeof shop>
+  const ajv = new Ajv({ useDefaults: true })
+  const schema = z.object({
+    items: z.array(z.strictObject({ sku: z.string(), tags: z.set(z.string()) })).readonly(),
+    carts: z.map(z.string(), z.object({ since: z.date(), bytes: z.instanceof(Uint8Array) })),
+    byKind: z.record(z.string(), z.array(z.number())),
+  })
+
+  test.each<[string, (state: Shop) => unknown]>([
+    ['cloneDeep', (state) => _.cloneDeep(state)],
+    [
+      'isEqual',
+      (state) => [_.isEqual(state, shop()), _.isEqual(shop(), state), _.isEqual(state.pairs[0], { n: 2 })],
+    ],
+    ['merge', (state) => _.merge(state, { pairs: [{ m: 2 }], more: { a: 1 } })],
+    [
+      'isPlainObject and isEmpty',
+      (state) => Object.values(state).map((each) => [_.isPlainObject(each), _.isEmpty(each), _.size(each)]),
+    ],
+    [
+      'pull, uniqWith and toPairs',
+      ({ pairs, carts }) => [_.uniqWith(pairs, _.isEqual), _.pull(pairs, pairs[0]!), _.toPairs(carts)],
+    ],
+    [
+      'ajv',
+      ({ pairs }) =>
+        [{ uniqueItems: true }, { const: shop().pairs }].map((rule) =>
+          ajv.validate({ type: 'array', ...rule }, pairs),
+        ),
+    ],
+    [
+      'defaults by ajv',
+      (state) => ajv.validate({ type: 'object', properties: { more: { default: [1] } } }, state),
+    ],
+    ['zod', (state) => schema.parse(state)],
+    [
+      'groupBy',
+      (state) =>
+        Object.assign(state, {
+          bySku: Object.groupBy(state.items, ({ sku }) => sku),
+          byN: Map.groupBy(state.pairs, ({ n }) => n),
+        }),
+    ],
+    ['a table without a prototype', ({ byKind }) => ['constructor' in byKind, count(byKind, 'constructor')]],
+    ['isDeepStrictEqual', (state) => [isDeepStrictEqual(state, shop()), isDeepStrictEqual(shop(), state)]],
+    [
+      'JSON, inspect and texts',
+      (state) => [
+        JSON.stringify(state),
+        inspect(state, { depth: 9, breakLength: Infinity, compact: true }),
+        `${state.pairs} ${state.carts}`,
+      ],
+    ],
+    [
+      'the methods of Sets',
+      ({ items }) =>
+        ['union', 'isSubsetOf'].flatMap((name) => [
+          Reflect.get(items[0]!.tags, name).call(items[0]!.tags, new Set('y')),
+          Reflect.get(Set.prototype, name).call(new Set('x'), items[0]!.tags),
+        ]),
+    ],
+    [
+      'spread and iterators',
+      ({ items, carts }) => [
+        [...items[0]!.tags],
+        new Set(items[0]!.tags),
+        new Map(carts),
+        carts.keys().map(String).toArray(),
+      ],
+    ],
+    ['snapshot', (state) => structuredClone(snapshot(state.carts))],
+  ])('get from a state what they get from plain data: %s', (_, use) => {
+    const plain = shop()
+    const wanted = exactly(copy(use(plain)))
+    const { state } = recorded(shop(), (drafted) => expect(exactly(copy(use(drafted)))).toBe(wanted))
+    expect(exactly(state)).toBe(exactly(copy(plain)))
+  })
+})
+
+interface Shop {
+  items: Box
+  rows: unknown[]
+  carts: Map<unknown, unknown>
 }
-
-test.each<[string, (team: Team) => unknown]>([
-  ['all items change deep inside', ({ members }) => [...members].map(({ tasks }) => tasks.push(1))],
-  [
-    'it is made again from its items',
-    (team) => Object.assign(team, { pairs: new Set(team.pairs) }).pairs.delete([...team.pairs][0]!),
-  ],
-  ['an item is found twice', ({ pairs }) => [[...pairs][0]!.push(3), [...pairs][0]!.push(4)]],
-  [
-    'an item changes its order',
-    ({ members }) => [...members].map((each) => touch(Object.assign(each, { n: 1 }), 0)),
-  ],
-  [
-    'it moves and changes',
-    (team) => Object.assign(team, { former: { pairs: team.pairs }, pairs: new Set() }).former.pairs.add([5]),
-  ],
-])('a Set of objects has every change when %s', (_, change) => {
-  const plain: Team = { members: new Set([{ tasks: [] }, { tasks: [] }]), pairs: new Set([[1, 2]]) }
-  const recorded = after(copy(plain), change)
-  change(plain)
-  expect(exactly(recorded)).toBe(exactly(plain))
-})
-
-test.each<[string, (shop: Shop) => unknown]>([
-  [
-    'of state.carts was changed in place',
-    ({ carts }) => ([...carts.keys()][0] as { list: number[] }).list.push(1),
-  ],
-  ['of state was changed in place', (shop) => Object.getOwnPropertyDescriptor(shop, 'seen')!.value.add(1)],
-  ['state.carts is a Map with a part of the state as a key', ({ carts, items }) => carts.set(items, 1)],
-  ['state.rows is a list with a property -1', ({ rows }) => put(rows, -1, 1)],
-])('a change that no record could have is refused: %s', (message, change) => {
-  const state: Shop = { ...empty(), carts: new Map([[{ list: [] }, 1]]) }
-  const before = exactly(state)
-  expect(() => after(state, change)).toThrow(message)
-  expect(exactly(state)).toBe(before)
-})
-
-test('the use of one key of a large cache is a small record', () => {
-  const state = { cache: new Map(Array.from({ length: 1000 }, (_, n) => [`key ${n}`, { n }])) }
-  const draft = new Draft(state)
-  touch((draft.state as typeof state).cache, 500)
-  expect(draft.finish(state)?.length).toBeLessThan(200)
-})
-
 const count = (box: Box, key: string): void => {
   box[key] = ((box[key] as number | undefined) ?? 0) + 1
 }
 
-test.each(Object.getOwnPropertyNames(Object.prototype).filter((name) => name !== '__proto__'))(
-  'what users call %s is nothing until it is there, in what the same call made too',
-  (name) => {
-    const once = after({ ...empty(), carts: new Map([['x', {}]]), rows: [{}] }, ({ items, carts, rows }) => {
-      for (const box of [items, carts.get('x'), rows[0]] as Box[]) {
-        expect([box[name], name in box, Object.keys(box)]).toEqual([undefined, false, []])
-        count(box, name)
-      }
-    })
-    const twice = after(once, (shop) => {
-      count(shop.items, name)
-      shop.items['new'] = {}
-      count(shop.items['new'] as Box, name)
-    })
-    expect(twice).toEqual({
-      items: { [name]: 2, new: { [name]: 1 } },
-      carts: new Map([['x', { [name]: 1 }]]),
-      rows: [{ [name]: 1 }],
-      seen: new Set(),
-    })
-  },
-)
-
-test('a value under __proto__ is refused with its path, and affects nobody', () => {
-  const attacks: readonly ((shop: Shop) => void)[] = [
-    ({ items }) => count(items, '__proto__'),
-    ({ items }) => {
-      const name = '__proto__'
-      items[name] ??= {}
-      put(items[name], 'polluted', 1)
-    },
-    ({ items }) => void Object.assign(items, JSON.parse('{"__proto__":{"polluted":1}}')),
-    (shop) => {
-      shop.items = {}
-      count(shop.items, '__proto__')
-    },
-    (shop) => {
-      shop.items = JSON.parse('{"__proto__":{"polluted":1}}') as Box
-    },
-  ]
-  for (const attack of attacks) {
-    expect(() => after(empty(), attack)).toThrow(UnserialisableValue)
-    expect(() => after(empty(), attack)).toThrow('state.items is an object with a key __proto__')
-    expect(({} as Box)['polluted']).toBeUndefined()
-  }
-})
-
-test.each([
-  [[]],
-  [[1]],
-  [['a', 'b']],
-  [[[1]]],
-  [{ a: 1 }],
-  [new Date(5)],
-  [new Set([[1]])],
-  [true],
-  [null],
-  [5n],
-])('a Map keeps the key %o, beside others, and what is changed below it', (key) => {
-  const others = (): [unknown, unknown][] => [
-    [1, 'one'],
-    ['a', new Map([['b', 2]])],
-  ]
-  const put = after({ map: new Map(others()) }, ({ map }) => void map.set(key, { n: 1 }))
-  expect(put.map).toEqual(new Map([...others(), [key, { n: 1 }]]))
-  const changed = after(put, ({ map }) => {
-    ;([...map.values()].at(-1) as { n: number }).n++
-  })
-  expect(changed.map).toEqual(new Map([...others(), [key, { n: 2 }]]))
-  const gone = after(changed, ({ map }) => void map.delete([...map.keys()].at(-1)))
-  expect(gone.map).toEqual(new Map(others()))
-})
-
-test.each([
-  [0, -0],
-  [-0, 0],
-])('in a list %o gives way to %o, whatever was there in between', (before, zero) => {
-  const put = (...values: readonly number[]): unknown[] =>
-    after({ ...empty(), rows: [1, before] }, ({ rows }) => {
-      for (const value of values) rows[1] = value
-    }).rows
-  expect(put(zero)).toEqual([1, zero])
-  expect(put(5, zero)).toEqual([1, zero])
-  expect(put(zero, before)).toEqual([1, before])
-})
-
-test('a large index that was meant as a key does not create a list of a billion items', () => {
-  expect(() => after(empty(), ({ rows }) => put(rows, 2_000_000_000, 'x'))).toThrow(
-    'state.rows is a list with',
-  )
-  expect(() => after(empty(), ({ rows }) => put(rows, 'length', 2_000_000_000))).toThrow('2000000000 holes')
-})
-
-test('the objects in a state can be compared, found, spread and iterated as usual', () => {
-  const state = { rows: [{ n: 1 }, { n: 2 }], byName: new Map([['a', { n: 3 }]]), tags: new Set(['x']) }
-  after(state, ({ rows, byName, tags }) => {
-    const made = { n: 9 }
-    rows.push(made)
-    expect([rows.includes(made), rows.indexOf(rows[1]!), rows.find(({ n }) => n === 2) === rows[1]]).toEqual([
-      true,
-      1,
-      true,
-    ])
-    expect([
-      Array.isArray(rows),
-      byName instanceof Map,
-      tags instanceof Set,
-      rows[0] instanceof Object,
-    ]).toEqual([true, true, true, true])
-    expect([...byName.values()].map(({ n }) => n)).toEqual([3])
-    expect([...byName].map(([name, { n }]) => [name, n])).toEqual([['a', 3]])
-    expect({ ...rows[0], ...byName.get('a') }).toEqual({ n: 3 })
-    expect(JSON.stringify({ rows, tags: [...tags] })).toBe('{"rows":[{"n":1},{"n":2},{"n":9}],"tags":["x"]}')
-    expect(byName.set('b', made)).toBe(byName)
-    expect([byName.size, tags.size, Object.entries(rows[0]!)]).toEqual([2, 1, [['n', 1]]])
-    expect(copy({ rows, byName, tags })).toEqual({
-      rows: [{ n: 1 }, { n: 2 }, { n: 9 }],
-      byName: new Map([
-        ['a', { n: 3 }],
-        ['b', { n: 9 }],
-      ]),
-      tags: new Set(['x']),
-    })
-    byName.forEach((value, key, all) => {
-      expect(all.get(key)).toBe(value)
-    })
-  })
-})
-
-test('the objects in a state are printed like plain ones, in texts too, and after the call', () => {
-  const state = {
-    items: { a: { n: 1 } },
-    rows: [{ n: 2 }],
-    carts: new Map([['x', { n: 3 }]]),
-    seen: new Set([4]),
-  }
-  let kept: unknown
-  after(state, (drafted) => {
-    kept = drafted
-    expect(inspect(drafted)).toBe(inspect(state))
-    const made = { n: 5 }
-    for (const each of [drafted, state]) {
-      each.rows.push(made)
-      each.items = { a: each.rows[0]! }
-      expect(`${each.items} ${each.rows}`).toBe('[object Object] [object Object],[object Object]')
-    }
-    expect(inspect(drafted)).toBe(inspect(state))
-  })
-  expect(inspect(kept)).toContain('a call that is over')
-})
-
-test('a method that freezes its state, or changes its prototype, fails without an effect on other actors', () => {
-  class Item {}
-  for (const part of ['items', 'rows', 'carts', 'seen'] as const)
-    for (const attack of [
-      Object.freeze,
-      Object.preventExtensions,
-      (value: object) => Object.setPrototypeOf(value, Item.prototype) as object,
-    ]) {
-      expect(() => after(empty(), (shop) => attack(shop[part]))).toThrow('returned falsish')
-      const other = after(empty(), ({ items, rows }) => {
-        items['a'] = 1
-        rows.push(1)
-        expect([Object.keys(items), Object.keys(rows)]).toEqual([['a'], ['0']])
-      })
-      expect(other).toEqual({ ...empty(), items: { a: 1 }, rows: [1] })
-    }
-})
-
-interface Branch {
-  name: string
-  branches: Branch[]
-  parent?: unknown
-}
-test.each<[string, (tree: { root: Branch; byName: Map<string, unknown>; all: Set<unknown> }) => void]>([
-  ['state.root.branches[0].parent', ({ root }) => void Object.assign(root.branches[0]!, { parent: root })],
+test.each<[string, (shop: Shop) => unknown]>([
+  ['state.items is an object with a key __proto__', ({ items }) => count(items, '__proto__')],
   [
-    'state.root.branches[1]',
-    ({ root }) => void root.branches.push({ name: 'new', branches: [], parent: root }),
+    'state.items is an object with a key __proto__',
+    ({ items }) => Object.assign(Reflect.get(items, '__proto__') ?? items, JSON.parse('{"__proto__":1}')),
   ],
   [
-    'state.byName.get("all")',
-    ({ byName }) => {
-      const all = { byName: {} }
-      byName.set('all', all)
-      all.byName = byName
-    },
+    'state.items is an object with a key __proto__',
+    (shop) => (shop.items = JSON.parse('{"n":1,"__proto__":{"a":1}}')),
   ],
-  ['state.all', (state) => void Object.assign(state, { all: new Set([state]) })],
-])('an object that contains itself is refused at once: %s', (path, work) => {
-  // Copied level by level, this much would take minutes.
-  const many = Array.from({ length: 500 }, (_, at) => ({ name: `${at}`, branches: [] }))
-  const root = { name: 'root', branches: [{ name: 'first', branches: many }] }
-  const state = { root, byName: new Map<string, unknown>(), all: new Set<unknown>() }
-  const draft = new Draft(state)
-  work(draft.state as typeof state)
-  const refusal = expect.objectContaining({ path, what: 'an object that contains itself' })
-  expect(() => draft.finish(state)).toThrow(refusal)
+  [
+    'state.items is an object with a key Symbol(a)',
+    ({ items }) => Object.assign(items, { [Symbol('a')]: 1 }),
+  ],
+  [
+    'state.items is an object with the symbol key',
+    (shop) => (shop.items = { ...shop.items, [Symbol('a')]: shop.rows }),
+  ],
+  ['state.items.constructor was read before it was set', ({ items }) => count(items, 'constructor')],
+  ['state.items cannot be frozen', ({ items }) => Object.freeze(items)],
+  ['state.rows cannot get another prototype', ({ rows }) => Object.setPrototypeOf(rows, null)],
+  ['state.items cannot get a getter', ({ items }) => Object.defineProperty(items, 'a', { get: () => 1 })],
+  ['state.rows is a list with a property -1', ({ rows }) => Object.assign(rows, { '-1': 1 })],
+  ['state.rows is a list with 1999999999 holes', ({ rows }) => Object.assign(rows, { 2000000000: 1 })],
+  ['state.rows is a list with 1999999999 holes', ({ rows }) => Object.assign(rows, { length: 2e9 })],
+  ['state.carts is a Map with a property ada', ({ carts }) => Object.assign(carts, { ada: 1 })],
+  ['state.carts cannot be cloned by the engine', ({ carts }) => structuredClone(carts)],
+  ['a key of state.carts is the function', ({ carts }) => carts.set(count, 1)],
+  [
+    'state.carts.get("a").view is an instance of DataView',
+    ({ carts }) => carts.set('a', { view: new DataView(new ArrayBuffer(1)) }),
+  ],
+  ['state.rows[2] is a promise', ({ rows }) => rows.push(1, Promise.resolve())],
+  [
+    'state.items is an instance of Item',
+    (shop) =>
+      Object.assign(shop, {
+        items: new (class Item {
+          n = 1
+        })(),
+      }),
+  ],
+  ['.up is a reference to an object that contains it', (shop) => (shop.items['up'] = shop)],
+])('what no record can have is refused: %s', (message, change) => {
+  const stored = { items: { n: 1 }, rows: [0], carts: new Map() }
+  const before = exactly(stored)
+  const draft = draftOf(stored)
+  expect(() => [change(draft.state as Shop), draft.finish()]).toThrow(message)
+  expect([exactly(stored), ({} as Box)['a']]).toEqual([before, undefined])
 })
 
-test('an object that moves within a state and back is in no circle', () => {
-  const tree = { left: { leaf: 1 } as Record<string, unknown>, right: {} as Record<string, unknown> }
-  const moved = after(tree, (state) => {
-    const { left } = state
-    left['up'] = state.right // one below the other…
-    delete left['up']
-    state.right['up'] = left // …and then the other way round
-    state.left = state.right
-  })
-  expect(moved).toEqual({ left: { up: { leaf: 1 } }, right: { up: { leaf: 1 } } })
+test('a state cannot get too deep, even one level at a time', () => {
+  const deepen = (state: Box): void => {
+    let last = state
+    while (last['next'] !== undefined) last = last['next'] as Box
+    last['next'] = {}
+  }
+  let state: Box = {}
+  for (let level = 0; level < 500; level++) state = { next: state }
+  expect(() => recorded(state, deepen)).toThrow('nested more than 500 levels deep')
+  expect(recorded(state['next'] as Box, deepen).state).toEqual(state)
 })
 
 test('a result may hold parts of the state anywhere, and is refused if it has no end', () => {
-  const draft = new Draft({ rows: [{ n: 1 }], tags: new Set(['x']) })
-  const { rows, tags } = draft.state as { rows: { n: number }[]; tags: Set<string> }
-  rows.push({ n: 2 })
-  const [first, second] = rows
-  const holey: unknown[] = Array(3)
-  holey[1] = { second }
-  const result = [holey, new Map<unknown, unknown>([[tags, new Set([first])]]), { deep: [{ rows }] }, 7]
+  const draft = draftOf({ rows: [{ n: 1, at: new Date(0) }], tags: new Set(['x']) })
+  const { rows, tags } = draft.state as { rows: { n: number; at: Date }[]; tags: Set<string> }
+  const first = rows[0]!
+  first.at.setTime(5)
+  const changed = { n: 1, at: new Date(5) }
+  const result = [new Map([[tags, new Set([first])]]), { deep: [{ rows }] }]
   expect(decodeUser(draft.encodeResult(result), undefined)).toEqual([
-    // biome-ignore lint/suspicious/noSparseArray: it comes back with its holes
-    [, { second: { n: 2 } }, ,],
-    new Map([[new Set(['x']), new Set([{ n: 1 }])]]),
-    { deep: [{ rows: [{ n: 1 }, { n: 2 }] }] },
-    7,
+    new Map([[new Set(['x']), new Set([changed])]]),
+    { deep: [{ rows: [changed] }] },
   ])
   let doubled: object = { leaf: 1 }
   for (let level = 0; level < 40; level++) doubled = { left: doubled, right: doubled }
@@ -360,28 +316,29 @@ test('a result may hold parts of the state anywhere, and is refused if it has no
   expect(() => draft.encodeResult(circle)).toThrow('a reference to an object that contains it')
 })
 
-test('a member that ends as it began causes no record', () => {
-  const base = { count: 1 }
-  const draft = new Draft(base)
-  const state = draft.state as typeof base
-  state.count += 1
-  state.count -= 1
-  expect(draft.finish(base)).toBeUndefined()
+test.each<[string, (state: Large) => unknown]>([
+  ['a member that ends as it began', ({ map }) => [map.get('key 1')!.hits++, map.get('key 1')!.hits--]],
+  ['an item that is pushed and popped', ({ list }) => [list.push(item), list.pop()]],
+  ['a sort of a sorted list', ({ list }) => list.sort((a, b) => a.id - b.id)],
+  ['an equal copy', (state) => Object.assign(state, snapshot(state))],
+])('there is no record for %s', (_, change) => {
+  expect(recorded(large(), change).record).toBeUndefined()
 })
 
 test.each(['finish', 'discard'] as const)('a state cannot be used after %s', (end) => {
-  const base = { count: 1 }
-  const [used, unused] = [new Draft(base), new Draft(base)]
-  const state = used.state as typeof base
-  state.count = 2
-  for (const draft of [used, unused]) draft[end](base)
-  expect(() => state.count).toThrow('revoked')
-  expect(() => Object.assign(state, { count: 3 })).toThrow('revoked')
-  expect(() => Object.assign(unused.state as object, { count: 3 })).toThrow('revoked')
-  expect(base.count).toBe(1)
-})
-
-test('a value that cannot be stored is refused with its path', () => {
-  const put = (state: Box) => Object.assign(state, { a: new DataView(new ArrayBuffer(1)) })
-  expect(() => after({ a: 0 }, put)).toThrow('state.a is an instance of DataView')
+  const draft = draftOf({ items: { n: 1 }, rows: [1], carts: new Map([[1, 1]]) })
+  const { items, rows, carts } = draft.state as Shop
+  const keys = carts.keys()
+  draft[end]()
+  const uses = [
+    () => items['n'],
+    () => Object.assign(items, { n: 3 }),
+    () => rows[0],
+    () => rows.push(1),
+    () => carts.get(1),
+    () => keys.next(),
+    () => recorded({}, (later) => Object.assign(later, { items })),
+  ]
+  for (const use of uses) expect(use).toThrow(/^state\.\w+ was used after its call had ended/)
+  expect(inspect([items, carts])).toContain('a call that is over')
 })

@@ -9,22 +9,29 @@
 //  I3 An executor is lost at most once, without others, and with a cause. After that it does nothing, and another one
 //     replaces it.
 
-import type { Patches } from 'mutative'
+import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { CallScopeInit } from '../call/scope.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Context } from './context.ts'
 
-/** The state after one record. */
+/** The state after one record. Whoever needs it beyond the present moment holds its copy. */
 export interface Version {
   readonly sequence: number
-  readonly state: object
+  readonly copy: StateCopy
+  /** About the size of the encoded state. */
+  readonly bytes: number
   /** Nobody reads states before this record any more. */
   readonly durable: number
 }
 
 /** The present version of a log. */
-export const versionOf = ({ sequence, state, durable }: Version): Version => ({ sequence, state, durable })
+export const versionOf = ({ sequence, copy, bytes, durable }: Version): Version => ({
+  sequence,
+  copy,
+  bytes,
+  durable,
+})
 
 /** The scope of the calls that a method makes. */
 export type WorkScope = CallScopeInit
@@ -75,8 +82,8 @@ export interface Executor {
   /** Returns at once if the method returns no promise. Throws or rejects only with ExecutorLost. */
   run(work: Invocation): Outcome | Promise<Outcome>
   stream(work: Invocation): GeneratorRun
-  /** A record was made. `bytes` are its encoded patches, and `applied` the decoded ones. */
-  changed(version: Version, bytes: Uint8Array, applied: Patches): void
+  /** A record has changed the state. */
+  changed(version: Version, patches: Uint8Array): void
   /** A record was made, or the object is about to end. Only the mesh's own classes are notified (reserved.ts). */
   notify(isEnding: boolean): void
   /** Throws ExecutorLost if the executor was lost. */

@@ -1,6 +1,5 @@
 // The executor in this thread. It has an object of the class, and runs each method on a draft of the state.
 
-import type { Patches } from 'mutative'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -13,7 +12,7 @@ import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Context } from './context.ts'
-import { Draft } from './draft.ts'
+import { Draft, encodeItem } from './draft.ts'
 import {
   type Done,
   type Executor,
@@ -27,7 +26,6 @@ import {
 } from './executor.ts'
 import { type Instance, makeInstance } from './instance.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
-import { OpaqueGuard } from './opaque-guard.ts'
 import { closeCall, openCall } from './open-calls.ts'
 import { loadOwn, OwnCallState } from './own-state.ts'
 
@@ -50,8 +48,6 @@ export class LocalExecutor implements Executor {
   /** Encoded arguments of the constructor; empty for none. */
   readonly #args: Uint8Array
   readonly #limits: ExecutorLimits
-  /** Undefined for classes with their own fields, which get no part of the log's state (own-state O1). */
-  readonly #guard: OpaqueGuard | undefined
   readonly #strayed: Strayed
   #instance: AnyActor
   #over: ExecutorLost | undefined
@@ -63,26 +59,24 @@ export class LocalExecutor implements Executor {
     this.#args = init.init
     this.#limits = init.limits
     this.#strayed = init.strayed
-    this.#guard = init.info.ownState ? undefined : new OpaqueGuard()
     const { actor, initial } = this.#make(this.#context)
     this.#instance = actor
     this.initial = kept(initial())
   }
 
-  async begin({ state }: Version, isInitial: boolean): Promise<void> {
-    if (this.#info.ownState && !isInitial) this.#load(this.#instance, state)
-    this.#guard?.reset(state)
+  async begin({ copy }: Version, isInitial: boolean): Promise<void> {
+    if (this.#info.ownState && !isInitial) this.#load(this.#instance, copy.state)
   }
 
-  async renew({ state }: Version): Promise<void> {
+  async renew({ copy }: Version): Promise<void> {
     const { actor } = this.#make(Context.restored(this.#context))
-    this.#load(actor, state)
+    this.#load(actor, copy.state)
     this.#instance = actor
   }
 
   run(work: Invocation): Outcome | Promise<Outcome> {
     this.check()
-    const draft = this.#draft(work.base.state)
+    const draft = this.#draft(work.base)
     const scope = this.#scope(work, draft)
     try {
       const returned = scope.run(() => this.#call(work))
@@ -106,14 +100,13 @@ export class LocalExecutor implements Executor {
     }
   }
 
-  #returned({ kind, method, base }: Invocation, scope: CallScope, draft: CallState, returned: unknown): Done {
+  #returned({ kind, method }: Invocation, scope: CallScope, draft: CallState, returned: unknown): Done {
     const { maxBytes } = this.#limits
     const result = kind === 'hook' ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
     closeCall(scope)
-    const patches = draft.finish(base.state)
+    const patches = draft.finish()
     if (kind === 'read') refuseChange(this.#info, method, patches)
-    this.#guard?.check()
     if (patches !== undefined && patches.length > maxBytes)
       throw tooLarge('change of state', patches.length, maxBytes)
     return { result, patches, left: scope.left }
@@ -127,15 +120,16 @@ export class LocalExecutor implements Executor {
   }
 
   stream(work: Invocation): GeneratorRun {
-    const draft = new Draft(work.base.state)
+    const draft = new Draft(work.base.copy)
     const { maxBytes } = this.#limits
     return new LocalGeneratorRun({
       draft,
       scope: this.#scope(work, draft),
       begin: () => this.#call(work) as AsyncGenerator,
       encode: (value) => {
-        this.#refuseChange(work, draft)
-        const item = draft.encodeResult(value)
+        // Comparing all Dates so far for each item would take ever longer. The end finds what this misses.
+        if (draft.isTouched) this.#refuseChange(work, draft)
+        const item = encodeItem(value)
         if (item.length > maxBytes) throw tooLarge('item', item.length, maxBytes)
         return item
       },
@@ -144,13 +138,8 @@ export class LocalExecutor implements Executor {
     })
   }
 
-  changed({ state }: Version, _bytes: Uint8Array, applied: Patches): void {
-    for (const patch of applied) {
-      if (patch.path.length === 0) this.#guard?.reset(patch.value)
-      else this.#guard?.watch(patch.value)
-    }
-    if (this.#guard?.isWasteful) this.#guard.reset(state)
-  }
+  /** Each run gets its state from the log. */
+  changed(): void {}
 
   notify(isEnding: boolean): void {
     ;(this.#instance as BuiltInActor)[CHANGED]?.(isEnding)
@@ -174,12 +163,12 @@ export class LocalExecutor implements Executor {
 
   #scope({ scope: init, kind, base }: Invocation, draft: CallState): CallScope {
     const scope = new CallScope(init, this.#instance, draft, this.#strayed)
-    openCall({ scope, kind, base: base.state })
+    openCall({ scope, kind, base: base.copy })
     return scope
   }
 
-  #draft(state: object): CallState {
-    return this.#info.ownState ? new OwnCallState(this.#info.name, this.#instance) : new Draft(state)
+  #draft({ copy }: Version): CallState {
+    return this.#info.ownState ? new OwnCallState(this.#info.name, this.#instance, copy) : new Draft(copy)
   }
 
   /** Turns an error that is thrown synchronously into a rejection. */
@@ -198,22 +187,14 @@ export class LocalExecutor implements Executor {
     return call.apply(this.#instance, values)
   }
 
-  #refuseChange({ method, base }: Invocation, draft: Draft): void {
-    this.#guard?.check()
-    if (!draft.isChanged(base.state)) return
+  #refuseChange({ method }: Invocation, draft: Draft): void {
+    if (!draft.isChanged) return
     throw new StateError(
       `${this.#info.name}.${method} is a generator and changed the state, which it may only read. Change it in a method that returns`,
     ) // hosted-stream S1
   }
 
-  /** If the method has changed a value in place, undoes that and reports it, whatever else was thrown. */
-  #thrown(method: string, thrown: unknown): ErrorFrame {
-    let error = thrown
-    try {
-      this.#guard?.check()
-    } catch (caught) {
-      error = caught
-    }
+  #thrown(method: string, error: unknown): ErrorFrame {
     return toFrame(passedOn(explain(this.#info, method, error), this.#context.key, method))
   }
 }

@@ -63,7 +63,7 @@ function callOfCallback(context: ActorContext): CallScope | undefined {
   const call = calls.find(writes) ?? calls.at(-1)
   if (call === undefined || calls.length === 1 || reached.has(call.scope)) return call?.scope
   const { scope, base } = call
-  const isChanged = scope.draft instanceof Draft && scope.draft.isChanged(base)
+  const isChanged = scope.draft instanceof Draft && scope.draft.isChanged
   if (isChanged || calls.some((other) => other.base !== base))
     throw new StateError(
       `a callback used ${context.key} while several of its calls run that see different states. Turn the callback into a promise, and use the state after awaiting it. Or pass AsyncResource.bind(callback), from node:async_hooks`,

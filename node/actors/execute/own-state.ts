@@ -8,14 +8,14 @@
 //  O3 Nothing runs alongside a call, not even reads, because there is only one set of fields.
 
 import { types } from 'node:util'
-import type { Patches } from 'mutative'
-import { checkUser, decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
 import type { AnyActor, OwnState } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import { besideCalls, type CallState } from '../call/scope.ts'
 import { textOf } from '../messages/remote-error.ts'
-import { difference } from './diff.ts'
+import { difference, encodePatch } from './diff.ts'
 import { UnfitState } from './migration.ts'
 
 type OwnStateActor = AnyActor & OwnState<unknown>
@@ -24,8 +24,11 @@ type OwnStateActor = AnyActor & OwnState<unknown>
 export class OwnCallState implements CallState {
   readonly #type: string
   readonly #actor: OwnStateActor
+  /** Not held, because no other call changes it before this one counts (O3). */
+  readonly #base: StateCopy
 
-  constructor(type: string, actor: AnyActor) {
+  constructor(type: string, actor: AnyActor, base: StateCopy) {
+    this.#base = base
     this.#type = type
     this.#actor = actor as OwnStateActor
   }
@@ -34,11 +37,10 @@ export class OwnCallState implements CallState {
     return encodeUser(result, 'result')
   }
 
-  finish(base: object): Uint8Array | undefined {
-    const value = stateOf(this.#type, this.#actor)
-    const patches = difference(base, value)
-    if (patches === undefined) return encode([{ op: 'replace', path: [], value }] as Patches)
-    return patches.length === 0 ? undefined : encode(patches)
+  finish(): Uint8Array | undefined {
+    const { state } = this.#base
+    const patch = difference(state, stateOf(this.#type, this.#actor))
+    return patch && encodePatch(state, patch)
   }
 
   discard(): void {
@@ -48,7 +50,7 @@ export class OwnCallState implements CallState {
 
 /** The encoded first state of a new object. */
 export const ownInitial = (type: string, actor: AnyActor): Uint8Array =>
-  encode(stateOf(type, actor as OwnStateActor))
+  encodeUser(stateOf(type, actor as OwnStateActor), 'state')
 
 /** Throws UnfitState. */
 export function loadOwn(type: string, actor: AnyActor, state: object, makeRef: MakeRef): void {
@@ -67,7 +69,7 @@ export function loadOwn(type: string, actor: AnyActor, state: object, makeRef: M
   }
 }
 
-/** Checks that the state is an object of plain data. */
+/** Checks that the state is an object. */
 function stateOf(type: string, actor: OwnStateActor): object {
   const value: unknown = besideCalls(() => actor.getState())
   if (typeof value !== 'object' || value === null || types.isPromise(value)) {
@@ -75,6 +77,5 @@ function stateOf(type: string, actor: OwnStateActor): object {
     const what = types.isPromise(value) ? 'a promise' : String(value)
     throw new StateError(`${type}.getState() gave ${what}: return the state, an object, at once`)
   }
-  checkUser(value, 'state')
   return value
 }

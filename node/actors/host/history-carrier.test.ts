@@ -1,5 +1,6 @@
 import { expect, test } from 'vitest'
 import { encode } from '../../../checkpoint/records/codec.ts'
+import { KEYS, VALUE } from '../../../checkpoint/records/patches.ts'
 import {
   carriedIn,
   cut,
@@ -28,7 +29,7 @@ function snapshot(sequence: number, text: string): readonly Uint8Array[] {
 }
 
 function delta(sequence: number, value: string): readonly Uint8Array[] {
-  const patches = encode([{ op: 'replace', path: ['text'], value }])
+  const patches = encode([KEYS, [], 'text', [VALUE, value]])
   return blocksOf(sequence, 'delta', encodeDelta({ patches, calls: [], agenda: [] }))
 }
 

@@ -7,7 +7,6 @@
 //     and finds by itself which are gone.
 //  K3 A waiting watcher is only told to ask again, because the change that woke it may not be durable yet.
 
-import { original } from 'mutative'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptionsInput } from '../../api/actor-options.ts'
@@ -93,7 +92,7 @@ class KvShard extends Actor<ShardState> implements BuiltInActor {
   }
 
   get(key: string): ShardEntry | undefined {
-    return this.#base().entries.get(key)
+    return this.state.entries.get(key)
   }
 
   /** `expected`: undefined for any version, null if there must be no such key. */
@@ -137,13 +136,13 @@ class KvShard extends Actor<ShardState> implements BuiltInActor {
   }
 
   keys(prefix: string): readonly string[] {
-    return [...this.#base().entries.keys()].filter((key) => key.startsWith(prefix))
+    return [...this.state.entries.keys()].filter((key) => key.startsWith(prefix))
   }
 
   /** The changes after that revision. If there are none, waits for a while, and returns undefined: the watcher asks again. */
   async news(query: ShardQuery, after: number): Promise<ShardNews | undefined> {
     const { signal } = this.context
-    const news = newsIn(this.#base(), query, after)
+    const news = newsIn(this.state, query, after)
     if (news === undefined) await this.#change(query, signal)
     return news // K3
   }
@@ -168,11 +167,6 @@ class KvShard extends Actor<ShardState> implements BuiltInActor {
       signal.addEventListener('abort', wake)
       this.#waiting.add(waiter)
     })
-  }
-
-  /** The state without a draft, because a method may check ten thousand entries at once. */
-  #base(): ShardState {
-    return original(this.state)
   }
 }
 

@@ -63,6 +63,8 @@ export type ToWorker =
       readonly t: 'changed'
       readonly sequence: number
       readonly durable: number
+      /** About the size of the encoded state. */
+      readonly bytes: number
       readonly patches: Uint8Array
     }
   /** For a call or send: its result. For a generator: the next item, or undefined at the end. */

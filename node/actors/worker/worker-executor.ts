@@ -1,7 +1,6 @@
 // An executor in a worker thread, one for each actor. An endless loop, a crash or a full heap stops only that actor.
 // This is the side in the peer's thread, which also makes the calls of the methods, each in the scope of its run.
 
-import type { Patches } from 'mutative'
 import { encodePieces } from '../../../checkpoint/records/pieces.ts'
 import type { Clock } from '../../ports.ts'
 import { within } from '../../timing.ts'
@@ -106,14 +105,16 @@ class WorkerExecutor implements Executor {
     return this.#initial
   }
 
-  async begin({ sequence, state }: Version, isInitial: boolean): Promise<void> {
-    const pieces = isInitial ? undefined : encodePieces(state)
+  async begin({ sequence, copy }: Version, isInitial: boolean): Promise<void> {
+    const pieces = isInitial ? undefined : encodePieces(copy.state)
+    copy.hold()
     for (let piece = pieces?.next(); piece !== undefined && piece.done !== true; ) {
       const bytes = own(piece.value)
       this.#post({ t: 'piece', bytes }, moved(bytes))
       piece = pieces?.next()
       if (piece?.done !== true) await this.#pause()
     }
+    copy.release()
     this.check()
     const taken = this.#take()
     this.#post({ t: 'begin', sequence, isInitial })
@@ -151,9 +152,9 @@ class WorkerExecutor implements Executor {
     return stream
   }
 
-  changed({ sequence, durable }: Version, bytes: Uint8Array, _applied: Patches): void {
-    const patches = own(bytes)
-    this.#post({ t: 'changed', sequence, durable, patches }, moved(patches))
+  changed({ sequence, durable, bytes }: Version, encoded: Uint8Array): void {
+    const patches = own(encoded)
+    this.#post({ t: 'changed', sequence, durable, bytes, patches }, moved(patches))
   }
 
   /** Users' classes are not notified. */

@@ -1,10 +1,9 @@
 // The worker's side of an executor. Runs methods for the peer's thread, on the states that it gets from there (executor
 // I2).
 
-import type { Patches } from 'mutative'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { Builder } from '../../../checkpoint/records/pieces.ts'
-import { applyPatches } from '../../../checkpoint/records/replay.ts'
+import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ActorClasses, ActorContext } from '../../api/actor.ts'
 import { outside } from '../../api/running-call.ts'
@@ -37,14 +36,17 @@ export class WorkerSide {
   readonly #cancellations = new Map<number, Cancellation>()
   readonly #streams = new Map<number, GeneratorRun>()
   #pieces: Builder | undefined
-  /** Versions on which a run may still begin, oldest first. */
-  #versions: { readonly sequence: number; readonly state: object }[] = []
+  readonly #hasLocalReads: boolean
+  #copies = new StateCopies({})
+  /** Versions on which a run may still begin, oldest first. All but the newest are held. */
+  #versions: Version[] = []
 
   /** Throws the constructor's error, or UnfitState if the module does not have the class. */
   constructor({ start, classes, module, post, ask, clock }: WorkerSideInit) {
     this.#post = post
     const types = new ActorTypes(classes)
     const info = findClass(types, start.type, module)
+    this.#hasLocalReads = info.localReads
     this.#peer = new PeerProxy({ generators: start.generators, types, info, post, ask, clock })
     const { actor, kv, makeRef } = this.#peer
     const context = new Context(start.context, { actor: actor as ActorContext['actor'], kv })
@@ -85,7 +87,8 @@ export class WorkerSide {
     const { makeRef } = this.#peer
     const state = (isInitial ? decodeUser(this.initial, makeRef) : this.#pieces!.value) as object
     this.#pieces = undefined
-    this.#versions = [{ sequence, state }]
+    this.#copies = new StateCopies(state)
+    this.#versions = [{ sequence, durable: sequence, bytes: 0, copy: this.#copies.newest }]
     this.#take(this.#executor.begin(this.#newest, isInitial))
   }
 
@@ -97,26 +100,25 @@ export class WorkerSide {
   }
 
   get #newest(): Version {
-    const { sequence, state } = this.#versions.at(-1)!
-    return { sequence, state, durable: sequence }
+    return this.#versions.at(-1)!
   }
 
-  #changed({ sequence, durable, patches }: ToWorker & { readonly t: 'changed' }): void {
-    const applied = decodeUser(patches, this.#peer.makeRef) as Patches
-    const state = applyPatches(this.#newest.state, applied)
-    this.#versions.push({ sequence, state })
-    this.#executor.changed({ sequence, state, durable }, patches, applied)
+  #changed({ sequence, durable, bytes, patches }: ToWorker & { readonly t: 'changed' }): void {
+    if (this.#hasLocalReads) this.#newest.copy.hold()
+    else this.#versions.pop()
+    this.#copies.apply(patches, this.#peer.makeRef, bytes)
+    this.#versions.push({ sequence, durable, bytes, copy: this.#copies.newest })
     this.#forget(durable)
   }
 
   #forget(durable: number): void {
-    while (this.#versions.length > 1 && this.#versions[1]!.sequence <= durable) this.#versions.shift()
+    while (this.#versions.length > 1 && this.#versions[1]!.sequence <= durable)
+      this.#versions.shift()!.copy.release()
   }
 
   /** The newest state up to that record. Some records do not change the state. */
-  #version(sequence: number, durable: number): Version {
-    const { state } = this.#versions.findLast((version) => version.sequence <= sequence)!
-    return { sequence, state, durable }
+  #version(sequence: number): Version {
+    return this.#versions.findLast((version) => version.sequence <= sequence)!
   }
 
   #run({
@@ -138,7 +140,7 @@ export class WorkerSide {
       kind,
       method,
       args,
-      base: this.#version(sequence, durable),
+      base: this.#version(sequence),
       // The peer's thread makes the calls of this run, and knows their floors and time limits.
       scope: {
         id,

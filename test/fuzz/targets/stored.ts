@@ -24,6 +24,7 @@ import {
   UnserialisableValue,
 } from '../../../checkpoint/records/codec.ts'
 import { decodeLarge, encodeLarge } from '../../../checkpoint/records/large-snapshot.ts'
+import { ENTRIES, KEYS, PIECES, VALUE } from '../../../checkpoint/records/patches.ts'
 import {
   carriedIn,
   cut,
@@ -114,14 +115,10 @@ const changes: readonly AgendaChange[] = [
   ['gone', 'b'],
 ]
 const patches = [
-  [{ op: 'replace', path: ['date'], value: 1 }],
-  [
-    { op: 'add', path: ['list', 1], value: { a: 1 } },
-    { op: 'replace', path: ['list', 'length'], value: 2 },
-    { op: 'remove', path: ['list', 0] },
-    { op: 'replace', path: ['map', 'a', 'b'], value: 2 },
-    { op: 'add', path: ['set', 1], value: 2 },
-  ],
+  [KEYS, [], 'date', [VALUE, 1]],
+  [KEYS, ['date'], 'list', [PIECES, [1, 2, [{ a: 1 }], 0, 1], 0, [VALUE, 'a text']]],
+  [KEYS, [], 'list', [PIECES, [0, 3], 2, [PIECES, [0, 2, 'new']]], 'set', [ENTRIES, [PIECES, [0, 1, [2]]]]],
+  [KEYS, [], 'map', [KEYS, [], 'a', [KEYS, [], 'b', [VALUE, 2]]], 'set', [KEYS, [2], 3, [VALUE, true]]],
 ]
 const rest = { calls, agenda, unrecorded: calls, version: 1 }
 const large = Buffer.concat(atOnce(encodeLarge({ state, ...rest }, 64)))
@@ -229,7 +226,6 @@ export const stored: Targets = {
   replay: target({
     seeds: blocks,
     envelope: envelopes.block,
-    leeway: 20, // mutative copies the values of patches, and the copy of a list has room for its holes
     refusal: Error,
     read: (bytes) => replay(life, [bytes], makeRef),
   }),

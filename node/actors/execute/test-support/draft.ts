@@ -1,100 +1,190 @@
-// Random calls that change a state in all possible ways.
+// Random programs that read and change a state in all possible ways. Each runs on a draft and on plain JavaScript.
 
-import { inspect } from 'node:util'
+import { inspect, types } from 'node:util'
 import fc from 'fast-check'
 import { decodeUser, encodeUser } from '../../../../checkpoint/records/codec.ts'
+import { StateCopies } from '../../../../checkpoint/records/state-copies.ts'
+import { Draft } from '../draft.ts'
 
 export type Box = Record<string, unknown>
-export interface Shop {
-  items: Box
-  rows: unknown[]
-  carts: Map<unknown, unknown>
-  seen: Set<unknown>
-}
 
-export const empty = (): Shop => ({ items: {}, rows: [], carts: new Map(), seen: new Set() })
 export const copy = <T>(value: T): T => decodeUser(encodeUser(value, 'value'), undefined) as T
 
 /** Unlike `toEqual`, it shows holes and the order of keys. */
-export const exactly = (value: unknown): string => inspect(value, { depth: null })
+export const exactly = (value: unknown): string =>
+  inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null, breakLength: Infinity })
 
-/** Some of them need a special form (checkpoint/records/exact.ts). */
-const ODD = {
-  keys: ['constructor', 'toString', 'hasOwnProperty', '__keys__', 'length', '7', '', '\ud83d'],
-  leaves: [-0, undefined, null, 'x', '\ude00', 2n ** 70n, Number.NaN],
+/** Runs a method on a copy of the state. Returns its record, and the state that a replay of that gives. */
+export function recorded<State extends object>(state: State, method: (state: State) => unknown) {
+  const copies = new StateCopies(copy(state))
+  const draft = new Draft(copies.newest)
+  method(draft.state as State)
+  const record = draft.finish()
+  if (record !== undefined) copies.apply(record, undefined, 0)
+  return { record, state: copies.newest.state as State }
 }
 
-function stepOf({ keys, leaves }: typeof ODD) {
-  const leaf = fc.oneof(fc.constantFrom(...leaves), fc.nat(9))
-  return fc.record({
-    key: fc.constantFrom('a', 'b', ...keys),
-    index: fc.nat(5),
-    count: fc.nat(3),
+const TEXT = 'A text that is long enough to be worth keeping 😀 in part. '
+const key = fc.constantFrom('a', 'b', 'c', 'length', '7', '0', '', '\ud83d', 'toString')
+const leaf = fc.oneof(
+  fc.nat(3),
+  fc.constantFrom(-0, undefined, null, 'x', '\ude00', 2n ** 70n, Number.NaN, TEXT),
+)
+
+export const { value } = fc.letrec<{ value: unknown }>((tie) => ({
+  value: fc.oneof(
+    { maxDepth: 3 },
     leaf,
-    item: fc.oneof(
-      fc.dictionary(fc.constantFrom('0', ...keys), leaf, { noNullPrototype: true, maxKeys: 2 }),
-      fc.sparseArray(leaf, { maxNumElements: 2, maxLength: 4 }),
-    ),
-  })
-}
-type Step = ReturnType<typeof stepOf> extends fc.Arbitrary<infer Value> ? Value : never
+    fc.dictionary(key, tie('value'), { maxKeys: 3 }),
+    fc.array(tie('value'), { maxLength: 4 }),
+    fc.sparseArray(tie('value'), { maxNumElements: 2, maxLength: 4 }),
+    fc.nat(60).map((length) => Array.from({ length }, (_, id) => (length % 2 ? { id } : id % 7))),
+    fc
+      .array(fc.tuple(fc.oneof(key, leaf, tie('value')), tie('value')), { maxLength: 3 })
+      .map((all) => new Map(all)),
+    fc.array(tie('value'), { maxLength: 3 }).map((all) => new Set(all)),
+    fc.nat(2).map((time) => new Date(time)),
+    fc.constantFrom(2, 40).chain((n) => fc.constantFrom(Buffer.alloc(n), new Float32Array(n))),
+  ),
+}))
 
-export function put(box: unknown, key: string | number, item: unknown): void {
-  if (typeof box === 'object' && box !== null) (box as Box)[key] = item
+export const state = fc.record({ a: value, b: value, c: value }, { noNullPrototype: true })
+
+const step = fc.record({
+  on: fc.nat(),
+  does: fc.nat(),
+  other: fc.nat(),
+  key,
+  i: fc.integer({ min: -3, max: 8 }),
+  n: fc.nat(3),
+  value,
+})
+export type Step = typeof step extends fc.Arbitrary<infer Value> ? Value : never
+export const program = fc.array(step, { maxLength: 25, size: 'max' })
+
+/** `made` is a new value, `known` one that the program has had before. */
+type Given = Pick<Step, 'key' | 'i' | 'n'> & { readonly made: unknown; readonly known: unknown }
+type Action<On> = (on: On, given: Given) => unknown
+
+/** Gives true for all but each third call. */
+const mostly = (n: number) => (_: unknown, at: number) => at % 3 !== n
+const rank = (item: unknown): number =>
+  Number(typeof item === 'number' ? item : (item as Box)?.['id']) % 5 || 0
+const nth = <Item>(items: Iterable<Item>, i: number): Item | undefined => [...items].at(i % 3)
+
+/** Reads a member, and puts something that is made from it in its place. */
+const remade = (old: unknown, { i, n, made }: Given): unknown => {
+  if (typeof old === 'string') return n === 0 ? old + TEXT : `${old.slice(0, -10 * n)}!${old.slice(i)}`
+  if (Array.isArray(old))
+    return [[...old.slice(n), made], old.filter(mostly(n)), [made, ...old], old.toReversed()][n]
+  if (old instanceof Map) return new Map([...old].slice(n % 2)).set(i, made)
+  if (old instanceof Set) return new Set([made, ...old].slice(n))
+  return typeof old === 'object' && old?.constructor === Object ? { ...old, [n]: made } : old
 }
 
-/** Moves one member to the end, as a cache does when it is used. */
-export function touch(box: unknown, index: number): void {
-  if (typeof box !== 'object' || box === null || Array.isArray(box)) return
-  const entries = box instanceof Map || box instanceof Set ? [...box.entries()] : Object.entries(box)
-  if (entries.length === 0) return
-  const [key, value] = entries[index % entries.length]!
-  if (box instanceof Map || box instanceof Set) box.delete(key)
-  else delete (box as Box)[key]
-  if (box instanceof Map) box.set(key, value)
-  else if (box instanceof Set) box.add(key)
-  else put(box, key, value)
-}
-
-/** Actions copy the objects that they put, because one object in two places of a state becomes two. */
-const work: readonly ((shop: Shop, step: Step) => void)[] = [
-  ({ items }, { key, item }) => put(items, key, copy(item)),
-  ({ items }, { key, index, leaf }) => put(items[key], index, leaf),
-  ({ items }, { key }) => void delete items[key],
-  ({ items }, { key, leaf }) => put(items, key, leaf),
-  ({ items }, { index }) => touch(items, index),
-  ({ items }, { key }) => touch(items[key], 0),
-  ({ rows }, { item }) => void rows.push(copy(item)),
-  ({ rows }, { index, leaf }) => put(rows, index, leaf),
-  ({ rows }, { index, count, leaf }) => put(rows[index], count, leaf),
-  ({ rows }, { index }) => put(rows, 'length', index),
-  ({ rows }, { index, count }) => {
-    // Deleted items of a drafted list are undefined, and moving a hole deletes.
-    if (Object.keys(rows).length === rows.length) rows.splice(index, count)
+const ON_RECORDS: readonly Action<Box>[] = [
+  (on, { key }) => (Object.hasOwn(on, key) ? on[key] : undefined),
+  (on, { i }) => nth(Object.values(on), i),
+  (on, { i }) => nth(Object.values(on), i),
+  (on, { key, made }) => Object.assign(on, { [key]: made }),
+  (on, { key, known }) => Object.assign(on, { [key]: known }),
+  (on, { key }) => delete on[key],
+  (on, { key }) => [key in on, Object.keys(on), on instanceof Object],
+  (on, given) => {
+    const key = nth(Object.keys(on), given.i)
+    if (key !== undefined) on[key] = remade(on[key], given)
   },
-  ({ rows }, { index }) => touch(rows[index], 0),
-  ({ carts }, { key, item }) => void carts.set(key, copy(item)),
-  ({ carts }, { key, index, leaf }) => put(carts.get(key), index, leaf),
-  ({ carts }) => carts.clear(),
-  ({ carts }, { index }) => touch(carts, index),
-  ({ carts }, { key }) => void carts.delete(key),
-  ({ carts }, { index, count, leaf }) => void carts.set(Array(index).fill(count), leaf),
-  ({ carts }, { index, item }) => void carts.set([...carts.keys()].at(index), copy(item)),
-  ({ carts }, { index, count, leaf }) => put(carts.get([...carts.keys()].at(index)), count, leaf),
-  ({ carts }, { index }) => void carts.delete([...carts.keys()].at(index)),
-  ({ seen }, { leaf }) => void seen.add(leaf),
-  ({ seen }, { leaf }) => void seen.delete(leaf),
-  ({ seen }) => seen.clear(),
-  ({ seen }, { index }) => touch(seen, index),
-  (shop, { index }) => touch(shop, index),
-  (shop, { key, item }) => {
-    shop.items = { [key]: copy(item) }
+  (on, { i }) => {
+    const [key, member] = nth(Object.entries(on), i) ?? []
+    return key !== undefined && delete on[key] && Object.assign(on, { [key]: member })
   },
 ]
 
-/** Calls, each with its actions. A run uses only a few neighbouring actions, so that they often meet in one place. */
-export const callsOn = (odd = ODD) =>
-  fc.nat(work.length - 1).chain((first) => {
-    const action = fc.constantFrom(...[...work, ...work].slice(first, first + 8))
-    return fc.array(fc.array(fc.tuple(action, stepOf(odd)), { maxLength: 6 }), { maxLength: 5 })
+const ON_LISTS: readonly Action<unknown[]>[] = [
+  (on, { i }) => on.at(i),
+  (on, { made }) => on.push(made),
+  (on, { made, known }) => on.push(known, made),
+  (on, { made }) => on.unshift(made),
+  (on) => on.pop(),
+  (on) => on.shift(),
+  (on, { i, n }) => on.splice(i, n),
+  (on, { i, n, made }) => on.splice(i, n, made, i),
+  (on, { i }) => on.splice(i),
+  (on, { i, n }) => Array.prototype.splice.call(on, i, n),
+  (on, { i, made }) => Object.assign(on, { [Math.abs(i)]: made }),
+  (on, { i, known }) => Object.assign(on, { [Math.abs(i)]: known }),
+  (on, given) => Object.assign(on, { [given.n]: remade(on[given.n], given) }),
+  (on, { i }) => Object.assign(on, { length: Math.max(0, on.length + i - 3) }),
+  (on, { n }) => delete on[n],
+  (on) => on.sort((a, b) => rank(a) - rank(b)),
+  (on) => on.reverse(),
+  (on, { i, n }) => on.copyWithin(n, i),
+  (on, { i, n }) => on.fill(n, i),
+  (on, { known }) => [on.includes(known), on.indexOf(known), on.lastIndexOf(known), Object.keys(on)],
+  (on, { known }) => on.filter((item) => item !== known),
+  (on, { known }) => on.find((item) => item !== known),
+  (on, { known }) => [on.findIndex((item) => item !== known), on.some((item) => !item), on.every(Boolean)],
+  (on, { n }) => [on.includes(n), on.indexOf(n), on.reduce<number>((sum, item) => sum + rank(item), n)],
+  (on, { i }) => [on.map((_, at) => at), on.slice(i), on.concat(on), [...on.entries()]],
+  (on, { n }) => on.forEach((_, at, all) => void (at % 4 === n && all.splice(at, 1))),
+  (on, { n }) => Array.from({ length: 40 }, (_, at) => on.splice(at * n, at % 2, at).length),
+]
+
+type Either = Map<unknown, unknown> & Set<unknown>
+const put = (on: Either, key: unknown, member: unknown) =>
+  on instanceof Map ? on.set(key, member) : (on as Either).add(key)
+
+const ON_COLLECTIONS: readonly Action<Either>[] = [
+  (on, { i }) => nth(on.values(), i),
+  (on, { i }) => nth(on.keys(), i),
+  (on, { key, made }) => put(on, key, made),
+  (on, { known, made }) => put(on, known, made),
+  (on, { known, made }) => put(on, made, known),
+  (on, { i, made }) => put(on, nth(on.keys(), i), made),
+  (on, { key, known }) => [on.has(key), on.has(known), on.size, on.get?.(known)],
+  (on, { key }) => on.delete(key),
+  (on, { known }) => on.delete(known),
+  (on, { i }) => on.delete(nth(on.keys(), i)),
+  (on) => on.clear(),
+  (on, given) => {
+    const [key, member] = nth(on.entries(), given.i) ?? []
+    return (given.n > 1 || on.delete(key)) && put(on, key, remade(member, given))
+  },
+  (on, { n }) => {
+    const visited: unknown[] = []
+    on.forEach((member, key) => {
+      if (visited.push(key) <= n) on.delete(nth(on.keys(), n)) && put(on, key, member)
+    })
+    return visited
+  },
+]
+
+function actionsOn(on: object): readonly Action<never>[] {
+  if (Array.isArray(on)) return ON_LISTS
+  if (types.isMap(on) || types.isSet(on)) return ON_COLLECTIONS
+  if (types.isDate(on)) return [(date: Date, { n }) => date.setTime(n)]
+  return types.isTypedArray(on)
+    ? [(bytes: Uint8Array, { i, n }) => bytes.set([n], (i + 3) % bytes.length)]
+    : ON_RECORDS
+}
+
+/** Runs the steps, and tells what each has returned. Objects that the program knows are told by their numbers. */
+export function run(owner: { state: unknown }, steps: readonly Step[]): readonly string[] {
+  const known = [owner.state as object]
+  const told = (result: unknown): unknown => {
+    if (typeof result !== 'object' || result === null) return result
+    if (known.includes(result)) return `#${known.indexOf(result)}`
+    known.push(result)
+    return Array.isArray(result)
+      ? [...result.entries()].map(([at, item]) => (at in result ? told(item) : 'hole'))
+      : 'new'
+  }
+  return steps.map(({ on, does, other, value, ...rest }) => {
+    // Mostly one of the last, so that steps meet in one place.
+    const target = known[known.length - 1 - (on % Math.min(known.length, on % 2 ? 3 : Infinity))]!
+    const given = { ...rest, made: copy(value), known: known[other % known.length] }
+    if (does % 100 === 99) owner.state = remade(owner.state, given)
+    const actions = actionsOn(target)
+    return exactly(told(actions[does % actions.length]!(target as never, given)))
   })
+}

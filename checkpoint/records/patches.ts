@@ -1,0 +1,206 @@
+// What a record says about a change of state. A patch is a tree that follows the state down to what has changed:
+//
+//     [VALUE, value]                       the value is replaced
+//     [KEYS, removed, key, patch, …]       an object, Map or Set loses the keys `removed`. Then the others are patched,
+//                                          and new ones go to the end. The value of a Set's key is `true`.
+//     [PIECES, pieces, index, patch, …]    a list's items are patched, and then it is put together from the pieces.
+//                                          Text and binary data have only pieces.
+//     [ENTRIES, patch]                     a Map or Set is patched as a list, because no record can name an object that
+//                                          is a key. A Map's list is key, value, key, value…
+//
+// A piece is a range of the old value as two numbers, `from, to`, or something to insert. So dropping the oldest of 1,000
+// messages and adding one is `[PIECES, [1, 1000, [message]]]`.
+
+import { types } from 'node:util'
+import { decodeUser, encode } from './codec.ts'
+import { isPlain } from './exact.ts'
+import type { MakeRef } from './reference.ts'
+
+export const VALUE = 0
+export const KEYS = 1
+export const PIECES = 2
+export const ENTRIES = 3
+
+export type Patch =
+  | readonly [kind: typeof VALUE, value: unknown]
+  | readonly [kind: typeof KEYS, removed: readonly unknown[], ...members: unknown[]]
+  | readonly [kind: typeof PIECES, pieces: readonly unknown[], ...items: unknown[]]
+  | readonly [kind: typeof ENTRIES, patch: Patch]
+
+/** In the record of a call that has left the state as it was. */
+export const NO_PATCH = encode(undefined)
+
+/** Whether it is a patch shows when it is applied. */
+export const decodePatch = (bytes: Uint8Array, makeRef: MakeRef | undefined): Patch | undefined =>
+  decodeUser(bytes, makeRef) as Patch | undefined
+
+export type Collection = Map<unknown, unknown> | Set<unknown>
+export type Binary = NodeJS.TypedArray
+
+/** The list that {@link ENTRIES} patches. */
+export const entriesOf = (collection: Collection): unknown[] =>
+  collection instanceof Set ? [...collection] : [...collection].flat()
+
+/** A container with the same members. A list keeps its holes, and an object its lack of a prototype. */
+export function shallowCopy<Container extends object>(container: Container): Container
+export function shallowCopy(container: object): object {
+  if (Array.isArray(container)) return container.slice()
+  if (container instanceof Map) return new Map(container)
+  if (container instanceof Set) return new Set(container)
+  return Object.getPrototypeOf(container) === null
+    ? Object.assign(Object.create(null), container)
+    : { ...container }
+}
+
+/**
+ * Applies a patch in place, and returns the new value. With `owned`, only the containers in it may be changed: others
+ * are copied first, and the copies are added. Throws if the patch does not fit; it may come from another peer.
+ */
+export function patched(value: unknown, patch: Patch, owned?: WeakSet<object>): unknown {
+  if (!Array.isArray(patch)) throw misfit()
+  if (patch[0] === VALUE) return patch[1]
+  if (typeof value === 'string' && patch[0] === PIECES) return patchedText(value, patch[1])
+  if (types.isTypedArray(value) && patch[0] === PIECES) return patchedBinary(value, patch[1])
+  if (typeof value !== 'object' || value === null) throw misfit()
+  const isCollection = value instanceof Map || value instanceof Set
+  if (isCollection && patch[0] === ENTRIES) return patchedEntries(value, patch[1], owned)
+  const fits = Array.isArray(value)
+    ? patch[0] === PIECES
+    : patch[0] === KEYS && (isCollection || isPlain(value))
+  if (!fits || !Array.isArray(patch[1])) throw misfit()
+  const own = owned === undefined || owned.has(value) ? value : shallowCopy(value)
+  if (own !== value) owned?.add(own)
+  if (Array.isArray(own)) patchList(own, patch, owned)
+  else if (own instanceof Map || own instanceof Set) patchCollection(own, patch, owned)
+  else patchRecord(own as Record<string, unknown>, patch, owned)
+  return own
+}
+
+const misfit = (): Error => new Error('a record has a change that does not fit the state')
+
+function patchRecord(record: Record<string, unknown>, patch: Patch, owned?: WeakSet<object>): void {
+  for (const key of patch[1] as readonly string[]) delete record[key]
+  for (let at = 2; at < patch.length; at += 2) {
+    const key = patch[at]
+    if (typeof key !== 'string' || key === '__proto__') throw misfit()
+    record[key] = patched(Object.hasOwn(record, key) ? record[key] : undefined, patch[at + 1] as Patch, owned)
+  }
+}
+
+function patchCollection(collection: Collection, patch: Patch, owned?: WeakSet<object>): void {
+  for (const key of patch[1] as readonly unknown[]) collection.delete(key)
+  for (let at = 2; at < patch.length; at += 2) {
+    const key = patch[at]
+    if (collection instanceof Set) collection.add(key)
+    else collection.set(key, patched(collection.get(key), patch[at + 1] as Patch, owned))
+  }
+}
+
+function patchedEntries(collection: Collection, patch: Patch, owned?: WeakSet<object>): Collection {
+  const entries = patched(entriesOf(collection), patch, owned)
+  if (!Array.isArray(entries)) throw misfit()
+  if (collection instanceof Set) return new Set(entries)
+  const map = new Map()
+  for (let at = 0; at < entries.length; at += 2) map.set(entries[at], entries[at + 1])
+  return map
+}
+
+/** A range of the old value, or of something to insert. */
+interface Span<Items> {
+  readonly items: Items
+  readonly from: number
+  readonly to: number
+}
+
+/** No item is used twice: it would be in two places of the state, and a few records could make gigabytes. */
+function spansOf<Items extends { readonly length: number }>(
+  old: Items,
+  pieces: readonly unknown[],
+  isInserted: (piece: unknown) => boolean,
+): readonly Span<Items>[] {
+  const spans: Span<Items>[] = []
+  const kept: Span<Items>[] = []
+  for (let at = 0; at < pieces.length; at++) {
+    const piece = pieces[at]
+    if (isInserted(piece)) spans.push({ items: piece as Items, from: 0, to: (piece as Items).length })
+    else {
+      kept.push({ items: old, from: piece as number, to: pieces[++at] as number })
+      spans.push(kept.at(-1)!)
+    }
+  }
+  let end = 0
+  for (const { from, to } of kept.sort((a, b) => a.from - b.from)) {
+    if (!Number.isInteger(from) || !Number.isInteger(to) || from < end || to < from) throw misfit()
+    end = to
+  }
+  if (end > old.length) throw misfit()
+  return spans
+}
+
+function patchedText(text: string, pieces: readonly unknown[]): string {
+  const spans = spansOf(text, pieces, (piece) => typeof piece === 'string')
+  return spans.reduce((whole, { items, from, to }) => whole + items.slice(from, to), '')
+}
+
+function patchedBinary(old: Binary, pieces: readonly unknown[]): Binary {
+  const spans = spansOf(old, pieces, types.isTypedArray)
+  const length = spans.reduce((sum, { from, to }) => sum + to - from, 0)
+  const Type = old.constructor as Uint8ArrayConstructor
+  const whole = Buffer.isBuffer(old) ? Buffer.alloc(length) : new Type(length)
+  let at = 0
+  for (const { items, from, to } of spans) {
+    whole.set(items.subarray(from, to) as Uint8Array, at)
+    at += to - from
+  }
+  return whole
+}
+
+/** With more pieces, or more items to insert, one pass over the list is cheaper than a `splice` for each. */
+const FEW_PIECES = 8
+const FEW_ITEMS = 10_000
+
+function patchList(list: unknown[], patch: Patch, owned?: WeakSet<object>): void {
+  for (let at = 2; at < patch.length; at += 2) {
+    const index = patch[at] as number
+    if (!Number.isInteger(index) || index < 0 || index >= list.length) throw misfit()
+    list[index] = patched(list[index], patch[at + 1] as Patch, owned)
+  }
+  const spans = spansOf(list, patch[1] as readonly unknown[], Array.isArray)
+  const kept = spans.filter(({ items }) => items === list)
+  const isInOrder = kept.every(({ from }, at) => at === 0 || from >= kept[at - 1]!.to)
+  // `splice` cannot insert holes.
+  const canSplice = ({ items }: Span<unknown[]>): boolean =>
+    items === list || (items.length <= FEW_ITEMS && !items.includes(undefined))
+  if (spans.length <= FEW_PIECES && isInOrder && spans.every(canSplice)) spliceInto(list, spans)
+  else rebuild(list, spans)
+}
+
+/** Works from the end, so that the indexes before it stay valid. */
+function spliceInto(list: unknown[], spans: readonly Span<unknown[]>[]): void {
+  let end = list.length
+  let inserted: unknown[] = []
+  const replaceFrom = (start: number): void => {
+    if (start === 0 && end === 1 && inserted.length === 0)
+      list.shift() // V8 moves no items for this.
+    else if (start < end || inserted.length > 0) list.splice(start, end - start, ...inserted)
+    inserted = []
+  }
+  for (const { items, from, to } of spans.toReversed()) {
+    if (items !== list) inserted = items.concat(inserted)
+    else {
+      replaceFrom(to)
+      end = from
+    }
+  }
+  replaceFrom(0)
+}
+
+function rebuild(list: unknown[], spans: readonly Span<unknown[]>[]): void {
+  const parts = spans.map(({ items, from, to }) => items.slice(from, to))
+  list.length = 0
+  for (const part of parts)
+    for (let at = 0; at < part.length; at++) {
+      if (at in part) list.push(part[at])
+      else list.length++
+    }
+}

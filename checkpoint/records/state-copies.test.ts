@@ -1,0 +1,47 @@
+import { expect, test } from 'vitest'
+import { encode } from './codec.ts'
+import { KEYS, PIECES, VALUE } from './patches.ts'
+import { StateCopies, type StateCopy } from './state-copies.ts'
+
+interface State {
+  readonly map: Map<number, number>
+  readonly other: object
+}
+const LARGE = 1e6
+const setting = (n: number) => encode([KEYS, [], 'map', [KEYS, [], n, [VALUE, n]]])
+const mapOf = ({ state }: StateCopy) => (state as State).map
+
+test('state-copies P1: readers that keep overlapping with writes each see their state, and need no new copies', () => {
+  const copies = new StateCopies({ map: new Map(), other: {} })
+  const { other } = copies.newest.state as State
+  const readers: StateCopy[] = []
+  const maps = new Set<object>()
+  for (let n = 0; n < 100; n++) {
+    readers.push(copies.newest.hold())
+    copies.apply(setting(n), undefined, LARGE)
+    expect(readers.map((each) => mapOf(each).size)).toEqual([n - 2, n - 1, n].slice(-readers.length))
+    if (readers.length === 3) readers.shift()?.release()
+    if (n >= 10) maps.add(mapOf(copies.newest))
+  }
+  expect(maps.size).toBe(4)
+  expect((copies.newest.state as State).other).toBe(other)
+})
+
+test('state-copies P2: a state that replaces another does not change the parts that it has taken from a held one', () => {
+  const copies = new StateCopies({ map: new Map(), other: {} })
+  const held = copies.newest.hold()
+  copies.replace({ ...held.state, added: 1 })
+  for (const n of [1, 2]) copies.apply(setting(n), undefined, LARGE)
+  expect([mapOf(held).size, mapOf(copies.newest).size]).toEqual([0, 2])
+})
+
+test.each([
+  ['uses an item twice', [KEYS, [], 'list', [PIECES, [0, 2, 1, 2]]]],
+  ['reaches beyond a list', [KEYS, [], 'list', [PIECES, [0, 3]]]],
+  ['is for another kind of value', [KEYS, [], 'list', [KEYS, []]]],
+  ['changes what every object inherits', [KEYS, [], 'constructor', [KEYS, [], 'a', [VALUE, 1]]]],
+  ['sets a prototype', [KEYS, [], '__proto__', [VALUE, {}]]],
+  ['is none', 7],
+])('a patch is refused if it %s', (_, patch) => {
+  expect(() => new StateCopies({ list: [1, 2] }).apply(encode(patch), undefined, 0)).toThrow('does not fit')
+})

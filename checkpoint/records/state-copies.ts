@@ -1,0 +1,112 @@
+// An actor's state in memory. A record changes it in place, so that its cost does not depend on the size of the state.
+// Whoever reads the state for longer than a moment holds it, and the changes then go to another copy.
+//
+//  P1 A copy that somebody holds never changes.
+//  P2 Copies share the containers in which they agree. Each changes only those that it owns, and nobody else has these.
+//
+// A new copy owns nothing, so its first change of a large Map copies the Map. Reads beside writes would pay that again
+// and again. So a copy that is free again catches up with the changes that it has missed, and becomes the newest.
+
+import { decodePatch, type Patch, patched } from './patches.ts'
+import type { MakeRef } from './reference.ts'
+
+/** Applying a small patch takes about as long as copying containers of a state with this many bytes. */
+const PATCH_WORK_BYTES = 1000
+
+/** The state after some record. It stays that only until the next record, unless it is held. */
+export interface StateCopy {
+  readonly state: object
+  /** Keeps `state` as it is, until a {@link release} for each hold. */
+  hold(): StateCopy
+  release(): void
+}
+
+class Copy implements StateCopy {
+  state: object
+  holders = 0
+  /** Undefined: it owns everything, because it is the only copy. */
+  owned: WeakSet<object> | undefined
+  /** Undefined if catching up would cost more than a new copy. */
+  missed: Patch[] | undefined
+  missedBytes = 0
+
+  constructor(state: object) {
+    this.state = state
+  }
+
+  hold(): StateCopy {
+    this.holders++
+    return this
+  }
+
+  release(): void {
+    this.holders--
+  }
+
+  apply(patch: Patch): void {
+    this.state = patched(this.state, patch, this.owned) as object
+  }
+}
+
+export class StateCopies {
+  #newest: Copy
+  /** Those that are held, or can catch up. Undefined if there are none: a host has many idle actors. */
+  #older: Copy[] | undefined
+
+  /** From now on, nobody else may use `state`. */
+  constructor(state: object) {
+    this.#newest = new Copy(state)
+  }
+
+  get newest(): StateCopy {
+    return this.#newest
+  }
+
+  /** Applies an encoded patch, as a replay does. `stateBytes`: about the size of the encoded state. */
+  apply(bytes: Uint8Array, makeRef: MakeRef | undefined, stateBytes: number): void {
+    const patch = decodePatch(bytes, makeRef)
+    if (patch === undefined) return
+    if (this.#newest.holders > 0) this.#succeed(this.#takeFree() ?? this.#share(this.#newest.state)) // P1
+    this.#newest.apply(patch)
+    if (this.#older === undefined) return
+    for (const copy of this.#older) {
+      copy.missed?.push(patch)
+      copy.missedBytes += bytes.length + PATCH_WORK_BYTES
+      if (copy.missedBytes > stateBytes) copy.missed = undefined
+    }
+    this.#older = this.#older.filter(({ holders, missed }) => holders > 0 || missed !== undefined)
+    if (this.#older.length > 0) return
+    this.#older = undefined
+    this.#newest.owned = undefined
+  }
+
+  /** Continues with another state, which may have parts of the newest. */
+  replace(state: object): void {
+    this.#succeed(this.#share(state))
+    for (const copy of this.#older ?? []) copy.missed = undefined
+  }
+
+  /** P2 */
+  #share(state: object): Copy {
+    const copy = new Copy(state)
+    copy.owned = new WeakSet()
+    this.#newest.owned = new WeakSet()
+    return copy
+  }
+
+  #takeFree(): Copy | undefined {
+    const at = this.#older?.findLastIndex(({ holders, missed }) => holders === 0 && missed !== undefined)
+    const [free] = at === undefined || at < 0 ? [] : this.#older!.splice(at, 1)
+    for (const patch of free?.missed ?? []) free?.apply(patch)
+    return free
+  }
+
+  #succeed(next: Copy): void {
+    this.#newest.missed = []
+    this.#newest.missedBytes = 0
+    this.#older ??= []
+    this.#older.push(this.#newest)
+    this.#newest = next
+    next.missed = undefined
+  }
+}

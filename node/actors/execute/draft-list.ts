@@ -1,0 +1,334 @@
+// The part of a draft for a list. It is a piece table, as in text editors: ranges of the stored list, and between them
+// the items that the call has inserted. So `push`, `shift` and `splice` cost the same in a list of any length.
+
+import { isIndex } from '../../../checkpoint/records/checked.ts'
+import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import { MAX_HOLES } from '../../../checkpoint/records/exact.ts'
+import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
+import { difference, isObject, listPatch } from './diff.ts'
+import { NO_LIST, PART, Part, partOf, patchOf, plain, REFUSING, type ToPlain } from './draft-part.ts'
+
+type Key = string | symbol
+
+interface Range {
+  readonly from: number
+  readonly length: number
+}
+type Piece = Range | unknown[]
+
+/** Each access searches the pieces. With more of them, they are joined into one. */
+const MOST_PIECES = 64
+/** If a call has put items into this many more places than a quarter of the list, they have probably only moved. */
+const FEW_PLACES = 8
+
+export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<object> {
+  readonly view: object = new Proxy(NO_LIST, this)
+  #length = this.stored.length
+  /** Undefined while it is the stored list as a whole. */
+  #pieces: Piece[] | undefined
+  /** By stored index: the views that were handed out, and what was assigned. */
+  readonly #items: unknown[] = []
+  /** How many items were assigned or inserted. */
+  #put = 0
+
+  get length(): number {
+    this.checkOpen()
+    return this.#length
+  }
+
+  /** The piece with this index, and the place in it. */
+  #find(index: number): readonly [Piece, number] {
+    if (this.#pieces === undefined) return [{ from: 0, length: this.#length }, index]
+    let rest = index
+    for (const piece of this.#pieces) {
+      if (rest < piece.length) return [piece, rest]
+      rest -= piece.length
+    }
+    return [[], 0]
+  }
+
+  /** False for a hole. */
+  holds(index: number): boolean {
+    if (index >= this.length) return false
+    if (this.touched === undefined) return index in this.stored
+    const [piece, at] = this.#find(index)
+    return Array.isArray(piece)
+      ? at in piece
+      : piece.from + at in this.stored || this.touched.has(piece.from + at)
+  }
+
+  read(index: number): unknown {
+    if (index >= this.length) return undefined
+    if (this.#pieces === undefined) return this.#atStored(index)
+    const [piece, at] = this.#find(index)
+    return Array.isArray(piece) ? piece[at] : this.#atStored(piece.from + at)
+  }
+
+  #atStored(index: number): unknown {
+    const known = this.#items[index]
+    if (known !== undefined || this.touched?.has(index)) return known
+    const stored = this.stored[index]
+    if (!isObject(stored)) return stored
+    const seen = this.whole.see(stored, this, index)
+    this.#items[index] = seen
+    return seen
+  }
+
+  #write(index: number, value: unknown): void {
+    if (index >= this.length) {
+      this.#resize(index)
+      return this.replace(index, 0, [value])
+    }
+    const touched = this.touch()
+    const [piece, at] = this.#find(index)
+    if (Array.isArray(piece)) piece[at] = value
+    else {
+      touched.add(piece.from + at)
+      this.#items[piece.from + at] = value
+      this.#put++
+    }
+  }
+
+  #resize(length: number): void {
+    const holes = length - this.length
+    if (holes > MAX_HOLES) throw new UnserialisableValue(this.path, `a list with ${holes} holes`)
+    this.replace(Math.min(length, this.#length), Math.max(0, -holes), new Array(Math.max(0, holes)))
+  }
+
+  /** Keeps holes. */
+  slice(from: number, to: number): unknown[] {
+    const items: unknown[] = []
+    for (let index = from; index < to; index++) if (this.holds(index)) items[index - from] = this.read(index)
+    items.length = to - from
+    return items
+  }
+
+  /** Takes over `items`, which may have holes. */
+  replace(start: number, count: number, items: unknown[]): void {
+    if (count === 0 && items.length === 0) return
+    this.touch()
+    const [piece, at] = this.#find(count > 0 || start === 0 ? start : start - 1)
+    const offset = count > 0 || start === 0 ? at : at + 1
+    this.#pieces ??= [{ from: 0, length: this.#length }]
+    const isInside = Array.isArray(piece) && piece.length > 0 && offset + count <= piece.length
+    if (isInside && !items.includes(undefined)) piece.splice(offset, count, ...items)
+    else {
+      const first = cutAt(this.#pieces, start)
+      this.#pieces.splice(first, cutAt(this.#pieces, start + count) - first, items)
+      this.#pieces = this.#pieces.filter(({ length }) => length > 0)
+    }
+    this.#length += items.length - count
+    this.#put += items.length
+    if (this.#pieces.length <= MOST_PIECES) return
+    this.#pieces = [this.slice(0, this.#length)]
+    this.#put += this.#length
+  }
+
+  patch(): Patch | undefined {
+    const { stored } = this
+    // Sorting assigns every item. A comparison finds out where each came from, and costs no more than that did.
+    if (this.#put > FEW_PLACES + stored.length / 4) return difference(stored, plain(this.view))
+    const all = this.#pieces ?? [{ from: 0, length: stored.length }]
+    const items: unknown[] = []
+    for (const index of (this.touched ?? []) as Iterable<number>) {
+      if (
+        !all.some(
+          (piece) => !Array.isArray(piece) && index >= piece.from && index < piece.from + piece.length,
+        )
+      )
+        continue
+      const present = this.#items[index]
+      const patch = index in stored ? patchOf(stored[index], present) : [VALUE, plain(present)]
+      if (patch !== undefined) items.push(index, patch)
+    }
+    const pieces: unknown[] = []
+    for (const piece of all) {
+      if (!Array.isArray(piece)) pieces.push(piece.from, piece.from + piece.length)
+      else if (piece.length > 0) pieces.push(piece.map(plain))
+    }
+    const isWhole = this.#length === stored.length && pieces.length <= 2 && !pieces.some(Array.isArray)
+    return isWhole && items.length === 0 ? undefined : listPatch(pieces, items)
+  }
+
+  toPlain(member: ToPlain): object {
+    const stored = this.stored.slice()
+    for (const index of (this.touched ?? []) as Iterable<number>) stored[index] = this.#items[index]
+    const parts = (this.#pieces ?? [{ from: 0, length: stored.length }]).map((piece) => {
+      if (Array.isArray(piece)) return piece.map((item) => member(item))
+      const range = stored.slice(piece.from, piece.from + piece.length)
+      return range.map((item, at) => (this.touched?.has(piece.from + at) ? member(item) : item))
+    })
+    return ([] as unknown[]).concat(...parts)
+  }
+
+  get(_: object, key: Key, receiver: unknown): unknown {
+    if (key === PART) return receiver === this.view ? this : undefined
+    if (key === 'length') return this.length
+    if (typeof key === 'string' && isIndex(key)) return this.read(Number(key))
+    return key === '__proto__' ? undefined : (METHODS.get(key) ?? Reflect.get(Array.prototype, key))
+  }
+
+  set(_: object, key: Key, value: unknown): boolean {
+    if (key === 'length')
+      this.#resize(new Array(Number(value)).length) // throws as a list does
+    else if (typeof key === 'string' && isIndex(key)) this.#write(Number(key), value)
+    else throw new UnserialisableValue(this.path, `a list with a property ${String(key)}`)
+    return true
+  }
+
+  has(_: object, key: Key): boolean {
+    return typeof key === 'string' && isIndex(key) ? this.holds(Number(key)) : key in Array.prototype
+  }
+
+  deleteProperty(_: object, key: Key): boolean {
+    if (typeof key === 'string' && isIndex(key) && this.holds(Number(key)))
+      this.replace(Number(key), 1, new Array(1))
+    return key !== 'length'
+  }
+
+  ownKeys(): Key[] {
+    this.checkOpen()
+    return Reflect.ownKeys(this.isTouched ? this.toPlain(() => 0) : this.stored)
+  }
+
+  getOwnPropertyDescriptor(_: object, key: Key): PropertyDescriptor | undefined {
+    if (key === 'length')
+      return { value: this.length, writable: true, enumerable: false, configurable: false }
+    if (typeof key !== 'string' || !isIndex(key) || !this.holds(Number(key))) return undefined
+    return { value: this.read(Number(key)), writable: true, enumerable: true, configurable: true }
+  }
+}
+Object.assign(ListPart.prototype, REFUSING)
+
+/** Splits the piece that contains `index`, so that one begins there. Returns the number of that piece. */
+function cutAt(pieces: Piece[], index: number): number {
+  let rest = index
+  for (const [number, piece] of pieces.entries()) {
+    if (rest === 0) return number
+    if (rest < piece.length) {
+      if (Array.isArray(piece)) pieces.splice(number + 1, 0, piece.splice(rest))
+      else
+        pieces.splice(
+          number,
+          1,
+          { from: piece.from, length: rest },
+          { from: piece.from + rest, length: piece.length - rest },
+        )
+      return number + 1
+    }
+    rest -= piece.length
+  }
+  return pieces.length
+}
+
+const within = (value: number, most: number): number => Math.min(Math.max(value, 0), most)
+const wholeOf = (value: unknown): number => Math.trunc(Number(value)) || 0
+
+function splice(list: ListPart, args: unknown[]): unknown[] {
+  const { length } = list
+  const given = wholeOf(args[0])
+  const start = within(given < 0 ? length + given : given, length)
+  const count = args.length === 1 ? length - start : within(wholeOf(args[1]), length - start)
+  const removed = list.slice(start, start + count)
+  list.replace(start, count, args.slice(2))
+  return removed
+}
+
+/** Calls the callback of `forEach` and its like for each item, until `stops` says so. */
+function visit(
+  list: ListPart,
+  [callback, self]: unknown[],
+  stops: (answer: unknown, item: unknown, index: number) => unknown,
+  withHoles = false,
+): number {
+  if (typeof callback !== 'function') throw new TypeError(`${String(callback)} is not a function`)
+  for (let index = 0, { length } = list; index < length; index++) {
+    const item = list.read(index)
+    if (item === undefined && !withHoles && !list.holds(index)) continue
+    if (stops(callback.call(self, item, index, list.view), item, index) === true) return index
+  }
+  return -1
+}
+
+/** A search for a number or a text needs no views. */
+const searched = (list: ListPart, [item]: unknown[]): object =>
+  isObject(item) || list.isTouched ? list.view : list.stored
+
+/**
+ * The engine's own methods work on a view, but item by item through its traps. So they would move every item for a
+ * `shift`, and take several times as long to read them.
+ */
+const OWN: Readonly<Record<Key, (list: ListPart, args: unknown[]) => unknown>> = {
+  splice,
+  push(list, items) {
+    list.replace(list.length, 0, items)
+    return list.length
+  },
+  unshift(list, items) {
+    list.replace(0, 0, items)
+    return list.length
+  },
+  pop: (list) => splice(list, [-1, 1])[0],
+  shift: (list) => splice(list, [0, 1])[0],
+  forEach: (list, args) => void visit(list, args, () => false),
+  some: (list, args) => visit(list, args, Boolean) >= 0,
+  every: (list, args) => visit(list, args, (answer) => !answer) < 0,
+  findIndex: (list, args) => visit(list, args, Boolean, true),
+  find(list, args) {
+    let last: unknown
+    const index = visit(
+      list,
+      args,
+      (answer, item) => {
+        last = item
+        return Boolean(answer)
+      },
+      true,
+    )
+    return index < 0 ? undefined : last
+  },
+  reduce(list, args) {
+    const [callback, first] = args as [(...args: unknown[]) => unknown, unknown]
+    if (args.length < 2 || typeof callback !== 'function')
+      return Reflect.apply(Array.prototype.reduce, list.view, args)
+    let sum = first
+    for (let index = 0, { length } = list; index < length; index++)
+      if (list.holds(index)) sum = callback(sum, list.read(index), index, list.view)
+    return sum
+  },
+  includes: (list, args) => Reflect.apply(Array.prototype.includes, searched(list, args), args),
+  indexOf: (list, args) => Reflect.apply(Array.prototype.indexOf, searched(list, args), args),
+  filter(list, args) {
+    const kept: unknown[] = []
+    visit(list, args, (answer, item) => void (answer && kept.push(item)))
+    return kept
+  },
+  map(list, args) {
+    const made = new Array(list.length)
+    visit(list, args, (answer, _, index) => {
+      made[index] = answer
+    })
+    return made
+  },
+  [Symbol.iterator](list) {
+    let index = 0
+    const next = (): IteratorResult<unknown> => {
+      if (index < list.length) return { value: list.read(index++), done: false }
+      index = Number.POSITIVE_INFINITY
+      return { value: undefined, done: true }
+    }
+    return Iterator.from({ next })
+  },
+}
+
+const METHODS = new Map<Key, unknown>(
+  Reflect.ownKeys(OWN).map((key) => [
+    key,
+    function (this: unknown, ...args: unknown[]): unknown {
+      const list = partOf(this)
+      if (!(list instanceof ListPart)) return Reflect.apply(Reflect.get(Array.prototype, key), this, args)
+      list.checkOpen()
+      return OWN[key]!(list, args)
+    },
+  ]),
+)

@@ -1,0 +1,333 @@
+// The parts of a draft that have keys: objects, Maps and Sets. Each notes the keys that were removed and added, so no
+// change costs more in a larger one. A key that is deleted and set again is both, and so moves to the end.
+
+import { inspect } from 'node:util'
+import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
+import { type Collection, KEYS, type Patch, shallowCopy, VALUE } from '../../../checkpoint/records/patches.ts'
+import { StateError } from '../../api/errors.ts'
+import { difference, isObject, memberOf, pathTo } from './diff.ts'
+import { NO_RECORD, PART, Part, patchOf, plain, printed, REFUSING, type ToPlain } from './draft-part.ts'
+
+type Key = string | symbol
+type Members = Record<Key, unknown>
+
+abstract class TablePart<Stored extends object> extends Part<Stored> {
+  /** By stored key: the views that were handed out, and what was assigned. All three are made on demand. */
+  #members: Map<unknown, unknown> | undefined
+  protected removed: Set<unknown> | undefined
+  protected added: Map<unknown, unknown> | undefined
+
+  protected abstract isStored(key: unknown): boolean
+
+  holds(key: unknown): boolean {
+    this.checkOpen()
+    return this.added?.has(key) || (this.isStored(key) && !this.removed?.has(key))
+  }
+
+  /** For a key that it holds. */
+  read(key: unknown): unknown {
+    if (this.added?.has(key)) return this.added.get(key)
+    if (this.#members?.has(key)) return this.#members.get(key)
+    const stored = memberOf(this.stored, key)
+    if (!isObject(stored)) return stored
+    const seen = this.whole.see(stored, this, key)
+    this.#keep(key, seen)
+    return seen
+  }
+
+  write(key: unknown, value: unknown): void {
+    const isKept = this.holds(key) && !this.added?.has(key)
+    const touched = this.touch()
+    if (isKept) {
+      touched.add(key)
+      this.#keep(key, value)
+    } else {
+      this.added ??= new Map()
+      this.added.set(key, value)
+    }
+  }
+
+  remove(key: unknown): boolean {
+    if (!this.holds(key)) return false
+    if (this.added?.delete(key)) return true
+    this.touch()
+    this.removed ??= new Set()
+    this.removed.add(key)
+    return true
+  }
+
+  #keep(key: unknown, value: unknown): void {
+    this.#members ??= new Map()
+    this.#members.set(key, value)
+  }
+
+  /** The stored keys that it still holds, and whose values may have changed. */
+  protected get changed(): readonly unknown[] {
+    return [...(this.touched ?? [])].filter((key) => !this.removed?.has(key))
+  }
+
+  patch(): Patch | undefined {
+    const patch: [typeof KEYS, unknown[], ...unknown[]] = [KEYS, [...(this.removed ?? [])]]
+    for (const key of this.changed) {
+      const member = patchOf(memberOf(this.stored, key), this.read(key))
+      if (member !== undefined) patch.push(key, member)
+    }
+    for (const [key, value] of this.added ?? []) patch.push(this.plainKey(key, plain), [VALUE, plain(value)])
+    return patch.length > 2 || patch[1].length > 0 ? patch : undefined
+  }
+
+  protected plainKey(key: unknown, _member: ToPlain): unknown {
+    return key
+  }
+}
+
+export class RecordPart extends TablePart<Members> implements ProxyHandler<object> {
+  readonly view: object = new Proxy(NO_RECORD, this)
+  /** The last key under which the method has found something that every object inherits. */
+  #inherited: Key | undefined
+
+  protected isStored(key: unknown): boolean {
+    return Object.hasOwn(this.stored, key as Key)
+  }
+
+  toPlain(member: ToPlain): object {
+    const copy = shallowCopy(this.stored)
+    for (const key of this.removed ?? []) delete copy[key as Key]
+    for (const key of [...this.changed, ...(this.added?.keys() ?? [])])
+      copy[key as Key] = member(this.read(key))
+    return copy
+  }
+
+  get(_: object, key: Key, receiver: unknown): unknown {
+    if (key === PART) return receiver === this.view ? this : undefined
+    this.checkOpen()
+    const stored = this.stored[key]
+    if (this.touched === undefined && typeof stored !== 'object' && typeof stored !== 'function')
+      return stored
+    if (this.holds(key)) return this.read(key)
+    // Users often choose keys. A value below `__proto__` would be in every object of the process.
+    if (key === '__proto__' || Object.getPrototypeOf(this.stored) === null || !(key in Object.prototype))
+      return undefined
+    this.#inherited = key
+    return Reflect.get(Object.prototype, key)
+  }
+
+  set(_: object, key: Key, value: unknown): boolean {
+    if (typeof key === 'symbol' || key === '__proto__')
+      throw new UnserialisableValue(this.path, `an object with a key ${String(key)}`)
+    // `counts[word] = (counts[word] ?? 0) + 1` would store nonsense for ever.
+    if (key === this.#inherited && !this.holds(key))
+      throw new StateError(
+        `${pathTo(this.path, this.stored, key)} was read before it was set, and gave what every object inherits. If users choose the keys, use a Map, or an object from Object.create(null)`,
+      )
+    this.write(key, value)
+    return true
+  }
+
+  has(_: object, key: Key): boolean {
+    return this.holds(key) || (key in Object.prototype && Object.getPrototypeOf(this.stored) !== null)
+  }
+
+  deleteProperty(_: object, key: Key): boolean {
+    this.remove(key)
+    return true
+  }
+
+  ownKeys(): string[] {
+    this.checkOpen()
+    // A real object knows the order, in which indexes come first.
+    return Object.keys((this.removed ?? this.added) ? this.toPlain(() => 0) : this.stored)
+  }
+
+  getOwnPropertyDescriptor(_: object, key: Key): PropertyDescriptor | undefined {
+    if (!this.holds(key)) return undefined
+    return { value: this.read(key), writable: true, enumerable: true, configurable: true }
+  }
+
+  getPrototypeOf(): object | null {
+    return Object.getPrototypeOf(this.stored)
+  }
+}
+Object.assign(RecordPart.prototype, REFUSING)
+
+/**
+ * The view is a real Map or Set with methods of its own, because libraries ask the engine what a value is, and a proxy
+ * is neither. Its keys are the stored ones in here, and views outside if they are objects.
+ */
+export class CollectionPart extends TablePart<Collection> {
+  readonly view: object = this.#makeView()
+  /** For the stored keys that are objects and were handed out, in both directions. */
+  #keys: { readonly seen: Map<unknown, unknown>; readonly stored: Map<unknown, unknown> } | undefined
+
+  #makeView(): object {
+    const { stored } = this
+    // `structuredClone` reads the real content. It must fail there, and not return an empty copy.
+    const trap = Object.defineProperty({}, 'entries', { enumerable: true, get: () => this.#refuseClone() })
+    const view = stored instanceof Map ? new Map().set(trap, trap) : new Set().add(trap)
+    this.whole.atEnd(() => {
+      const [property] = Object.keys(view)
+      const what = stored instanceof Map ? 'a Map' : 'a Set'
+      if (property !== undefined)
+        throw new UnserialisableValue(this.path, `${what} with a property ${property}`)
+    })
+    Object.defineProperty(view, PART, { value: this })
+    return Object.defineProperties(view, stored instanceof Map ? MAP_MEMBERS : SET_MEMBERS)
+  }
+
+  #refuseClone(): never {
+    throw new StateError(
+      `${this.path} cannot be cloned by the engine. Copy it with snapshot(value) from actor-mesh`,
+    )
+  }
+
+  protected isStored(key: unknown): boolean {
+    return this.stored.has(key)
+  }
+
+  get size(): number {
+    this.checkOpen()
+    return this.stored.size - (this.removed?.size ?? 0) + (this.added?.size ?? 0)
+  }
+
+  /** The key in here for one that the method gives. */
+  inner(key: unknown): unknown {
+    return this.#keys?.stored.get(key) ?? key
+  }
+
+  #outer(key: unknown): unknown {
+    if (!isObject(key) || !this.isStored(key)) return key
+    this.#keys ??= { seen: new Map(), stored: new Map() }
+    const seen = this.#keys.seen.get(key) ?? this.whole.see(key, this, key)
+    this.#keys.seen.set(key, seen)
+    this.#keys.stored.set(seen, key)
+    return seen
+  }
+
+  protected override plainKey(key: unknown, member: ToPlain): unknown {
+    return member(this.#keys?.seen.get(key) ?? key)
+  }
+
+  clear(): void {
+    this.checkOpen()
+    this.added?.clear()
+    if (this.size > 0) for (const key of this.stored.keys()) this.remove(key)
+  }
+
+  /** Like the engine's iterators, it skips what is deleted before its turn, and reaches what is added. */
+  iterate<Item>(itemOf: (key: unknown, value: unknown) => Item, withValues = true): IterableIterator<Item> {
+    let keys: Iterator<unknown> = this.stored.keys()
+    let areStored = true
+    const next = (): IteratorResult<Item> => {
+      this.checkOpen()
+      let step = keys.next()
+      while (areStored && !step.done && this.removed?.has(step.value)) step = keys.next()
+      if (step.done && areStored) {
+        keys = (this.added ?? new Set()).keys()
+        areStored = false
+        step = keys.next()
+      }
+      if (step.done) return step
+      const key = this.#outer(step.value)
+      const value = this.stored instanceof Set ? key : withValues && this.read(step.value)
+      return { value: itemOf(key, value), done: false }
+    }
+    return Iterator.from({ next })
+  }
+
+  override patch(): Patch | undefined {
+    const isNamed = !this.changed.some(isObject) && ![...(this.removed ?? [])].some(isObject)
+    const isEmptied = this.removed?.size === this.stored.size
+    return isNamed && !isEmptied ? super.patch() : difference(this.stored, plain(this.view))
+  }
+
+  toPlain(member: ToPlain): object {
+    const copy = this.stored instanceof Map ? new Map() : new Set()
+    const put = (key: unknown, value: unknown) => (copy instanceof Map ? copy.set(key, value) : copy.add(key))
+    const putChanged = (key: unknown) => put(this.plainKey(key, member), member(this.read(key)))
+    for (const [key, value] of this.stored.entries()) {
+      if (this.removed?.has(key)) continue
+      if (this.touched?.has(key)) putChanged(key)
+      else put(key, value)
+    }
+    for (const key of this.added?.keys() ?? []) putChanged(key)
+    return copy
+  }
+}
+
+interface View {
+  readonly [PART]: CollectionPart
+}
+type MapView = View & Map<unknown, unknown>
+
+const SHARED = {
+  [inspect.custom]: printed,
+  has(this: View, key: unknown): boolean {
+    return this[PART].holds(this[PART].inner(key))
+  },
+  delete(this: View, key: unknown): boolean {
+    return this[PART].remove(this[PART].inner(key))
+  },
+  clear(this: View): void {
+    this[PART].clear()
+  },
+  keys(this: View) {
+    return this[PART].iterate((key) => key, false)
+  },
+  values(this: View) {
+    return this[PART].iterate((_, value) => value)
+  },
+  entries(this: View) {
+    return this[PART].iterate((key, value) => [key, value])
+  },
+  forEach(this: View, visit: (value: unknown, key: unknown, all: View) => void, self?: unknown): void {
+    for (const _ of this[PART].iterate((key, value) => visit.call(self, value, key, this)));
+  },
+}
+
+const MAP_MEMBERS = membersFor(Map.prototype, {
+  ...SHARED,
+  [Symbol.iterator]: SHARED.entries,
+  get(this: View, key: unknown): unknown {
+    const inner = this[PART].inner(key)
+    return this[PART].holds(inner) ? this[PART].read(inner) : undefined
+  },
+  set(this: View, key: unknown, value: unknown): View {
+    this[PART].write(this[PART].inner(key), value)
+    return this
+  },
+  getOrInsert(this: MapView, key: unknown, value: unknown): unknown {
+    return (this.has(key) ? this : this.set(key, value)).get(key)
+  },
+  getOrInsertComputed(this: MapView, key: unknown, compute: (key: unknown) => unknown): unknown {
+    return (this.has(key) ? this : this.set(key, compute(key))).get(key)
+  },
+})
+
+const SET_MEMBERS = membersFor(Set.prototype, {
+  ...SHARED,
+  [Symbol.iterator]: SHARED.values,
+  add(this: View, key: unknown): View {
+    const inner = this[PART].inner(key)
+    if (!this[PART].holds(inner)) this[PART].write(inner, true)
+    return this
+  },
+})
+
+/** Hidden properties in place of all that this engine's class has. Other methods, such as `union`, read a copy. */
+function membersFor(prototype: object, methods: Members): PropertyDescriptorMap {
+  const members: Record<Key, PropertyDescriptor> = {}
+  for (const key of [...Reflect.ownKeys(prototype), inspect.custom]) {
+    const native: unknown = Object.getOwnPropertyDescriptor(prototype, key)?.value
+    function onCopy(this: View, ...args: unknown[]): unknown {
+      return Reflect.apply(native as () => unknown, shallowCopy(this), args)
+    }
+    if (Object.hasOwn(methods, key)) members[key] = { value: methods[key] }
+    else if (typeof native === 'function' && key !== 'constructor') members[key] = { value: onCopy }
+  }
+  members['size'] = {
+    get(this: View): number {
+      return this[PART].size
+    },
+  }
+  return members
+}
