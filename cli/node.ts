@@ -24,6 +24,7 @@ interface Options extends CommonOptions {
   readonly join?: readonly string[]
   readonly joinTimeout?: number
   readonly leaveTimeout?: number
+  readonly busyTimeout?: number
   readonly invite?: string
   readonly inviteFile?: string
   readonly secretFile?: string
@@ -83,6 +84,11 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         'time for running calls and the hand-over when the peer stops (default: 5s)',
         (text) => parseDuration(text, '--leave-timeout'),
       )
+      .option(
+        '--busy-timeout <duration>',
+        'how long a silent peer keeps its actors while its process is there; give all peers the same (default: 10s)',
+        (text) => parseDuration(text, '--busy-timeout'),
+      )
       .option('--secret-file <file>', 'a file with the secret of the mesh')
       .option(
         '--encryption-key-file <file>',
@@ -139,7 +145,10 @@ function nodeOptions(options: Options, log: NodeLog, cwd: string): NodeOptions {
     host: options.host,
     keep: options.keep,
     joinTimeoutMs: options.joinTimeout ?? Number.POSITIVE_INFINITY,
-    settings: { leaveTimeoutMs: options.leaveTimeout ?? LEAVE_TIMEOUT_MS },
+    settings: {
+      leaveTimeoutMs: options.leaveTimeout ?? LEAVE_TIMEOUT_MS,
+      ...(options.busyTimeout !== undefined && { busyTimeoutMs: options.busyTimeout }),
+    },
     ...(options.secretFile !== undefined && {
       secret: readSecret('--secret-file', resolve(cwd, options.secretFile), log),
     }),

@@ -121,7 +121,7 @@ const members = (wanted: number): Condition => ({
   name: `members=${wanted}`,
   lacks: (seen) => {
     const alive = seen.members.filter(({ liveness }) => liveness === 'alive')
-    const others = seen.members.filter(({ liveness }) => liveness === 'suspect' || liveness === 'dead')
+    const others = seen.members.filter(({ liveness }) => liveness !== 'alive' && liveness !== 'left')
     if (alive.length === wanted) return undefined
     const missing = others.length > 0 ? `; not alive: ${some(others.map(({ name }) => name))}` : ''
     return `it sees ${count(alive.length, 'live peer')}: ${alive.map(({ name }) => name).join(', ')}${missing}`

@@ -74,6 +74,7 @@ export class MeshCore {
     const membership = new Membership({
       self: initialFact(self, boot, startedAt, description),
       settings: settings.membership,
+      busyTimeoutMs: settings.busyTimeoutMs,
       random: random.number,
     })
     const env = new Env({ ...init, store: facts.storeId, copied: facts.copied, opinions: membership })
@@ -242,7 +243,8 @@ export class MeshCore {
       case 'syncJournal':
         return this.#journals.sync(input.journal, input.index, input.token)
       case 'probed':
-        return this.#admission.probed(input.boot, input.result)
+        if (peerOfBoot(input.boot) === env.self) return this.#admission.probed(input.boot, input.result)
+        return input.result === 'accepted' ? this.#member({ type: 'accepted', boot: input.boot }) : undefined
       case 'describe':
         return this.#describe(input.description)
       case 'load':
@@ -365,6 +367,7 @@ export class MeshCore {
     for (const effect of this.#parts.membership.step(input, env.now)) {
       if (effect.type === 'send') env.send(effect.to, effect.message)
       else if (effect.type === 'publish' || effect.type === 'relink') env.emit(effect)
+      else if (effect.type === 'knock') env.emit({ ...effect, type: 'probe' })
       else {
         this.#leadership.touch({ viewChanged: true })
         const boot = this.#parts.membership.get(effect.peer)?.boot

@@ -82,7 +82,7 @@ export type Effect =
   | { readonly type: 'publish'; readonly facts: readonly Fact[] }
   /** The link to that boot carries nothing, so it must be closed and replaced. */
   | { readonly type: 'relink'; readonly peer: PeerId; readonly boot: BootId }
-  /** Find out whether the process of that earlier boot of this peer is gone (`probed` in input.ts). */
+  /** Find out whether the process of that boot still listens (`probed` in input.ts). */
   | { readonly type: 'probe'; readonly boot: BootId; readonly addresses: readonly string[] }
   | { readonly type: 'want'; readonly peers: ReadonlyMap<PeerId, readonly string[]> }
   /** The committed registry has changed in more than its trials. */

@@ -137,7 +137,7 @@ export class Leaving {
   /** A peer that did not leave is gone. */
   #isCutOff(state: RegistryState | undefined): boolean {
     const isLost = ({ peer, liveness }: Member): boolean =>
-      liveness === 'dead' && state?.peers.get(peer)?.leaving === false
+      (liveness === 'dead' || liveness === 'busy') && state?.peers.get(peer)?.leaving === false
     return this.#parts.membership.members().some(isLost)
   }
 

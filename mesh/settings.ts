@@ -6,6 +6,11 @@ import type { MembershipSettings } from './membership/types.ts'
 
 export interface MeshSettings {
   readonly membership: MembershipSettings
+  /**
+   * A silent peer keeps its actors for this long if its process is there: it computes, collects garbage, or is frozen.
+   * Well below the default time limit of calls, so that they outlast a process that never wakes. 0: no extra time.
+   */
+  readonly busyTimeoutMs: number
   /** The driver's tick. A tenth of the shortest time-out, so that a time-out is late by 10 % at most. */
   readonly tickMs: number
   /** The head's heartbeat and confirmation round. */
@@ -66,6 +71,7 @@ export const SLOWEST_STEP = 16
 
 export const defaultMeshSettings: MeshSettings = {
   membership: defaultMembershipSettings,
+  busyTimeoutMs: 10_000,
   tickMs: 25,
   heartbeatMs: 250,
   headTimeoutMs: 1500,

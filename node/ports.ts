@@ -49,8 +49,8 @@ export interface Network {
   want(peers: ReadonlyMap<PeerId, readonly string[]>): void
   /** The link to that boot carries nothing, although the connection looks open. Closes it and connects again. */
   relink(peer: PeerId, boot: BootId): void
-  /** Whether the process of an earlier boot of this peer still listens at these addresses. Never rejects. */
-  probe(addresses: readonly string[]): Promise<ProbeResult>
+  /** Whether the process of that peer, or an earlier one of this peer, still listens at its addresses. Never rejects. */
+  probe(addresses: readonly string[], peer: PeerId): Promise<ProbeResult>
   /** Bytes that are queued for a peer and not yet taken by its connection, for back-pressure. */
   queued(to: PeerId): number
 }

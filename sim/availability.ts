@@ -27,6 +27,8 @@
 //     may cause a term: its links count as good at another time, when enough pings have made up for the late ones.
 //     The first term with five keepers does not count either. A registry with one keeper takes three as soon as it can,
 //     so peers that are admitted one after the other make it grow twice.
+//  V6 While nothing else is wrong, no peer that is busy for less than `busyTimeoutMs` at a time is considered dead, is
+//     recovered, or is fenced. So the time of V4 begins only when a frozen home has had that long.
 
 import type { MeshEvent } from '../mesh/effect.ts'
 import { type ActorKey, type BootId, type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
@@ -79,6 +81,7 @@ export class Availability {
     const { contact } = this.#mesh.network
     const settled = this.#mesh.clock.now - SETTLED_MS
     if (event.kind === 'head') this.#headed(id, event.term)
+    this.#spareTheBusy(id, event)
     if (event.kind === 'peer' && event.after === 'dead') {
       const since = contact.direct(id, event.peer)
       const isOver = this.#mesh.peers.get(event.peer)?.driver.boot !== event.boot
@@ -89,6 +92,16 @@ export class Availability {
     const others = [...this.#mesh.peers.keys()].map((other) => contact.direct(id, other))
     if (Math.max(...others, ...contact.toEnded(id, settled)) <= settled)
       this.#fail(`V2 ${id} was fenced, and reached everybody`)
+  }
+
+  #spareTheBusy(id: PeerId, event: MeshEvent): void {
+    const isDeath = event.kind === 'peer' && event.after === 'dead'
+    if (!isDeath && event.kind !== 'recovering' && event.kind !== 'fenced') return
+    const { clock, network, settings } = this.#mesh
+    const since = network.contact.onlyBusySince(settings.busyTimeoutMs)
+    // A busy peer may hear of an earlier fault's effects that much later.
+    if (since <= clock.now - SETTLED_MS - settings.busyTimeoutMs)
+      this.#fail(`V6 peers were only busy since ${since}, but at ${id}: ${JSON.stringify(event)}`)
   }
 
   #headed(id: PeerId, term: number): void {
@@ -169,6 +182,11 @@ export class Availability {
     call.epoch = entry.epoch
     call.untouched = Math.max(call.untouched, Math.min(settled, now))
     call.served = Math.max(call.served, Math.min(served, now), contact.changedAt)
+    if (home !== null && contact.frozenSince(home) < NEVER)
+      call.served = Math.max(
+        call.served,
+        Math.min(now, contact.frozenSince(home) + this.#mesh.settings.busyTimeoutMs),
+      )
     const mostMs = ANSWERED_MS * contact.changesWithin(SETTLED_MS)
     const late = now - call.untouched > UNTOUCHED_MS ? 'V3' : now - call.served > mostMs ? 'V4' : undefined
     if (!late) return

@@ -73,8 +73,27 @@ test('head and host are killed at the same moment', async () => {
   await expectTokens(net, ['before', 'after'], anyRunning(net))
 })
 
+test('a host that is frozen for a while is called busy, and keeps its actors', async () => {
+  const heard: string[] = []
+  const net = await createTestnet(3, {
+    teardown: onTestFinished,
+    peer: () => ({ settings: { busyTimeoutMs: 30_000 } }),
+    onEvent: (_index, { event, detail }) => void heard.push(event === 'warning' ? detail.code : event),
+  })
+  await addToAll(net, 'before', running(net))
+  const host = net.hostOf(await net.views(), 'Ledger', 'ledger-0')
+  net.freeze(host)
+  await expect.poll(() => heard, { timeout: 20_000 }).toContain('PEER_BUSY')
+  net.thaw(host)
+  await addToAll(net, 'after', running(net))
+  await expectTokens(net, ['before', 'after'], host)
+  expect(heard.filter((what) => ['peer:lost', 'fenced', 'NO_LINK'].includes(what))).toEqual([])
+})
+
+const impatient = () => ({ settings: { busyTimeoutMs: 0 } })
+
 test('a frozen host wakes up fenced and does no harm', async () => {
-  const net = await createTestnet(4, { teardown: onTestFinished })
+  const net = await createTestnet(4, { teardown: onTestFinished, peer: impatient })
   await addToAll(net, 'before', running(net))
   const host = net.hostOf(await net.views(), 'Ledger', 'ledger-0')
   net.freeze(host)
@@ -87,7 +106,7 @@ test('a frozen host wakes up fenced and does no harm', async () => {
 })
 
 test('a copy of a frozen peer does not replace it, and the original continues when it wakes up', async () => {
-  const net = await createTestnet(3, { teardown: onTestFinished })
+  const net = await createTestnet(3, { teardown: onTestFinished, peer: impatient })
   await addToAll(net, 'before', running(net))
   net.freeze(1)
   const dataDir = mkdtempSync(join(tmpdir(), 'copy-of-frozen-'))

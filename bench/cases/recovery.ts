@@ -13,7 +13,8 @@ const TCP_FAIL_OVER = 'raw TCP to a standby'
 /** A round with 10,000 actors takes most of a minute. */
 const LARGE_ROUNDS = 3
 /** No actor moves by itself, so all stay where the round needs them. */
-const settings = { rebalanceMoves: 0 }
+/** A frozen process stands for a vanished machine here, so it gets no extra time. */
+const settings = { rebalanceMoves: 0, busyTimeoutMs: 0 }
 
 async function tcpFailOver(bench: Bench): Promise<Measured> {
   type Jobs = typeof import('../floors/tcp.ts')

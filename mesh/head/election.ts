@@ -54,7 +54,7 @@ export class Election {
     if (newer) return { gone: true, force: 'newer-boot' }
     if (membership.hasEnded(writer)) return { gone: true, force: 'refused' }
     if (membership.reach().isCutOff(peer)) return { gone: true, force: 'cut-off' }
-    const isDown = member?.liveness === 'dead' || member?.liveness === 'left'
+    const isDown = membership.isGone(peer)
     return { gone: isDown || candidate.hasStoppedHead, force: 'none' } // candidate C11
   }
 

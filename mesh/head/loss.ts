@@ -3,7 +3,7 @@
 import type { Env } from '../env.ts'
 import { type BootId, peerOfBoot } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
-import { isLive } from '../membership/facts.ts'
+import { isLost } from '../membership/facts.ts'
 import type { Membership } from '../membership/membership.ts'
 import { majority } from '../quorum.ts'
 import { journalsOf } from '../registry/recover.ts'
@@ -32,7 +32,7 @@ export function lossRefusal(state: RegistryState, boot: BootId, parts: LossParts
   }
   if (entry.status !== 'dead') {
     const member = membership.get(peerOfBoot(boot))
-    const isHere = member?.boot === boot && isLive(member.liveness)
+    const isHere = member?.boot === boot && !isLost(member.liveness)
     return isHere ? 'it is not lost. Its peer is here, and needs no recovery' : undefined
   }
   const journals = journalsOf(state, boot)

@@ -61,7 +61,7 @@ export class Plan {
     // A link to another boot proves nothing about this one, or about its disk.
     if (member.liveness === 'alive' || member.liveness === 'suspect')
       return this.#env.connected.get(peer) === member.boot || patienceMs > 0
-    return member.liveness === 'dead' && this.#env.now - member.since < patienceMs
+    return member.liveness !== 'left' && this.#env.now - member.since < patienceMs
   }
 
   /** `away`: it still counts as present, but gets nothing new meanwhile. */

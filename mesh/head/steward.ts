@@ -300,6 +300,7 @@ export class Steward {
     // A boot that the registry has never heard of is newer than all that it knows. An older one is only old news.
     if (member.boot !== boot && !state.boots.has(member.boot))
       return { cause: STARTED_AGAIN, force: 'newer-boot' }
+    if (member.liveness === 'busy') return undefined
     if (member.liveness === 'dead') {
       const hasEnded = membership.hasEnded(boot)
       if (!hasEnded && !membership.isSurelyDead(peer)) return undefined

@@ -14,7 +14,7 @@ import type { Fact, Liveness, PeerDescription } from './types.ts'
 export const MAX_INCARNATION = 2 ** 48
 export const MAX_STARTED_AT = 2 ** 52
 
-const RANK: Readonly<Record<Liveness, number>> = { alive: 0, suspect: 1, dead: 2, left: 3 }
+const RANK: Readonly<Record<Liveness, number>> = { alive: 0, suspect: 1, busy: 2, dead: 3, left: 4 }
 
 /** A peer's first fact about itself. */
 export const initialFact = (
@@ -31,6 +31,9 @@ export const compareFacts = (a: Fact, b: Fact): number =>
   Number(a.liveness === 'left') - Number(b.liveness === 'left') ||
   a.incarnation - b.incarnation ||
   RANK[a.liveness] - RANK[b.liveness]
+
+/** Its boot is over, as far as is known. A busy peer is neither live nor lost. */
+export const isLost = (liveness: Liveness): boolean => liveness === 'dead' || liveness === 'left'
 
 export const isLive = (liveness: Liveness): boolean => liveness === 'alive' || liveness === 'suspect'
 

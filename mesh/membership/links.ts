@@ -1,6 +1,9 @@
 // This peer's own links to the others, and how well they work (link-quality.ts). While it doubts a link, it asks the peer at
 // its other end again at once, because a ping or two get lost. Live peers without a working link are reported, so that
 // everybody can take that into account (reach.ts).
+//
+// L1 A link is not blamed for the silence of a busy peer. It is not reported while the peer may be busy, and its late pings
+//    are forgotten when the peer says that it was.
 
 import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
@@ -12,6 +15,8 @@ import type { Fact } from './types.ts'
 export interface LinksOwner {
   /** Pings the peer if it is live. */
   ask(peer: PeerId): void
+  /** It is silent, but its process is there. */
+  isThere(peer: PeerId): boolean
   unreached(peers: readonly PeerId[]): void
 }
 
@@ -27,6 +32,8 @@ export class Links {
   readonly #resetAt = new Map<PeerId, number>()
   /** When each link was last found to be bad. */
   readonly #badAt = new Map<PeerId, number>()
+  /** When each silent peer last seemed busy, unless it has answered since. */
+  readonly #busyAt = new Map<PeerId, number>()
   /** From when on live peers count as unreached that have no link to this one, or a bad one. */
   #unreached: ReadonlyMap<PeerId, number> = new Map()
 
@@ -93,7 +100,14 @@ export class Links {
     if (quality.isBad) this.#badAt.set(peer, this.#env.now)
   }
 
+  /** The peer answers, and says that its event loop was blocked (L1). */
+  excused(peer: PeerId): void {
+    this.#badAt.delete(peer)
+    if (this.#doubtful.delete(peer)) this.check()
+  }
+
   answered(peer: PeerId, inTime: boolean): void {
+    this.#busyAt.delete(peer)
     const quality = this.#doubtful.get(peer)
     if (quality === undefined) return
     quality.answered(inTime)
@@ -140,7 +154,9 @@ export class Links {
   check(): void {
     const { now, health } = this.#env
     const unreached = new Map<PeerId, number>()
+    for (const peer of this.#doubtful.keys()) if (this.#owner.isThere(peer)) this.#busyAt.set(peer, now)
     for (const { peer, boot, connected } of this.#table.live()) {
+      if (connected && this.#mayBeBusy(peer)) continue // L1
       const patienceMs =
         this.#linked.get(peer)?.boot === boot ? UNREACHED_MS * health.multiplier : NEVER_REACHED_MS
       // A bad link is closed to make it anew: what it was known for then is not waited for again.
@@ -152,6 +168,13 @@ export class Links {
     this.#owner.unreached(peers.slice(0, MAX_UNREACHED))
   }
 
+  /** Its pong may come a moment after its refutation. A link that was reported before stays so. */
+  #mayBeBusy(peer: PeerId): boolean {
+    const { now } = this.#env
+    const isReported = (this.#unreached.get(peer) ?? Number.POSITIVE_INFINITY) <= now
+    return !isReported && now - (this.#busyAt.get(peer) ?? Number.NEGATIVE_INFINITY) < UNREACHED_MS
+  }
+
   /** If the link was bad only before the peer's death, it gets a moment to prove itself. */
   #badFrom(peer: PeerId): number {
     const { now } = this.#env
@@ -160,7 +183,7 @@ export class Links {
 
   /** Forgets peers that are no members any more. */
   sweep(): void {
-    for (const about of [this.#linked, this.#doubtful, this.#resetAt, this.#badAt])
+    for (const about of [this.#linked, this.#doubtful, this.#resetAt, this.#badAt, this.#busyAt])
       for (const peer of about.keys()) if (this.#table.fact(peer) === undefined) about.delete(peer)
   }
 }

@@ -7,8 +7,9 @@
 
 import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import { MembershipEnv } from './env.ts'
-import { isLive, isSane } from './facts.ts'
+import { isLive, isLost, isSane } from './facts.ts'
 import { GRACE_MS } from './health.ts'
+import { Knocks } from './knocks.ts'
 import { Links } from './links.ts'
 import { OwnFact } from './own-fact.ts'
 import { Prober, Rotation } from './probe.ts'
@@ -16,6 +17,7 @@ import { pick, type RandomNumber, sample } from './random.ts'
 import { Reach } from './reach.ts'
 import {
   ANTI_ENTROPY_MS,
+  EXCUSE_MS,
   GREET_MS,
   NUDGE_MS,
   PROMPT_PROBERS,
@@ -39,6 +41,8 @@ export interface MembershipOptions {
   /** This peer's first fact: alive, incarnation 0, `by` itself. */
   readonly self: Fact
   readonly settings: MembershipSettings
+  /** The time that a silent peer gets while its process is there; none when left out. */
+  readonly busyTimeoutMs?: number
   /** Uniform in [0, 1). */
   readonly random: RandomNumber
   /** Who is known and connected from the start, `self` among them; a table of nobody else when left out. */
@@ -52,6 +56,7 @@ export class Membership {
   readonly #view: View
   readonly #own: OwnFact
   readonly #links: Links
+  readonly #knocks: Knocks
   readonly #exchange: ViewExchange
   readonly #rotation: Rotation
   readonly #prober: Prober
@@ -66,7 +71,7 @@ export class Membership {
   #nextGreetAt = 0
   #nextSweepAt = 0
 
-  constructor({ self, settings, random, table }: MembershipOptions) {
+  constructor({ self, settings, busyTimeoutMs = 0, random, table }: MembershipOptions) {
     if (!isSane(self)) throw new TypeError(`not a fact about oneself: ${JSON.stringify(self)}`)
     const env = new MembershipEnv(settings, random)
     this.#self = self.peer
@@ -79,7 +84,8 @@ export class Membership {
       answers: (fact: Fact) => this.#links.answers(fact) || this.#links.wasReset(fact.peer),
       ask: (fact: Fact) => this.#prober.start(fact),
     }
-    this.#view = new View(self, env, port, table)
+    this.#knocks = new Knocks(env, busyTimeoutMs, () => this.#table.liveCount)
+    this.#view = new View(self, env, port, this.#knocks, table)
     this.#table = this.#view.table
     this.#own = new OwnFact(env, this.#view)
     this.#exchange = new ViewExchange(env, this.#table)
@@ -88,6 +94,7 @@ export class Membership {
         const fact = this.#table.fact(peer)
         if (fact !== undefined && isLive(fact.liveness)) this.#prober.start(fact)
       },
+      isThere: (peer) => this.#knocks.isThere(peer),
       unreached: (peers) => this.#own.unreached(peers),
     })
     this.#prober = new Prober(env, this.#view, this.#links)
@@ -114,7 +121,7 @@ export class Membership {
     return this.#table.get(peer)
   }
 
-  /** It is dead, or has left. */
+  /** It is busy or dead, or has left: nothing should wait for it that others can do. */
   isGone(peer: PeerId): boolean {
     const fact = this.#table.fact(peer)
     return fact !== undefined && !isLive(fact.liveness)
@@ -201,6 +208,7 @@ export class Membership {
     const lateness = health.notice(now, Math.max(this.nextTickAt(), this.#lateAt))
     if (lateness.kind === 'none') return
     this.#lateAt = now
+    this.#knocks.extend(lateness.ms)
     if (lateness.kind === 'stalled') {
       this.#prober.clear()
       this.#view.restartSuspicions()
@@ -225,6 +233,8 @@ export class Membership {
         return input.peer === this.#self
           ? undefined
           : this.#disconnected(input.peer, input.boot, input.refused)
+      case 'accepted':
+        return this.#knocks.accepted(peerOfBoot(input.boot), input.boot)
       case 'describe':
         return this.#own.describe(input.description)
       case 'behind':
@@ -265,9 +275,9 @@ export class Membership {
     this.#links.disconnected(peer, boot)
     this.#exchange.forget(peer)
     const known = this.#table.fact(peer)
-    if (known?.boot !== boot || !isLive(known.liveness)) return // guarantees R6: about a boot that is history
+    if (known?.boot !== boot || isLost(known.liveness)) return // guarantees R6: about a boot that is history
     if (refused) this.#view.declareEnded(known)
-    else this.#prober.start(known)
+    else if (isLive(known.liveness)) this.#prober.start(known)
   }
 
   #message(from: PeerId, message: MembershipMessage): void {
@@ -279,10 +289,16 @@ export class Membership {
         break
       case 'ping':
         this.#learn(from, message.facts)
-        this.#env.send(from, { kind: 'pong', seq: message.seq, facts: this.#view.factsFor(from) })
+        this.#env.send(from, {
+          kind: 'pong',
+          seq: message.seq,
+          facts: this.#view.factsFor(from),
+          ...(this.#env.now - this.#lateAt < EXCUSE_MS && { blocked: true }),
+        })
         return // The pong says all that #nudge would.
       case 'pong':
-        this.#links.answered(from, false)
+        if (message.blocked) this.#links.excused(from)
+        else this.#links.answered(from, false)
         this.#learn(from, message.facts)
         this.#prober.pong(from, message.seq, message.facts.find((fact) => fact.peer === from)?.boot)
         break
@@ -301,7 +317,7 @@ export class Membership {
     for (const fact of facts) this.#view.learn(fact, { from, spread: true })
   }
 
-  /** Who speaks while thought suspect or dead is told so, and refutes. */
+  /** Who speaks while thought suspect, busy or dead is told so, and refutes. */
   #nudge(peer: PeerId): void {
     const known = this.#table.fact(peer)
     if (known === undefined || known.liveness === 'alive' || known.liveness === 'left') return
@@ -317,6 +333,7 @@ export class Membership {
   #tick(): void {
     const { now, random, settings } = this.#env
     this.#prober.tick()
+    this.#knocks.tick()
     this.#view.tick()
     this.#own.tick()
     if (this.#nextProbeAt <= now) {
@@ -368,7 +385,9 @@ export class Membership {
 
   #greetDead(): void {
     if (this.#own.hasLeft) return
-    const dead = this.members().filter((member) => member.liveness === 'dead' && member.connected)
+    const dead = this.members().filter(
+      ({ liveness, connected }) => (liveness === 'dead' || liveness === 'busy') && connected,
+    )
     const member = pick(dead, this.#env.random)
     if (member !== undefined) this.#nudge(member.peer)
   }

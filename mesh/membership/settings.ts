@@ -4,7 +4,7 @@
 import type { MembershipSettings } from './types.ts'
 
 /**
- * How long until a peer that fell silent (SIGSTOP, cable pulled) is dead in everybody's view, with n peers, T =
+ * How long until a peer that fell silent (cable pulled) is dead, or busy (knocks.ts), in everybody's view, with n peers, T =
  * probeIntervalMs, P = probeTimeoutMs:
  *
  *   first probe   everybody probes one member per T in a shuffled round, so a member is probed once per T on average.
@@ -37,6 +37,16 @@ export const INDIRECT_WAIT = 1.5
 
 /** Confirmations of a suspicion that bring it to its minimum: two others, with their own paths, failed as well. */
 export const CONFIRMATIONS = 2
+
+/** The shortest time between two knocks at the port of a silent peer. */
+export const KNOCK_EVERY_MS = 250
+/** A knock may take this many probe time-outs. It needs one round trip, as a ping does. */
+export const KNOCK_WAIT = 2
+/** Knocks of all peers during one silence. A listening socket queues 128 connections on macOS, and 511 on Linux. */
+export const MOST_KNOCKS = 100
+
+/** For this long after its event loop was blocked, a peer says so in its pongs. The pings that waited are read by then. */
+export const EXCUSE_MS = 500
 
 /** The link to a peer that has been dead for this long is replaced. If the link worked, the peer would have refuted its death. */
 export const DEAD_LINK_MS = 2000

@@ -28,7 +28,8 @@ export interface PeerDescription {
   readonly torn?: boolean
 }
 
-export type Liveness = 'alive' | 'suspect' | 'dead' | 'left'
+/** `busy`: silent like a dead peer, but its process is there. It keeps its actors, and has no other duties. */
+export type Liveness = 'alive' | 'suspect' | 'busy' | 'dead' | 'left'
 
 /** One fact about one boot of a peer. facts F1 says which of two facts counts. */
 export interface Fact {
@@ -61,7 +62,13 @@ export interface Member extends Fact {
 export type MembershipMessage =
   | { readonly kind: 'view'; readonly facts: readonly Fact[]; readonly reply: boolean }
   | { readonly kind: 'ping'; readonly seq: number; readonly facts: readonly Fact[] }
-  | { readonly kind: 'pong'; readonly seq: number; readonly facts: readonly Fact[] }
+  /** `blocked`: the sender's event loop was blocked a moment ago; left out otherwise. */
+  | {
+      readonly kind: 'pong'
+      readonly seq: number
+      readonly facts: readonly Fact[]
+      readonly blocked?: boolean
+    }
   | { readonly kind: 'pingReq'; readonly seq: number; readonly target: PeerId }
   | { readonly kind: 'pingAck'; readonly seq: number; readonly target: PeerId; readonly ok: boolean }
 
@@ -87,6 +94,8 @@ export type MembershipInput =
   | { readonly type: 'connected'; readonly peer: PeerId; readonly boot: BootId }
   /** `refused`: the connection closed, and the address then refused a new one, so the process is gone. */
   | { readonly type: 'disconnected'; readonly peer: PeerId; readonly boot: BootId; readonly refused: boolean }
+  /** The port of that boot has accepted a knock. */
+  | { readonly type: 'accepted'; readonly boot: BootId }
   | { readonly type: 'describe'; readonly description: PeerDescription }
   | { readonly type: 'load'; readonly load: number }
   | { readonly type: 'behind'; readonly copies: readonly LogCopy[] }
@@ -99,6 +108,8 @@ export type MembershipEffect =
   | { readonly type: 'publish'; readonly facts: readonly Fact[] }
   /** The link to that boot carries nothing, so it must be closed and replaced. */
   | { readonly type: 'relink'; readonly peer: PeerId; readonly boot: BootId }
+  /** Find out whether the port of that boot accepts a connection. If so, the input `accepted` follows. */
+  | { readonly type: 'knock'; readonly boot: BootId; readonly addresses: readonly string[] }
   | { readonly type: 'send'; readonly to: PeerId; readonly message: MembershipMessage }
   /** A member's liveness, boot or description changed in this peer's view. */
   | {

@@ -8,13 +8,15 @@
 //    nothing.
 // M7 The same holds without a link if the verdict's author is dead, or has only just returned. It was cut off itself, so
 //    its verdict says nothing about the accused.
+// M8 A silent peer whose process is there is at most busy, whatever others say (knocks.ts).
 // M3 Only the peer itself can revive a dead boot (facts F2). The dead are forgotten only after forgetAfterMs, when no
 //    old message about them can still be on its way. If a peer is unknown, its death or departure is not entered.
 
 import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import { Announcements, announceDelayMs } from './announcements.ts'
 import type { MembershipEnv } from './env.ts'
-import { compareFacts, isLive, isSane, sameDescription } from './facts.ts'
+import { compareFacts, isLive, isLost, isSane, sameDescription } from './facts.ts'
+import type { Knocks } from './knocks.ts'
 import { Rumours } from './rumours.ts'
 import { CONFIRMATIONS, LOOK_AGAIN_MS } from './settings.ts'
 import { Suspicion } from './suspicion.ts'
@@ -45,6 +47,8 @@ export class View {
   readonly #self: PeerId
   readonly #env: MembershipEnv
   readonly #port: ViewPort
+  readonly #knocks: Knocks
+  readonly #busy = new Set<PeerId>()
   /** One per suspect member, and only for them. */
   readonly #suspicions = new Map<PeerId, Suspicion>()
   readonly #announcements = new Announcements()
@@ -56,7 +60,8 @@ export class View {
   /** When a dead peer was last found alive. */
   readonly #returnedAt = new Map<PeerId, number>()
 
-  constructor(self: Fact, env: MembershipEnv, port: ViewPort, table?: Table) {
+  constructor(self: Fact, env: MembershipEnv, port: ViewPort, knocks: Knocks, table?: Table) {
+    this.#knocks = knocks
     this.#self = self.peer
     this.#env = env
     this.#port = port
@@ -81,7 +86,7 @@ export class View {
     }
     const known = this.table.fact(fact.peer)
     if (known === undefined) {
-      if (isLive(fact.liveness) && !this.table.full) this.#adopt(fact, origin) // M3
+      if (!isLost(fact.liveness) && !this.table.full) this.#adopt(fact, origin) // M3
       return
     }
     const order = compareFacts(fact, known)
@@ -89,9 +94,13 @@ export class View {
     else if (order === 0) this.#hearAgain(fact, known, origin)
   }
 
-  /** M6, M7 */
-  #believe(fact: Fact, known: Fact, origin: Origin): void {
-    const isVerdict = fact.liveness === 'dead' && isLive(known.liveness) && fact.boot === known.boot
+  /** M6, M7, M8 */
+  #believe(said: Fact, known: Fact, origin: Origin): void {
+    const isThere = said.liveness === 'dead' && said.boot === known.boot && this.#knocks.isThere(said.peer)
+    const fact: Fact = isThere ? { ...said, liveness: 'busy' } : said
+    if (compareFacts(fact, known) <= 0) return
+    const isSilent = fact.liveness === 'dead' || fact.liveness === 'busy'
+    const isVerdict = isSilent && isLive(known.liveness) && fact.boot === known.boot
     if (!isVerdict || !(this.#port.answers(known) || this.#wasAway(fact.by))) {
       this.#adopt(fact, origin)
       return
@@ -119,8 +128,8 @@ export class View {
     }
   }
 
-  declareDead(known: Fact): void {
-    const opinion: Fact = { ...known, liveness: 'dead', by: this.#self }
+  #declare(known: Fact, liveness: 'busy' | 'dead'): void {
+    const opinion: Fact = { ...known, liveness, by: this.#self }
     this.#adopt(opinion, { from: this.#self, spread: true })
     this.#announce(opinion)
   }
@@ -128,7 +137,7 @@ export class View {
   /** The process of that member is gone, as this peer found out itself. */
   declareEnded(known: Fact): void {
     this.#ended.set(known.peer, known.boot)
-    this.declareDead(known)
+    this.#declare(known, 'dead')
   }
 
   hasEnded(boot: BootId): boolean {
@@ -162,8 +171,10 @@ export class View {
       if (suspicion.deadline > now || known === undefined) continue
       if (this.#port.answers(known) && suspicion.extend(settings.probeTimeoutMs))
         this.#port.ask(known) // M6
-      else this.declareDead(known)
+      else this.#declare(known, this.#knocks.isThere(peer) ? 'busy' : 'dead') // M8
     }
+    for (const peer of this.#busy)
+      if (!this.#knocks.waitsFor(peer)) this.#declare(this.table.fact(peer)!, 'dead')
     const due = this.#announcements.take(now).filter((fact) => {
       const known = this.table.fact(fact.peer)
       return known !== undefined && compareFacts(known, fact) === 0 // guarantees R6
@@ -190,7 +201,7 @@ export class View {
   sweep(): void {
     const { settings, now } = this.#env
     for (const member of this.table.members()) {
-      const gone = !isLive(member.liveness) && now - member.since >= settings.forgetAfterMs
+      const gone = isLost(member.liveness) && now - member.since >= settings.forgetAfterMs
       if (!gone || member.connected || member.peer === this.#self) continue
       this.table.delete(member.peer)
       this.#rumours.forget(member.peer)
@@ -208,6 +219,7 @@ export class View {
     this.#announcements.cancel(peer)
     this.#suspicions.delete(peer)
     if (fact.liveness === 'suspect') this.#suspicions.set(peer, this.#suspicionOf(fact))
+    this.#followSilence(before, fact)
     if (isLive(fact.liveness) && (before === undefined || !isLive(before.liveness))) {
       this.#lookedFor.delete(peer)
       if (before?.liveness === 'dead') this.#returnedAt.set(peer, this.#env.now)
@@ -221,6 +233,17 @@ export class View {
     if (fact.liveness === 'suspect' && origin.from !== this.#self) this.#port.accused(fact)
   }
 
+  /** A silence lasts from a suspicion until the peer makes a newer fact, or is lost. */
+  #followSilence(before: Fact | undefined, fact: Fact): void {
+    const { peer, liveness } = fact
+    if (liveness === 'busy') this.#busy.add(peer)
+    else this.#busy.delete(peer)
+    const goesOn =
+      before?.liveness === 'suspect' && before.boot === fact.boot && before.incarnation === fact.incarnation
+    if (liveness === 'alive' || isLost(liveness)) this.#knocks.end(peer)
+    else if (!goesOn) this.#knocks.begin(fact)
+  }
+
   /** A boot that was considered dead is alive. */
   #lookForTheDead(): void {
     for (const { peer, liveness } of this.table.members())
@@ -229,7 +252,7 @@ export class View {
 
   /** The same fact again: it can be a confirmation, a reason to stay silent, or a newer load. */
   #hearAgain(fact: Fact, known: Fact, origin: Origin): void {
-    if (fact.liveness === 'dead') this.#announcements.cancel(fact.peer)
+    if (fact.liveness === 'dead' || fact.liveness === 'busy') this.#announcements.cancel(fact.peer)
     const suspicion = this.#suspicions.get(fact.peer)
     if (suspicion?.confirm(fact.by) && suspicion.settled) this.#announcements.cancel(fact.peer)
     // Only a peer itself knows its load, and only on its own stream do its facts arrive in order.

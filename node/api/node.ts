@@ -195,7 +195,8 @@ export interface ResourceStatus {
 export interface MemberStatus {
   readonly peerId: string
   readonly name: string
-  readonly liveness: 'alive' | 'suspect' | 'dead' | 'left'
+  /** `busy`: it does not answer, but its process is there. It keeps its actors for `settings.busyTimeoutMs`. */
+  readonly liveness: 'alive' | 'suspect' | 'busy' | 'dead' | 'left'
   /** Left out unless it was expelled. Its liveness is `left` then. */
   readonly expelled?: true
   readonly self: boolean

@@ -416,7 +416,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         return this.#reportWay(effect.peer, 'detour')
       case 'probe':
         void this.#network
-          ?.probe(effect.addresses)
+          ?.probe(effect.addresses, peerOfBoot(effect.boot))
           .then((result) => this.#input({ type: 'probed', boot: effect.boot, result }))
         return
       case 'want':

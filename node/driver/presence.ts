@@ -1,7 +1,7 @@
 // Who is there and who is missing, as this peer sees it.
 
 import type { Keeper } from '../../mesh/log-types.ts'
-import { isLive } from '../../mesh/membership/facts.ts'
+import { isLive, isLost } from '../../mesh/membership/facts.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import { majority } from '../../mesh/quorum.ts'
 import type { MeshHandle } from './mesh-handle.ts'
@@ -9,11 +9,13 @@ import type { MeshHandle } from './mesh-handle.ts'
 export const live = (mesh: MeshHandle): readonly Member[] =>
   mesh.members().filter(({ liveness }) => isLive(liveness))
 
-/** The missing keepers of the registry, if the others are no majority; else none. */
+/** The missing keepers of the registry, if the others are no majority; else none. A busy one is not missing. */
 export function missingRegistryKeepers(mesh: MeshHandle): readonly Keeper[] {
   const { pointer } = mesh
   if (!pointer) return []
-  const here = new Set(live(mesh).map(({ description }) => description.store))
+  const here = new Set(
+    mesh.members().flatMap(({ liveness, description }) => (isLost(liveness) ? [] : description.store)),
+  )
   const missing = pointer.keepers.filter(({ store }) => !here.has(store))
   return pointer.keepers.length - missing.length < majority(pointer.keepers.length) ? missing : []
 }

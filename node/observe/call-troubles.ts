@@ -89,7 +89,7 @@ export class CallTroubles {
 }
 
 /** Without those of the mesh's own actors: a watch of the key-value store waits there for news. */
-function runsOf([actor, { running }]: readonly [ActorKey, Activity]): LongRun[] {
+export function runsOf([actor, { running }]: readonly [ActorKey, Activity]): LongRun[] {
   const type = typeOfActor(actor)
   return isReserved(type) ? [] : running.map((run) => ({ ...run, actor, method: `${type}.${run.method}` }))
 }

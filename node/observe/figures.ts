@@ -96,8 +96,8 @@ export class Figures {
     return Promise.all([
       this.own(),
       ...others.map(({ peer, liveness }): Promise<PeerFigures> | PeerFigures =>
-        liveness === 'dead'
-          ? { peer: refOf(peer), missing: 'is lost' }
+        liveness === 'dead' || liveness === 'busy'
+          ? { peer: refOf(peer), missing: liveness === 'busy' ? 'is busy' : 'is lost' }
           : mesh
               .ask(peer, FIGURES, null, ANSWER_MS)
               .catch((error: Error) => ({ peer: refOf(peer), missing: error.message })),

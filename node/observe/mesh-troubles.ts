@@ -11,7 +11,7 @@ import { setAside } from '../actors/activation/trials.ts'
 import { DEAD_LETTERS } from '../actors/agenda/failed-work.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { live, missingRegistryKeepers } from '../driver/presence.ts'
-import type { Trouble } from './lasting-troubles.ts'
+import { roughly, type Trouble } from './lasting-troubles.ts'
 import { risksOf } from './risks.ts'
 
 export const isHomeless = ({ status, home }: ActorEntry): boolean =>
@@ -87,13 +87,29 @@ export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Tro
       text: letters,
       over: 'there are no dead letters any more',
     })
-  return [...troubles, ...damagedCopies(driver), ...waitingActors(driver), ...unintendedRisks(driver)].map(
-    (trouble) => ({
-      ...trouble,
-      text: withNames(trouble.text, nameOf),
-    }),
-  )
+  return [
+    ...troubles,
+    ...busyPeers(driver),
+    ...damagedCopies(driver),
+    ...waitingActors(driver),
+    ...unintendedRisks(driver),
+  ].map((trouble) => ({
+    ...trouble,
+    text: withNames(trouble.text, nameOf),
+  }))
 }
+
+const busyPeers = (driver: MeshDriver): readonly Trouble[] =>
+  driver
+    .members()
+    .filter(({ liveness }) => liveness === 'busy')
+    .map(({ peer, description: { name } }) => ({
+      key: `busy ${peer}`,
+      code: 'PEER_BUSY',
+      text: `${name} is busy or frozen: its process is there, but does not answer. Calls to its actors wait, and the actors move after ${roughly(driver.settings.busyTimeoutMs)} of silence. When it continues, its own log names the cause`,
+      over: `${name} is not busy any more`,
+      afterMs: 0,
+    }))
 
 const damagedCopies = (driver: MeshDriver): readonly Trouble[] =>
   driver.damagedCopies().map((copy) => {

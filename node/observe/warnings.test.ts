@@ -49,6 +49,7 @@ async function watched(ofMesh: () => readonly Trouble[] = () => []): Promise<Wat
     runtime,
     ofMesh,
     head: () => 'a',
+    busyTimeoutMs: 10_000,
     freeBytes: async () => 100 * GB,
     warn: (code, text) => void told.push(`${code} ${text}`),
   })

@@ -1,7 +1,9 @@
 // Everything that a person should know of about this peer and its mesh: for `status()`, for the log, and for others that ask.
 
 import type { Runtime } from '../actors/runtime.ts'
-import { CallTroubles } from './call-troubles.ts'
+import type { Block } from '../blocked-loop.ts'
+import { Blocks } from './blocks.ts'
+import { CallTroubles, runsOf } from './call-troubles.ts'
 import { DiskTrend } from './disk-trend.ts'
 import { HeadChanges } from './head-changes.ts'
 import { inFull, LastingTroubles, type Trouble } from './lasting-troubles.ts'
@@ -14,6 +16,7 @@ export interface WarningsInit {
   readonly head: () => string | undefined
   /** Bytes that the peer's disk has left. */
   readonly freeBytes: () => Promise<number>
+  readonly busyTimeoutMs: number
   /** Called once when a trouble has lasted for a moment, and once when it is over. */
   readonly warn: (code: string, text: string) => void
 }
@@ -23,6 +26,7 @@ const DISK_EVERY_MS = 60_000
 export class Warnings {
   readonly #init: WarningsInit
   readonly #calls: CallTroubles
+  readonly #blocks: Blocks
   readonly #head = new HeadChanges()
   readonly #disk = new DiskTrend()
   readonly #lasting = new LastingTroubles()
@@ -32,6 +36,7 @@ export class Warnings {
   constructor(init: WarningsInit) {
     this.#init = init
     this.#calls = new CallTroubles(init.runtime)
+    this.#blocks = new Blocks(init.busyTimeoutMs)
   }
 
   /** At this moment, without the causes that only this peer may tell. */
@@ -45,6 +50,13 @@ export class Warnings {
 
   get #present(): readonly Trouble[] {
     return [...this.#init.ofMesh(), ...this.#ofPeer]
+  }
+
+  /** The event loop has just been blocked. */
+  blocked(block: Block, now: number): void {
+    const awaiting = [...this.#init.runtime.activity()].flatMap(runsOf).map(({ method }) => method)
+    const text = this.#blocks.news(block, awaiting, now)
+    if (text !== undefined) this.#init.warn('BLOCKED', text)
   }
 
   /** To be called every second or so; `now` in monotonic milliseconds. */

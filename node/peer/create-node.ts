@@ -200,6 +200,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       ],
       head: () => driver.head() && peerRef(driver, driver.head()!).name,
       freeBytes: () => freeBytes(directory.path),
+      busyTimeoutMs: settings.busyTimeoutMs,
       warn: (code, text) => driver.warning(code, text),
     })
     const disk = inTime(realClock, () => diskUse(directory.path, store, keptLogs(driver)))

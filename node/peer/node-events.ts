@@ -105,7 +105,7 @@ export class NodeEventSource {
         if (event.peer === this.#self) return undefined
         if (event.after === 'alive') this.#missedAt.delete(event.peer)
         else if (!this.#missedAt.has(event.peer)) this.#missedAt.set(event.peer, performance.now())
-        const was = event.before === 'alive' || event.before === 'suspect'
+        const was = ['alive', 'suspect', 'busy'].includes(event.before)
         if (event.after === 'alive' && !was) return this.emit('peer:joined', this.#describe(event.peer))
         if (event.after === 'dead' || event.after === 'left')
           return this.emit('peer:lost', { ...this.#describe(event.peer), liveness: event.after })

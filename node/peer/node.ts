@@ -15,6 +15,7 @@ import type {
   RotateOutcome,
 } from '../api/membership.ts'
 import type { BackupOutcome, MeshNode, RecoverOutcome, RescueOutcome } from '../api/node.ts'
+import { onBlock } from '../blocked-loop.ts'
 import type { ControlServer } from '../control/serve.ts'
 import type { DashServer } from '../dash/serve-dash.ts'
 import type { DataDirectory } from '../directory/data-directory.ts'
@@ -50,6 +51,7 @@ const LOOK_EVERY_MS = 1000
 export class Node extends BaseNode implements MeshNode {
   readonly #parts: NodeParts
   readonly #looking: NodeJS.Timeout
+  readonly #unwatchLoop = onBlock((block) => this.#parts.warnings.blocked(block, performance.now()))
   readonly #gaps = new LastingGaps(({ to }) =>
     this.#parts.driver.warning('NO_LINK', `over: this peer does not miss its link to ${to.name} any more`),
   )
@@ -166,6 +168,7 @@ export class Node extends BaseNode implements MeshNode {
   protected override async end(reason: DeactivateReason): Promise<void> {
     const { driver, network, runtime, figures, closeDisk } = this.#parts
     clearInterval(this.#looking)
+    this.#unwatchLoop()
     figures.stop()
     await Promise.all([runtime.finish(reason), driver.announceStop()])
     runtime.close()

@@ -312,7 +312,9 @@ export class LibP2pNetwork implements Network {
     return this.#seeds?.problem()
   }
 
-  async probe(addresses: readonly string[]): Promise<ProbeResult> {
+  async probe(addresses: readonly string[], peer = this.self): Promise<ProbeResult> {
+    const link = this.#links.get(peer)
+    if (link !== undefined) return await probe(this.#probeTargets(link), DIAL_TIMEOUT_MS)
     // If peers are reached at other addresses than loopback, the mesh is on several machines, and this peer may have
     // been on another one.
     const isOneMachine = this.#links.all().every(({ remote }) => remote.addresses.every(isOfOneMachine))

@@ -106,7 +106,7 @@ const anyFact = object<Fact>({
   boot,
   startedAt: number,
   incarnation: count,
-  liveness: oneOf('alive', 'suspect', 'dead', 'left'),
+  liveness: oneOf('alive', 'suspect', 'busy', 'dead', 'left'),
   by: peer,
   description,
   load: amount(),
@@ -355,7 +355,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
   notRelayed: { to: peer },
   view: { facts, reply: flag },
   ping: { seq: count, facts },
-  pong: { seq: count, facts },
+  pong: { seq: count, facts, blocked: optional(flag) },
   pingReq: { seq: count, target: peer },
   pingAck: { seq: count, target: peer, ok: flag },
 }

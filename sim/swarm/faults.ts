@@ -149,6 +149,11 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
   },
   pause: onOne((world, id) => pause(world, id, world.between(50, 4000))),
   'long-pause': onOne((world, id) => pause(world, id, long(world))),
+  busy: (world) => {
+    const id = world.pick(world.live.filter(({ frozen }) => !frozen))?.id
+    if (id) pause(world, id, world.between(0.1, 0.95) * world.mesh.settings.busyTimeoutMs)
+    return id !== undefined
+  },
   'slow-disk': onOne((world, id) => {
     const { diskSlowness, network } = world.mesh
     diskSlowness.set(id, world.between(10, 300))

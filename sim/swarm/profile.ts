@@ -49,12 +49,15 @@ const BESIDE_KINDS = ['reset', 'kill', 'pause', 'slow-loop', 'join', 'join-lower
 const THREAD_FAULT = 'lose-thread'
 /** For seeds with flipped bits. */
 const SHORT_FILE = 'short-file'
+/** A process takes no steps for seconds, but for less than `busyTimeoutMs`. */
+const BUSY = 'busy'
 export type FaultKind =
   | (typeof FAULT_KINDS)[number]
   | (typeof LATER_FAULT_KINDS)[number]
   | (typeof NETWORK_FAULT_KINDS)[number]
   | typeof THREAD_FAULT
   | typeof SHORT_FILE
+  | typeof BUSY
 
 /**
  * Faults that lose a disk, or its unsynced writes, for good. They happen only while every log keeps a majority of
@@ -190,8 +193,19 @@ export function profileOf(seed: number): Profile {
   const own = chance(0.2)
   const proven = chance(0.2) ? 0.3 : 0
   const whole = { ...first, idleMs, faults, loose, own, proven, looksBack: chance(0.2) }
-  return drawLater(seed, 0x4a2f, 0.08) ? halfBroken(seed, whole) : whole
+  if (drawLater(seed, 0x4a2f, 0.08)) return halfBroken(seed, whole)
+  if (drawLater(seed, 0xb5e1, 0.05)) return onlyBusy(seed, whole)
+  if (drawLater(seed, 0xb5e2, 0.15)) faults.set(BUSY, 1)
+  return whole
 }
+
+/** Peers are busy, one after the other or at once, and nothing else is wrong (V6 in sim/availability.ts). */
+const onlyBusy = (seed: number, profile: Profile): Profile => ({
+  ...halfBroken(seed, profile),
+  faults: new Map([[BUSY, 1]]),
+  steps: 10,
+  gapMs: 4000,
+})
 
 /** The faults of that seed, and damaged disks as a third of all. Such a mesh promises no recovery within fixed times. */
 export function withDamage(seed: number): Pick<Profile, 'faults' | 'halfBroken'> {

@@ -104,8 +104,8 @@ export class Recorder {
     else if (event.kind === 'recovering')
       this.say(`${peer} begins to recover ${this.names.boot(event.boot)}: ${event.cause}`)
     else if (event.kind === 'warning') this.say(`${peer} warns: ${event.text}`)
-    else if (event.kind === 'peer' && event.after === 'dead' && event.before !== 'dead')
-      this.#add([peer], [], `${this.names.boot(event.boot)} seems dead`)
+    else if (event.kind === 'peer' && (event.after === 'dead' || event.after === 'busy'))
+      this.#add([peer], [], `${this.names.boot(event.boot)} seems ${event.after}`)
   }
 
   /** Receives each registry that the head has committed. */

@@ -20,6 +20,7 @@ const PAUSE_MS = 250
 
 const release = await load(process.argv[2] as ReleaseName)
 const node = await release.createNode({
+  settings: { busyTimeoutMs: 0 }, // a frozen process stands for a lost machine
   ...(JSON.parse(process.argv[3]!) as NodeOptions),
   actors: Object.values(classesOf(release)),
   logger: pino({ level: 'warn' }),

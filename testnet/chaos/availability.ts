@@ -70,6 +70,7 @@ const boundsOf = ({ kind, peers, links }: FaultRecord): Partial<Availability> =>
   falseLosses: 0,
   ...(peers.length === 0 && { othersMs: ANSWERED_MS }),
   ...(peers.length === 1 && { othersMs: UNTOUCHED_MS, hitMs: ANSWERED_MS }), // A2
+  ...(kind === 'freeze' && { hitMs: defaultMeshSettings.busyTimeoutMs + ANSWERED_MS }),
   ...(kind === 'hung-disk' && { hitMs: defaultMeshSettings.diskTimeoutMs + 2 * ANSWERED_MS }),
   ...((links.length > 0 || kind === 'isolate-host') && { servedAgainMs: SERVED_AGAIN_MS }),
 })

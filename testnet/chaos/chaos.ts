@@ -139,6 +139,8 @@ class Chaos {
     this.#enter(`starting ${peers} peers`)
     const net = await createTestnet(peers, {
       links: links ?? (netns ? 'packets' : true),
+      // A proxy accepts connections while it is cut. So every cut would look like a busy peer, and few would move actors.
+      ...(!netns && { peer: () => ({ settings: { busyTimeoutMs: 0 } }) }),
       actors: actorModule ?? CHAOS_ACTORS,
       ...(teardown !== undefined && { teardown }),
       onOperation: (peer, event) => this.#history.take(peer, event),

@@ -27,6 +27,13 @@ export class Contact {
   /** The last time at which lossy peers recovered, and how many did. */
   #recovered = { at: 0, peers: 0 }
 
+  /** When each frozen peer was frozen. */
+  readonly #frozenAt = new Map<PeerId, number>()
+  /** The freezes that are over. */
+  readonly #freezes: { readonly ms: number; readonly until: number }[] = []
+  /** When something else than a freeze last ended, or a peer first ran. */
+  #troubledAt = 0
+
   constructor(now: () => number) {
     this.#now = now
   }
@@ -51,10 +58,15 @@ export class Contact {
     const known = this.#peers.get(id)
     if (known) this.#end(known, cause)
     else this.#peers.set(id, { causes: new Set(), since: this.#changed() })
+    const until = this.#now()
+    if (cause !== 'frozen') this.#troubledAt = until
+    else if (this.#frozenAt.has(id)) this.#freezes.push({ ms: until - this.frozenSince(id), until })
+    if (cause === 'frozen' || cause === 'ended') this.#frozenAt.delete(id)
   }
   stops(id: PeerId, cause = 'ended'): void {
     const known = this.#peers.get(id)
     if (known) this.#begin(known, cause)
+    if (cause === 'frozen' && !this.#frozenAt.has(id)) this.#frozenAt.set(id, this.#now())
     if (cause === 'ended') this.#endedAt.set(id, this.#now())
   }
 
@@ -108,6 +120,19 @@ export class Contact {
     return since[majority(peers.length) - 1] ?? NEVER
   }
 
+  /** Since when the peer has been frozen. */
+  frozenSince(id: PeerId): number {
+    return this.#frozenAt.get(id) ?? NEVER
+  }
+
+  /** Since when nothing has been wrong, except that peers were frozen for less than `busyMs` at a time. */
+  onlyBusySince(busyMs: number): number {
+    const all = [this.#everything, ...this.#peers.values(), ...this.#ways.values()]
+    if (all.some(({ causes }) => [...causes].some((cause) => cause !== 'frozen'))) return NEVER
+    if ([...this.#frozenAt.values()].some((at) => this.#now() - at >= busyMs)) return NEVER
+    return Math.max(this.#troubledAt, this.#freezes.findLast(({ ms }) => ms >= busyMs)?.until ?? 0)
+  }
+
   #runs(id: PeerId): number {
     const known = this.#peers.get(id)
     return known ? sinceOf(known) : NEVER
@@ -121,6 +146,7 @@ export class Contact {
   #end(condition: Condition, cause: string): void {
     if (!condition.causes.delete(cause)) return
     condition.since = this.#changed()
+    if (cause !== 'frozen') this.#troubledAt = condition.since
     if (cause === 'grey') this.#recovered = { at: this.changedAt, peers: this.lossyRecovered + 1 }
   }
 

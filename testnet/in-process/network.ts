@@ -144,13 +144,21 @@ export class SimNetwork {
         this.#connect(peer, to)
       },
       queued: () => 0,
-      probe: () =>
+      probe: (_addresses, of) =>
         new Promise((resolve) =>
-          this.#clock.set(this.maxDelayMs, () =>
-            endpoint.schedule(() => resolve(this.elsewhere.get(peer) ?? 'refused')),
-          ),
+          this.#clock.set(this.maxDelayMs, () => {
+            const result = this.#probe(peer, of)
+            endpoint.schedule(() => resolve(result))
+          }),
         ),
     }
+  }
+
+  /** The port of a frozen process accepts, too. */
+  #probe(from: PeerId, to: PeerId): ProbeResult {
+    if (from === to) return this.elsewhere.get(to) ?? 'refused'
+    if (this.#isLost(this.#link(from, to), to) || this.#isLost(this.#link(to, from), from)) return 'unknown'
+    return this.#endpoints.has(to) ? 'accepted' : 'refused'
   }
 
   /** The process has ended: its streams close, and new connections are refused. */

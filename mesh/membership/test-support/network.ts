@@ -259,7 +259,7 @@ export class TestNetwork {
     } else if (effect.type === 'send') {
       process.sent += 1
       this.#deliver(process.peer, effect.to, effect.message)
-    } else {
+    } else if (effect.type === 'publish') {
       process.sent += 1
       const { facts } = effect
       for (const other of this.running()) {

@@ -5,6 +5,7 @@ import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
+import { mark } from '../../blocked-loop.ts'
 import { type RunSpan, tracing } from '../../tracing.ts'
 import type { AgendaDraft } from '../agenda/agenda-draft.ts'
 import { isWanted } from '../agenda/alarms.ts'
@@ -229,7 +230,9 @@ export class Execution {
     const since = services.clock.now()
     job.runsSince = since
     const run = (): Outcome | Promise<Outcome> => {
+      mark()
       const returned = executor.run({ kind, method, args, base, scope })
+      mark(actor, method)
       return returned instanceof Promise ? this.#unlessDropped(job, returned) : returned
     }
     const outcome = this.#busy(run, job, kind === 'write')
@@ -243,6 +246,7 @@ export class Execution {
   async #unlessDropped(job: Job, returned: Promise<Outcome>): Promise<Outcome> {
     const { jobs, entry, services } = this.#init
     const outcome = await jobs.whileWanted(job, returned)
+    mark(entry.key, job.frame.method, true)
     if (outcome !== undefined) return outcome
     const error = dropped(entry.key, job.frame.method, GRACE_MS)
     services.warn(entry, 'a method did not end when it was aborted', error)
