@@ -199,7 +199,7 @@ export function profileOf(seed: number): Profile {
   return whole
 }
 
-/** Peers are busy, one after the other or at once, and nothing else is wrong (V6 in sim/availability.ts). */
+/** Peers are busy, one after the other or at once, and nothing else is wrong (availability V6). */
 const onlyBusy = (seed: number, profile: Profile): Profile => ({
   ...halfBroken(seed, profile),
   faults: new Map([[BUSY, 1]]),
