@@ -233,6 +233,7 @@ export class Plan {
           !leaving &&
           this.#hasStore(peer, store) &&
           this.#membership.get(peer)?.liveness !== 'left' &&
+          this.#membership.get(peer)?.liveness !== 'busy' &&
           !this.#membership.isSurelyDead(peer) &&
           (peer === this.#env.self || !reach.isCutOff(peer)),
       )
