@@ -114,7 +114,7 @@ describe('turns', () => {
 })
 
 describe('a host that is behind', () => {
-  test('backlog Q1: a burst that takes many seconds is answered', async () => {
+  test('patience Q1: a burst that takes many seconds is answered', async () => {
     await start()
     await kinds([call('b', 'm', 'wait', 0)])
     const first = times(800, () => call('b', 'm', 'wait', 10))
@@ -122,7 +122,7 @@ describe('a host that is behind', () => {
     expect(await kinds([...first, ...times(800, () => call('b', 'm', 'wait', 10))])).toEqual(['answered'])
   })
 
-  test('backlog Q2: lasting overload is refused, no call times out, and the queue is gone soon afterwards', async () => {
+  test('patience Q2: lasting overload is refused, no call times out, and the queue is gone soon afterwards', async () => {
     await start()
     await kinds([call('b', 'm', 'wait', 0)])
     const calls: Promise<string>[] = []
@@ -146,7 +146,7 @@ describe('a host that is behind', () => {
     expect(await kinds([...first, call('b', 'm', 'wait', 0)])).toEqual(['answered'])
   })
 
-  test('backlog Q4: the calls of all callers have a limit in bytes, which leaves other actors their first call', async () => {
+  test('backlog Q2: the calls of all callers have a limit in bytes, which leaves other actors their first call', async () => {
     await start({ pendingBytes: 100_000 })
     await kinds([call('b', 'm', 'grind', 0), call('b', 'other', 'grind', 0)])
     const held = ['b', 'c'].map((from) => call(from, 'm', 'hang', new Uint8Array(100_000)))
@@ -216,5 +216,39 @@ describe('what a refusal says', () => {
     expect(await mesh.await(executed)).toBe('MAILBOX_FULL unknown')
     door.resolve()
     expect(await mesh.await(waiting)).toBe(1)
+  })
+})
+
+describe('the window of a caller', () => {
+  const BALLAST = new Uint8Array(1024 * 1024)
+
+  test('window W1, W2: a flood waits at its caller, and neither it nor calls that hang shut out other actors', async () => {
+    await start()
+    await kinds([call('b', 'hot', 'grind', 0), call('b', 'other', 'grind', 0)])
+    const flood = times(40, () => call('b', 'hot', 'hang', BALLAST))
+    expect(mesh.node('b').runtime.pending).toBe(40)
+    const since = mesh.clock.now
+    expect(await kinds([call('b', 'other', 'grind', 0)])).toEqual(['answered'])
+    expect(mesh.clock.now - since).toBeLessThan(1500)
+    door.resolve()
+    expect(await kinds(flood)).toEqual(['answered'])
+  })
+
+  test('window W3: a call that waits there can be aborted or run out of time, and later ones are refused', async () => {
+    await start()
+    await kinds([call('b', 'hot', 'grind', 0)])
+    const flood = times(100, () => call('b', 'hot', 'hang', BALLAST))
+    const abort = new AbortController()
+    const waiting = [{ signal: abort.signal }, { timeoutMs: 100 }].map((each) =>
+      call('b', 'hot', 'grind', 0, each),
+    )
+    abort.abort()
+    const since = mesh.clock.now
+    expect(await kinds(waiting)).toEqual([expect.stringMatching(/ no$/), expect.stringMatching(/ no$/)])
+    expect(mesh.clock.now - since).toBeLessThan(200)
+    await mesh.await(sleep(mesh.node('b').clock, 7000))
+    expect(await kinds([call('b', 'hot', 'grind', 0)])).toEqual(['OVERLOADED no'])
+    door.resolve()
+    expect(await kinds(flood)).toEqual(['answered'])
   })
 })

@@ -1,40 +1,17 @@
-// When a host refuses new calls because it is behind. A queue absorbs a burst, but under lasting overload it only makes
-// every call late, until all of them run for callers that have given up. So the measure is how long calls wait, as in
-// CoDel (RFC 8289), and not how many there are.
+// When a host refuses new calls because it is behind: if they would wait too long (call/patience.ts), or fill its memory.
 //
-//  Q1 A burst gets in whole: nothing is refused until an earlier call has waited for a fifth of the new call's time.
-//  Q2 From then on the queue is kept short, until nothing was refused for a while. So it is gone soon after the overload.
-//  Q3 Only calls from apps are refused for waiting. Refusing those of a method would waste the work that it has done.
-//  Q4 The unanswered calls of all actors have a limit in bytes. An actor without calls still gets one, so that actors
+//  Q1 Only calls from apps are refused for waiting. Refusing those of a method would waste the work that it has done.
+//  Q2 The unanswered calls of all actors have a limit in bytes. An actor without calls still gets one, so that actors
 //     that hang cannot shut out the others.
 
 import { OverloadedError } from '../../api/errors.ts'
 import type { Clock } from '../../ports.ts'
 import { type RuntimeLimits, weightOfCall } from '../../runtime-limits.ts'
+import { Patience } from '../call/patience.ts'
 import { type Answer, type CallFrame, refusal } from '../messages/frames.ts'
 
 /** With fewer unanswered calls, a long wait means a slow method, and no overload. */
 const FEW_CALLS = 500
-/** The shares of its time that a call may have to wait: 6 s and 1 s by default (Q1, Q2). */
-const BURST_SHARE = 1 / 5
-const OVERLOAD_SHARE = 1 / 30
-/** A shorter wait may be a garbage collection. */
-const LEAST_WAIT_MS = 1000
-/** An overload is over when nothing was refused for this long. */
-const CALM_MS = 10_000
-
-/** Judges the waits in one queue. */
-export class Patience {
-  #refusedAt = Number.NEGATIVE_INFINITY
-
-  /** Whether to refuse a call that has `leftMs`, if the first in the queue has waited for `waitedMs`. */
-  isOver(waitedMs: number, leftMs: number, now: number): boolean {
-    const share = now - this.#refusedAt < CALM_MS ? OVERLOAD_SHARE : BURST_SHARE
-    if (waitedMs <= Math.max(LEAST_WAIT_MS, leftMs * share)) return false
-    this.#refusedAt = now
-    return true
-  }
-}
 
 let overloaded: Answer | undefined
 /** The same for all calls, because making an error costs more than most calls do. */
@@ -66,7 +43,7 @@ export class Backlog {
     this.#mostBytes = 2 * limits.pendingBytes // so one caller alone cannot fill it
   }
 
-  /** Q4 */
+  /** Q2 */
   get isFull(): boolean {
     return this.#bytes >= this.#mostBytes
   }
@@ -86,7 +63,7 @@ export class Backlog {
    * `queuedAt`. Those of other callers hardly delay it (mailbox M1).
    */
   isBehind({ chain, system, leftMs }: CallFrame, queuedAt: number | undefined, mailbox: Patience): boolean {
-    if (this.#calls < FEW_CALLS || chain.length > 0 || system === true) return false // Q3
+    if (this.#calls < FEW_CALLS || chain.length > 0 || system === true) return false // Q1
     const now = this.#clock.now()
     if (queuedAt !== undefined && mailbox.isOver(now - queuedAt, leftMs, now)) return true
     return this.#forTurns.isOver(this.#turns.waitedMs, leftMs, now)

@@ -16,11 +16,12 @@ import { MAX_TIMEOUT_MS } from '../../timing.ts'
 import { callerGone } from '../call/call-errors.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import type { Holder } from '../call/cycles.ts'
+import { Patience } from '../call/patience.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
 import { type Activity, type RunDetails, type Running, type Unfinished, waitingOf } from './activity.ts'
-import { overloadedAnswer, Patience } from './backlog.ts'
+import { overloadedAnswer } from './backlog.ts'
 import { isSend } from './callers.ts'
 import type { HostedStream } from './hosted-stream.ts'
 import { Mailbox } from './mailbox.ts'
@@ -166,7 +167,7 @@ export class Jobs {
   /** Makes room for a new call, or returns its refusal. */
   #admit(frame: CallFrame): Answer | undefined {
     const { backlog } = this.#services
-    const isFull = backlog.isFull && this.size > 0 // backlog Q4
+    const isFull = backlog.isFull && this.size > 0 // backlog Q2
     if (isSend(frame.id)) {
       if (isFull) return { kind: 'retry', why: 'its host is overloaded' }
     } else {

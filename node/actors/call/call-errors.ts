@@ -69,9 +69,9 @@ export function unavailable(
 export const halted = ({ key }: Target, why: string, executed: Executed): ActorUnavailableError =>
   new ActorUnavailableError(`${key} is unavailable: ${why}`, why, 0, { executed })
 
-export const tooManyCalls = (calls: number, bytes: number): OverloadedError =>
+export const tooManyCalls = (bytes: number): OverloadedError =>
   new OverloadedError(
-    `this peer has ${calls} unanswered calls and sends, which take ${Math.round(bytes / 2 ** 20)} MiB, and has refused this one. Call again after a pause, or wait for answers before you make more calls`,
+    `this peer makes more calls and sends than the mesh answers, and has refused this one. The unanswered ones take ${Math.round(bytes / 2 ** 20)} MiB. Call again after a pause, or wait for answers before you make more calls`,
   )
 
 export function lostInStream(

@@ -6,7 +6,7 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { hasMethod } from '../../../mesh/abilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { BadInputError, MeshUnavailableError, TooLargeError } from '../../api/errors.ts'
+import { BadInputError, MeshUnavailableError, OverloadedError, TooLargeError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
 import { type RuntimeLimits, weightOfCall } from '../../runtime-limits.ts'
@@ -26,6 +26,7 @@ import type { Target } from './target.ts'
 import { encodeArguments } from './target.ts'
 import { Unanswered } from './unanswered.ts'
 import type { Waiting } from './waits.ts'
+import { CallWindow, type Leave } from './window.ts'
 
 export const DEFAULT_TIMEOUT_MS = 30_000
 
@@ -46,6 +47,7 @@ export class Client {
   /** Calls of agendas. Their actors wait for them; nobody else here does. */
   readonly #deliveries = new Map<OutgoingCall, boolean>()
   readonly #unanswered: Unanswered
+  readonly #window: CallWindow
   readonly #sweep: Sweep
   /** One timer for all open calls, because most are answered long before it fires. */
   #timer: { readonly at: number; readonly cancel: () => void } | undefined
@@ -56,13 +58,14 @@ export class Client {
   constructor(services: CallServices, limits: RuntimeLimits) {
     this.#services = services
     this.#unanswered = new Unanswered(services.mesh)
+    this.#window = new CallWindow(services.clock)
     this.#limits = limits
     this.#sweep = new Sweep(services.clock, 0, () => this.#tellOfRegistry())
   }
 
   /** Number of unanswered calls from here. */
   get pending(): number {
-    return this.#calls.size
+    return this.#calls.size + this.#window.size
   }
 
   /** Number of sends that are being delivered from here. */
@@ -81,11 +84,13 @@ export class Client {
    */
   shut(): void {
     this.#isShut = true
+    this.#window.flush()
   }
 
   /** Call it when the node closes or has a new boot. */
   look(): void {
     if (this.#services.closed()) {
+      this.#window.flush()
       this.#timer?.cancel()
       this.#services.repeats.stop()
     }
@@ -155,7 +160,7 @@ export class Client {
           reject(about(target.key, error))
         }
         if (scope !== undefined) this.#startNested(scope, call, done, failed).catch(failed)
-        else if (how === 'call' && this.#isFull(target)) this.#refuse().then(failed)
+        else if (how === 'call' && this.#isFull(call)) this.#refuse().then(failed)
         else this.#start(scope, call, done, failed)
       })
     } catch (error) {
@@ -269,7 +274,7 @@ export class Client {
       throw new MeshUnavailableError('this node is leaving its mesh. Send through another one', {
         executed: 'no',
       })
-    if (this.#isFull(target)) throw about(target.key, await this.#refuse())
+    if (this.#isFull(prepared)) throw about(target.key, await this.#refuse())
     const call = { ...prepared, trace: tracing.tracer?.later() }
     this.#start(undefined, call, nothing, (error) =>
       this.#services.sendFailed(target, method, call.args, about(target.key, error)),
@@ -277,15 +282,16 @@ export class Client {
   }
 
   /** A send that has failed must still become a dead letter. */
-  #isFull({ type }: Target): boolean {
-    return this.#pendingBytes >= this.#limits.pendingBytes && type !== DEAD_LETTERS_TYPE
+  #isFull({ target, timeoutMs }: OutgoingCallInit): boolean {
+    if (target.type === DEAD_LETTERS_TYPE) return false
+    return this.#pendingBytes >= this.#limits.pendingBytes || this.#window.refuses(target.key, timeoutMs)
   }
 
   /** Resolves with the error. */
   async #refuse(): Promise<Error> {
-    const [calls, bytes] = [this.#calls.size, this.#pendingBytes]
+    const bytes = this.#pendingBytes
     await sleep(this.#services.clock, REFUSAL_PAUSE_MS)
-    return tooManyCalls(calls, bytes)
+    return tooManyCalls(bytes)
   }
 
   /** Makes one attempt to deliver an entry of an agenda. Rejects if nobody answers, or when `over` returns true. */
@@ -339,13 +345,34 @@ export class Client {
     const waited = waitFor(call, scope, init.target)
     const weight = scope === undefined ? weightOfCall(init.args) : 0
     this.#pendingBytes += weight
-    this.#send(call, this.#calls, scope === undefined && !init.isTooLate, (result, error) => {
-      this.#pendingBytes -= weight
-      waited()
-      this.#unanswered.ended(init, call.givenUpAt)
-      if (result === undefined) failed(error)
-      else done(result)
+    const leave: Leave = (ended) =>
+      this.#send(call, this.#calls, scope === undefined && !init.isTooLate, (result, error) => {
+        this.#pendingBytes -= weight
+        waited()
+        this.#unanswered.ended(init, call.givenUpAt)
+        if (result === undefined) failed(error)
+        else done(result)
+        ended()
+      })
+    // A method that waits for its call has work to finish, and its own caller has passed a window.
+    if (scope !== undefined || init.system || this.#isShut) leave(nothing)
+    else this.#enter(init, weight, leave)
+  }
+
+  /** A call that is aborted while it waits, or runs out of time, leaves at once and fails as usual. */
+  #enter({ target, signal, timeoutMs }: OutgoingCallInit, weight: number, leave: Leave): void {
+    let stopWatching = nothing
+    const giveUp = this.#window.enter(target.key, weight, (ended) => {
+      stopWatching()
+      leave(ended)
     })
+    if (giveUp === undefined) return
+    const timer = timeoutMs < NO_LIMIT_MS ? this.#services.clock.setTimer(timeoutMs, giveUp) : undefined
+    signal?.addEventListener('abort', giveUp)
+    stopWatching = () => {
+      timer?.cancel()
+      signal?.removeEventListener('abort', giveUp)
+    }
   }
 
   #send(
@@ -382,7 +409,8 @@ export class Client {
  * Adds the place where the app waits for the call to the stack. Otherwise it would only show where the frame was read.
  */
 function throwHere(error: unknown): never {
-  if (isError(error)) {
+  // Refusals for load come in thousands, and each stack costs as much as a call.
+  if (isError(error) && !(error instanceof OverloadedError)) {
     const { stack } = error
     Error.captureStackTrace(error, throwHere)
     if (stack !== undefined && error.stack?.includes('\n') !== true) error.stack = stack

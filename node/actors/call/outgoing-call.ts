@@ -209,9 +209,9 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   #sendAtOnce(): boolean {
-    const { closed, mesh, repeats } = this.#services
-    const { target, incarnation, timeoutMs, isTooLate } = this.#init
-    if (closed() || isTooLate || timeoutMs <= 0) return false
+    const { clock, closed, mesh, repeats } = this.#services
+    const { target, incarnation, isTooLate } = this.#init
+    if (closed() || isTooLate || clock.now() >= this.#deadline) return false
     const located = locate(mesh, target.key)
     if (located.kind !== 'home' || repeats.holds(located.home, target.key)) return false // C7
     if (incarnation !== undefined && meantLife(incarnation) !== located.entry.incarnation) return false // C3
