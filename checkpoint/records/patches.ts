@@ -155,9 +155,13 @@ function patchedBinary(old: Binary, pieces: readonly unknown[]): Binary {
   return whole
 }
 
-/** With more pieces, or more items to insert, one pass over the list is cheaper than a `splice` for each. */
+/** With more pieces, one pass over the list is cheaper than a `splice` for each. */
 const FEW_PIECES = 8
 const FEW_ITEMS = 10_000
+
+/** Whether items can be the arguments of `splice`, which must fit on the stack, and have no holes. */
+export const canSpread = (items: readonly unknown[]): boolean =>
+  items.length <= FEW_ITEMS && items.findIndex((_, at) => !(at in items)) < 0
 
 function patchList(list: unknown[], patch: Patch, owned?: WeakSet<object>): void {
   for (let at = 2; at < patch.length; at += 2) {
@@ -168,9 +172,7 @@ function patchList(list: unknown[], patch: Patch, owned?: WeakSet<object>): void
   const spans = spansOf(list, patch[1] as readonly unknown[], Array.isArray)
   const kept = spans.filter(({ items }) => items === list)
   const isInOrder = kept.every(({ from }, at) => at === 0 || from >= kept[at - 1]!.to)
-  // `splice` cannot insert holes.
-  const canSplice = ({ items }: Span<unknown[]>): boolean =>
-    items === list || (items.length <= FEW_ITEMS && !items.includes(undefined))
+  const canSplice = ({ items }: Span<unknown[]>): boolean => items === list || canSpread(items)
   if (spans.length <= FEW_PIECES && isInOrder && spans.every(canSplice)) spliceInto(list, spans)
   else rebuild(list, spans)
 }

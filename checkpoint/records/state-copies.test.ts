@@ -35,6 +35,22 @@ test('state-copies P2: a state that replaces another does not change the parts t
   expect([mapOf(held).size, mapOf(copies.newest).size]).toEqual([0, 2])
 })
 
+test('state-copies P2: a fork that lags behind has its own state, and neither of them keeps copying', () => {
+  const copies = new StateCopies({ map: new Map(), other: {} })
+  const fork = copies.fork()
+  const maps = new Set<object>()
+  const { other } = fork.newest.state as State
+  for (let n = 0; n < 50; n++) {
+    copies.apply(setting(n), undefined, 0)
+    if (n >= 10) fork.apply(setting(n - 10), undefined, 0)
+    expect([mapOf(copies.newest).size, mapOf(fork.newest).size]).toEqual([n + 1, Math.max(0, n - 9)])
+    maps.add(mapOf(copies.newest)).add(mapOf(fork.newest))
+  }
+  expect(maps.size).toBe(3)
+  copies.apply(encode([KEYS, [], 'other', [KEYS, [], 'a', [VALUE, 1]]]), undefined, 0)
+  expect(other).toEqual({})
+})
+
 test.each([
   ['uses an item twice', [KEYS, [], 'list', [PIECES, [0, 2, 1, 2]]]],
   ['reaches beyond a list', [KEYS, [], 'list', [PIECES, [0, 3]]]],

@@ -52,6 +52,8 @@ export class StateCopies {
   #newest: Copy
   /** Those that are held, or can catch up. Undefined if there are none: a host has many idle actors. */
   #older: Copy[] | undefined
+  /** It shares containers with a {@link fork}. */
+  #isForked = false
 
   /** From now on, nobody else may use `state`. */
   constructor(state: object) {
@@ -77,7 +79,16 @@ export class StateCopies {
     this.#older = this.#older.filter(({ holders, missed }) => holders > 0 || missed !== undefined)
     if (this.#older.length > 0) return
     this.#older = undefined
-    this.#newest.owned = undefined
+    if (!this.#isForked) this.#newest.owned = undefined
+  }
+
+  /** The same state, with changes of its own from now on. One that lags behind needs no copy for each record between. */
+  fork(): StateCopies {
+    const fork = new StateCopies({})
+    fork.#newest = this.#share(this.#newest.state)
+    fork.#isForked = true
+    this.#isForked = true
+    return fork
   }
 
   /** Continues with another state, which may have parts of the newest. */

@@ -49,7 +49,9 @@ test('a snapshot shares nothing with the state, has the changes so far, and outl
   const page = { ...firstPage(), lines: ['one', 'two'] }
   expect(await notebook.kept()).toEqual({ all: [{ page, undo: [firstPage()] }] })
   expect(await notebook.follow()).toEqual(firstPage())
-  await expect(notebook.clone()).rejects.toThrow('copy it with snapshot(value)')
+  await expect(notebook.clone()).rejects.toThrow(
+    'Notebook.clone: the engine cannot clone a part of this.state, so copy it with snapshot(value)',
+  )
 })
 
 test('circles and odd keys are copied as they are', () => {

@@ -4,9 +4,9 @@
 import { isIndex } from '../../../checkpoint/records/checked.ts'
 import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { MAX_HOLES } from '../../../checkpoint/records/exact.ts'
-import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
+import { canSpread, type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import { difference, isObject, listPatch } from './diff.ts'
-import { NO_LIST, PART, Part, partOf, patchOf, plain, REFUSING, type ToPlain } from './draft-part.ts'
+import { NO_LIST, PART, Part, partOf, patchOf, plain, REFUSING, setOn, type ToPlain } from './draft-part.ts'
 
 type Key = string | symbol
 
@@ -57,18 +57,19 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
       : piece.from + at in this.stored || this.touched.has(piece.from + at)
   }
 
-  read(index: number): unknown {
+  /** `makesView` false: an object that the method has not reached yet stays the stored one. */
+  read(index: number, makesView = true): unknown {
     if (index >= this.length) return undefined
-    if (this.#pieces === undefined) return this.#atStored(index)
+    if (this.#pieces === undefined) return this.#atStored(index, makesView)
     const [piece, at] = this.#find(index)
-    return Array.isArray(piece) ? piece[at] : this.#atStored(piece.from + at)
+    return Array.isArray(piece) ? piece[at] : this.#atStored(piece.from + at, makesView)
   }
 
-  #atStored(index: number): unknown {
+  #atStored(index: number, makesView: boolean): unknown {
     const known = this.#items[index]
     if (known !== undefined || this.touched?.has(index)) return known
     const stored = this.stored[index]
-    if (!isObject(stored)) return stored
+    if (!isObject(stored) || !makesView) return stored
     const seen = this.whole.see(stored, this, index)
     this.#items[index] = seen
     return seen
@@ -111,7 +112,7 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     const offset = count > 0 || start === 0 ? at : at + 1
     this.#pieces ??= [{ from: 0, length: this.#length }]
     const isInside = Array.isArray(piece) && piece.length > 0 && offset + count <= piece.length
-    if (isInside && !items.includes(undefined)) piece.splice(offset, count, ...items)
+    if (isInside && canSpread(items)) piece.splice(offset, count, ...items)
     else {
       const first = cutAt(this.#pieces, start)
       this.#pieces.splice(first, cutAt(this.#pieces, start + count) - first, items)
@@ -143,8 +144,10 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     }
     const pieces: unknown[] = []
     for (const piece of all) {
-      if (!Array.isArray(piece)) pieces.push(piece.from, piece.from + piece.length)
-      else if (piece.length > 0) pieces.push(piece.map(plain))
+      if (piece.length === 0) continue
+      if (Array.isArray(piece)) pieces.push(piece.map(plain))
+      else if (pieces.at(-1) === piece.from) pieces[pieces.length - 1] = piece.from + piece.length
+      else pieces.push(piece.from, piece.from + piece.length)
     }
     const isWhole = this.#length === stored.length && pieces.length <= 2 && !pieces.some(Array.isArray)
     return isWhole && items.length === 0 ? undefined : listPatch(pieces, items)
@@ -168,9 +171,9 @@ export class ListPart extends Part<readonly unknown[]> implements ProxyHandler<o
     return key === '__proto__' ? undefined : (METHODS.get(key) ?? Reflect.get(Array.prototype, key))
   }
 
-  set(_: object, key: Key, value: unknown): boolean {
-    if (key === 'length')
-      this.#resize(new Array(Number(value)).length) // throws as a list does
+  set(_: object, key: Key, value: unknown, receiver: unknown): boolean {
+    if (receiver !== this.view) return setOn(receiver, key, value)
+    if (key === 'length') this.#resize(lengthOf(Number(value)))
     else if (typeof key === 'string' && isIndex(key)) this.#write(Number(key), value)
     else throw new UnserialisableValue(this.path, `a list with a property ${String(key)}`)
     return true
@@ -221,6 +224,11 @@ function cutAt(pieces: Piece[], index: number): number {
   return pieces.length
 }
 
+function lengthOf(wanted: number): number {
+  if (wanted >>> 0 !== wanted) throw new RangeError('Invalid array length')
+  return wanted >>> 0
+}
+
 const within = (value: number, most: number): number => Math.min(Math.max(value, 0), most)
 const wholeOf = (value: unknown): number => Math.trunc(Number(value)) || 0
 
@@ -250,9 +258,16 @@ function visit(
   return -1
 }
 
-/** A search for a number or a text needs no views. */
-const searched = (list: ListPart, [item]: unknown[]): object =>
-  isObject(item) || list.isTouched ? list.view : list.stored
+/** A search needs no new views: the method has got what it looks for. */
+function search(list: ListPart, args: unknown[], name: 'indexOf' | 'includes'): unknown {
+  const [item] = args
+  if (!isObject(item) && !list.isTouched) return Reflect.apply(Array.prototype[name], list.stored, args)
+  if (args.length > 1 || item === undefined || Number.isNaN(item))
+    return Reflect.apply(Array.prototype[name], list.view, args)
+  for (let index = 0, { length } = list; index < length; index++)
+    if (list.read(index, false) === item) return name === 'includes' || index
+  return name === 'includes' ? false : -1
+}
 
 /**
  * The engine's own methods work on a view, but item by item through its traps. So they would move every item for a
@@ -296,8 +311,8 @@ const OWN: Readonly<Record<Key, (list: ListPart, args: unknown[]) => unknown>> =
       if (list.holds(index)) sum = callback(sum, list.read(index), index, list.view)
     return sum
   },
-  includes: (list, args) => Reflect.apply(Array.prototype.includes, searched(list, args), args),
-  indexOf: (list, args) => Reflect.apply(Array.prototype.indexOf, searched(list, args), args),
+  includes: (list, args) => search(list, args, 'includes'),
+  indexOf: (list, args) => search(list, args, 'indexOf'),
   filter(list, args) {
     const kept: unknown[] = []
     visit(list, args, (answer, item) => void (answer && kept.push(item)))

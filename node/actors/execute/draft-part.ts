@@ -120,7 +120,8 @@ class Unviewing {
       if (entries === old || !isOrdinary(value)) return value
       return value instanceof Map ? new Map(entries) : new Set(entries)
     }
-    if (!Array.isArray(value) && !isPlain(value)) return value
+    // The keys of a list cost a string each.
+    if (Array.isArray(value) ? !Object.values(value).some(isObject) : !isPlain(value)) return value
     let copy: Record<string, unknown> | undefined
     for (const key of Object.keys(value)) {
       const member = (value as Readonly<Record<string, unknown>>)[key]
@@ -143,12 +144,23 @@ export function printed(this: object): unknown {
   }
 }
 
+/** What the engine calls a view in its errors, such as that of `structuredClone`. */
+export const VIEW_NAME = 'part of this.state'
+
 /** The targets of all proxies. With the stored container as its target, the engine would check each answer against it. */
-export const NO_RECORD: object = { [inspect.custom]: printed }
+export const NO_RECORD: object = {
+  [inspect.custom]: printed,
+  [Symbol.toStringTag]: VIEW_NAME,
+  toString: undefined, // Otherwise the engine takes the name of the class.
+}
 export const NO_LIST: object = Object.assign([], NO_RECORD)
 
 /** A part whose view is a proxy, with the part as its handler. */
-export type Trapping = Part & Required<Pick<ProxyHandler<object>, 'set'>>
+export type Trapping = Part & Required<Pick<ProxyHandler<object>, 'set' | 'getOwnPropertyDescriptor'>>
+
+/** An assignment to an object that inherits from a view, or is a proxy for one, is that object's business. */
+export const setOn = (receiver: unknown, key: string | symbol, value: unknown): boolean =>
+  Reflect.set(Object.create(null), key, value, receiver)
 
 /** The traps for what only an object itself can do. A record has no place for it. */
 export const REFUSING = {
@@ -159,10 +171,13 @@ export const REFUSING = {
     return refuse(this, 'get another prototype')
   },
   defineProperty(this: Trapping, target: object, key: string | symbol, wanted: PropertyDescriptor): boolean {
-    const isOrdinary = wanted.writable && wanted.enumerable && wanted.configurable
-    if (!isOrdinary)
+    const had = this.getOwnPropertyDescriptor(target, key)
+    const { value, writable, enumerable, configurable } = { ...had, ...wanted }
+    const isOrdinary =
+      writable && enumerable === (had?.enumerable ?? true) && configurable === (had?.configurable ?? true)
+    if (!isOrdinary || 'get' in wanted || 'set' in wanted)
       refuse(this, `get a getter, a setter, or a hidden or read-only property (${String(key)})`)
-    return this.set(target, key, wanted.value, this.view)
+    return this.set(target, key, value, this.view)
   },
 }
 

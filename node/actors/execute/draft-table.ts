@@ -6,7 +6,17 @@ import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { type Collection, KEYS, type Patch, shallowCopy, VALUE } from '../../../checkpoint/records/patches.ts'
 import { StateError } from '../../api/errors.ts'
 import { difference, isObject, memberOf, pathTo } from './diff.ts'
-import { NO_RECORD, PART, Part, patchOf, plain, printed, REFUSING, type ToPlain } from './draft-part.ts'
+import {
+  NO_RECORD,
+  PART,
+  Part,
+  patchOf,
+  plain,
+  printed,
+  REFUSING,
+  setOn,
+  type ToPlain,
+} from './draft-part.ts'
 
 type Key = string | symbol
 type Members = Record<Key, unknown>
@@ -112,7 +122,8 @@ export class RecordPart extends TablePart<Members> implements ProxyHandler<objec
     return Reflect.get(Object.prototype, key)
   }
 
-  set(_: object, key: Key, value: unknown): boolean {
+  set(_: object, key: Key, value: unknown, receiver: unknown): boolean {
+    if (receiver !== this.view) return setOn(receiver, key, value)
     if (typeof key === 'symbol' || key === '__proto__')
       throw new UnserialisableValue(this.path, `an object with a key ${String(key)}`)
     // `counts[word] = (counts[word] ?? 0) + 1` would store nonsense for ever.
@@ -158,6 +169,8 @@ export class CollectionPart extends TablePart<Collection> {
   readonly view: object = this.#makeView()
   /** For the stored keys that are objects and were handed out, in both directions. */
   #keys: { readonly seen: Map<unknown, unknown>; readonly stored: Map<unknown, unknown> } | undefined
+  /** The stored keys that iterators have reached, and the others. Those before `first` are removed. */
+  #order: { readonly keys: unknown[]; readonly rest: Iterator<unknown>; first: number } | undefined
 
   #makeView(): object {
     const { stored } = this
@@ -169,9 +182,15 @@ export class CollectionPart extends TablePart<Collection> {
       const what = stored instanceof Map ? 'a Map' : 'a Set'
       if (property !== undefined)
         throw new UnserialisableValue(this.path, `${what} with a property ${property}`)
+      if (Reflect.get(Object.getPrototypeOf(view), 'size', view) !== 1)
+        throw new StateError(
+          `${this.path} was changed with a method of the prototype. Call its own method, as in map.set(key, value)`,
+        )
     })
     Object.defineProperty(view, PART, { value: this })
-    return Object.defineProperties(view, stored instanceof Map ? MAP_MEMBERS : SET_MEMBERS)
+    for (const [key, member] of stored instanceof Map ? MAP_MEMBERS : SET_MEMBERS)
+      Reflect.defineProperty(view, key, member)
+    return view
   }
 
   #refuseClone(): never {
@@ -213,19 +232,24 @@ export class CollectionPart extends TablePart<Collection> {
     if (this.size > 0) for (const key of this.stored.keys()) this.remove(key)
   }
 
+  /** A cache evicts its first key again and again. So a new iterator does not begin with those that are removed. */
+  *#presentKeys(): Generator<unknown> {
+    this.#order ??= { keys: [], rest: this.stored.keys(), first: 0 }
+    const order = this.#order
+    for (let at = order.first; at < this.stored.size; at++) {
+      if (at === order.keys.length) order.keys.push(order.rest.next().value)
+      if (!this.removed?.has(order.keys[at])) yield order.keys[at]
+      else if (at === order.first) order.first++
+    }
+    yield* this.added?.keys() ?? []
+  }
+
   /** Like the engine's iterators, it skips what is deleted before its turn, and reaches what is added. */
   iterate<Item>(itemOf: (key: unknown, value: unknown) => Item, withValues = true): IterableIterator<Item> {
-    let keys: Iterator<unknown> = this.stored.keys()
-    let areStored = true
+    const keys = this.#presentKeys()
     const next = (): IteratorResult<Item> => {
       this.checkOpen()
-      let step = keys.next()
-      while (areStored && !step.done && this.removed?.has(step.value)) step = keys.next()
-      if (step.done && areStored) {
-        keys = (this.added ?? new Set()).keys()
-        areStored = false
-        step = keys.next()
-      }
+      const step = keys.next()
       if (step.done) return step
       const key = this.#outer(step.value)
       const value = this.stored instanceof Set ? key : withValues && this.read(step.value)
@@ -314,20 +338,19 @@ const SET_MEMBERS = membersFor(Set.prototype, {
 })
 
 /** Hidden properties in place of all that this engine's class has. Other methods, such as `union`, read a copy. */
-function membersFor(prototype: object, methods: Members): PropertyDescriptorMap {
-  const members: Record<Key, PropertyDescriptor> = {}
+function membersFor(prototype: object, methods: Members): ReadonlyMap<Key, PropertyDescriptor> {
+  const members = new Map<Key, PropertyDescriptor>()
   for (const key of [...Reflect.ownKeys(prototype), inspect.custom]) {
     const native: unknown = Object.getOwnPropertyDescriptor(prototype, key)?.value
     function onCopy(this: View, ...args: unknown[]): unknown {
       return Reflect.apply(native as () => unknown, shallowCopy(this), args)
     }
-    if (Object.hasOwn(methods, key)) members[key] = { value: methods[key] }
-    else if (typeof native === 'function' && key !== 'constructor') members[key] = { value: onCopy }
+    if (Object.hasOwn(methods, key)) members.set(key, { value: methods[key] })
+    else if (typeof native === 'function' && key !== 'constructor') members.set(key, { value: onCopy })
   }
-  members['size'] = {
+  return members.set('size', {
     get(this: View): number {
       return this[PART].size
     },
-  }
-  return members
+  })
 }

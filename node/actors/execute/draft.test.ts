@@ -121,6 +121,9 @@ test('a change visits nothing else, and leaves the containers where they are', (
   const change = (state: Large) => [
     state.list.push(item),
     state.list.shift(),
+    (state.list as unknown[]).push(...new Array(100)),
+    Array.from({ length: 100 }, () => (state.list as unknown[]).push(undefined)),
+    state.list.length--,
     state.table[8]!.hits++,
     state.map.get('key 7')!.hits++,
   ]
@@ -134,6 +137,28 @@ test('a change visits nothing else, and leaves the containers where they are', (
     true,
     true,
   ])
+})
+
+test('a cache that evicts many keys in one call does not pass the evicted ones again and again', () => {
+  let steps = 0
+  const map = new Map(many((n) => [n, n]))
+  const keys = () => Map.prototype.keys.call(map).filter(() => ++steps)
+  const { map: cache } = draftOf({ map: Object.defineProperty(map, 'keys', { value: keys }) }).state as {
+    map: typeof map
+  }
+  while (cache.size > 2) cache.delete(cache.keys().next().value!)
+  expect([[...cache.keys()], steps]).toEqual([[SIZE - 2, SIZE - 1], SIZE])
+})
+
+test('a list takes as many items at once as the stack has room for', () => {
+  const items = new Array<number>(80_000).fill(1)
+  const { state } = recorded({ list: [0] }, ({ list }) => [list.push(2), list.push(...items)])
+  expect(state.list).toHaveLength(80_002)
+})
+
+test('a generator can read a state that is no container', () => {
+  const draft = draftOf(Uint8Array.of(1))
+  expect([draft.isTouched, draft.isChanged]).toEqual([false, false])
 })
 
 describe('libraries', () => {
@@ -216,6 +241,18 @@ describe('libraries', () => {
         carts.keys().map(String).toArray(),
       ],
     ],
+    [
+      'an object that inherits from a part',
+      ({ pairs }) => [{ ...Object.assign(Object.create(pairs[0]!), { n: 2 }) }, pairs],
+    ],
+    [
+      'proxies around its parts',
+      ({ pairs }) => [
+        Object.assign(new Proxy(pairs[1]!, {}), { n: 2, m: 3 }),
+        Array.prototype.splice.call(new Proxy(pairs, {}), 0, 1),
+      ],
+    ],
+    ['a new value by defineProperty', ({ pairs }) => Object.defineProperty(pairs[0], 'n', { value: 2 })],
     ['snapshot', (state) => structuredClone(snapshot(state.carts))],
   ])('get from a state what they get from plain data: %s', (_, use) => {
     const plain = shop()
@@ -261,6 +298,12 @@ test.each<[string, (shop: Shop) => unknown]>([
   ['state.rows is a list with 1999999999 holes', ({ rows }) => Object.assign(rows, { length: 2e9 })],
   ['state.carts is a Map with a property ada', ({ carts }) => Object.assign(carts, { ada: 1 })],
   ['state.carts cannot be cloned by the engine', ({ carts }) => structuredClone(carts)],
+  ['part of this.state] could not be cloned', ({ rows }) => structuredClone(rows)],
+  [
+    'state.carts was changed with a method of the prototype',
+    ({ carts }) => Map.prototype.set.call(carts, 1, 1),
+  ],
+  ['Invalid array length', ({ rows }) => Object.assign(rows, { length: -1 })],
   ['a key of state.carts is the function', ({ carts }) => carts.set(count, 1)],
   [
     'state.carts.get("a").view is an instance of DataView',
@@ -319,6 +362,7 @@ test('a result may hold parts of the state anywhere, and is refused if it has no
 test.each<[string, (state: Large) => unknown]>([
   ['a member that ends as it began', ({ map }) => [map.get('key 1')!.hits++, map.get('key 1')!.hits--]],
   ['an item that is pushed and popped', ({ list }) => [list.push(item), list.pop()]],
+  ['an item that is inserted and removed', ({ list }) => [list.splice(5, 0, item), list.splice(5, 1)]],
   ['a sort of a sorted list', ({ list }) => list.sort((a, b) => a.id - b.id)],
   ['an equal copy', (state) => Object.assign(state, snapshot(state))],
 ])('there is no record for %s', (_, change) => {

@@ -19,7 +19,8 @@ const RECENT_LOOKS = 100
 
 export class Draft implements CallState, Whole {
   readonly #base: StateCopy
-  readonly #root: Part
+  /** What the method got as its state. */
+  readonly #first: unknown
   /** Made on demand. */
   #looks: (() => void)[] | undefined
   /** `this.state` of the method, which may also assign it. */
@@ -30,7 +31,7 @@ export class Draft implements CallState, Whole {
   constructor(base: StateCopy) {
     this.#base = base.hold()
     this.state = this.see(base.state, undefined, undefined)
-    this.#root = partOf(this.state)!
+    this.#first = this.state
   }
 
   see(stored: object, parent: Part | undefined, key: unknown): unknown {
@@ -58,7 +59,7 @@ export class Draft implements CallState, Whole {
   /** Whether something may have changed so far. It costs little, but can miss a Date that was read long ago. */
   get isTouched(): boolean {
     for (const look of this.#looks?.slice(-RECENT_LOOKS) ?? []) look()
-    return this.state !== this.#root.view || this.#root.isTouched
+    return this.state !== this.#first || partOf(this.state)?.isTouched === true
   }
 
   /** Whether the call would have a record if it ended now. */

@@ -4,6 +4,7 @@ import { UnserialisableValue } from '../../../checkpoint/records/codec.ts'
 import { StateError, TooLargeError, UnserialisableStateError } from '../../api/errors.ts'
 import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { VIEW_NAME } from './draft-part.ts'
 
 export function refuseChange(info: TypeInfo, method: string, patches: Uint8Array | undefined): void {
   if (patches === undefined) return
@@ -14,10 +15,9 @@ export function refuseChange(info: TypeInfo, method: string, patches: Uint8Array
 
 /** Adds advice for the user to an error that only says where and what. */
 export function explain(info: TypeInfo, method: string, error: unknown): unknown {
-  if (isA(error, DOMException) && error.name === 'DataCloneError')
-    return new DOMException(
-      `${error.message} If it is a part of this.state, copy it with snapshot(value) from actor-mesh`,
-      error.name,
+  if (isA(error, DOMException) && error.name === 'DataCloneError' && error.message.includes(VIEW_NAME))
+    return new StateError(
+      `${info.name}.${method}: the engine cannot clone a ${VIEW_NAME}, so copy it with snapshot(value) from actor-mesh`,
     )
   if (!isA(error, UnserialisableValue)) return error
   const message = `${info.name}.${method}: ${error.message}, which can't be stored: keep plain data there (objects, arrays, Map, Set, Date, BigInt, typed arrays)`

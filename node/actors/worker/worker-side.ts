@@ -27,6 +27,8 @@ export interface WorkerSideInit extends Line {
   readonly classes: ActorClasses
 }
 
+type Change = ToWorker & { readonly t: 'changed' }
+
 const NO_TIME_LIMIT = Number.POSITIVE_INFINITY
 
 export class WorkerSide {
@@ -38,8 +40,12 @@ export class WorkerSide {
   #pieces: Builder | undefined
   readonly #hasLocalReads: boolean
   #copies = new StateCopies({})
-  /** Versions on which a run may still begin, oldest first. All but the newest are held. */
-  #versions: Version[] = []
+  /** The record that has made the newest copy, and about the size of its state. */
+  #sequence = 0
+  #bytes = 0
+  /** For local reads: the durable state, and the records after it. */
+  #durable: StateCopies | undefined
+  readonly #later: Change[] = []
 
   /** Throws the constructor's error, or UnfitState if the module does not have the class. */
   constructor({ start, classes, module, post, ask, clock }: WorkerSideInit) {
@@ -67,7 +73,7 @@ export class WorkerSide {
       case 'begin':
         return this.#begin(message.sequence, message.isInitial)
       case 'renew':
-        return this.#take(this.#executor.renew(this.#newest))
+        return this.#take(this.#executor.renew(this.#version()))
       case 'changed':
         return this.#changed(message)
       case 'run':
@@ -88,8 +94,9 @@ export class WorkerSide {
     const state = (isInitial ? decodeUser(this.initial, makeRef) : this.#pieces!.value) as object
     this.#pieces = undefined
     this.#copies = new StateCopies(state)
-    this.#versions = [{ sequence, durable: sequence, bytes: 0, copy: this.#copies.newest }]
-    this.#take(this.#executor.begin(this.#newest, isInitial))
+    this.#sequence = sequence
+    if (this.#hasLocalReads) this.#durable = this.#copies.fork()
+    this.#take(this.#executor.begin(this.#version(), isInitial))
   }
 
   #take(taking: Promise<void>): void {
@@ -99,26 +106,23 @@ export class WorkerSide {
     )
   }
 
-  get #newest(): Version {
-    return this.#versions.at(-1)!
+  #changed(change: Change): void {
+    this.#copies.apply(change.patches, this.#peer.makeRef, change.bytes)
+    this.#sequence = change.sequence
+    this.#bytes = change.bytes
+    if (this.#durable !== undefined) this.#later.push(change)
+    this.#follow(change.durable)
   }
 
-  #changed({ sequence, durable, bytes, patches }: ToWorker & { readonly t: 'changed' }): void {
-    if (this.#hasLocalReads) this.#newest.copy.hold()
-    else this.#versions.pop()
-    this.#copies.apply(patches, this.#peer.makeRef, bytes)
-    this.#versions.push({ sequence, durable, bytes, copy: this.#copies.newest })
-    this.#forget(durable)
+  #follow(durable: number): void {
+    while (this.#later.length > 0 && this.#later[0]!.sequence <= durable)
+      this.#durable?.apply(this.#later.shift()!.patches, this.#peer.makeRef, this.#bytes)
   }
 
-  #forget(durable: number): void {
-    while (this.#versions.length > 1 && this.#versions[1]!.sequence <= durable)
-      this.#versions.shift()!.copy.release()
-  }
-
-  /** The newest state up to that record. Some records do not change the state. */
-  #version(sequence: number): Version {
-    return this.#versions.findLast((version) => version.sequence <= sequence)!
+  /** A run begins on the newest state, or on the durable one. Some records do not change the state. */
+  #version(sequence = this.#sequence, durable = sequence): Version {
+    const { newest } = sequence < this.#sequence ? this.#durable! : this.#copies
+    return { sequence, durable, bytes: this.#bytes, copy: newest }
   }
 
   #run({
@@ -136,11 +140,12 @@ export class WorkerSide {
     this.#cancellations.set(run, cancellation)
     const ofThisRun: readonly ActorKey[] = [...chain]
     this.#peer.begin(run, ofThisRun)
+    this.#follow(durable)
     const work: Invocation = {
       kind,
       method,
       args,
-      base: this.#version(sequence),
+      base: this.#version(sequence, durable),
       // The peer's thread makes the calls of this run, and knows their floors and time limits.
       scope: {
         id,
@@ -152,7 +157,6 @@ export class WorkerSide {
         agenda: hasAgenda ? this.#peer.agenda(run) : undefined,
       },
     }
-    this.#forget(durable)
     if (kind === 'stream') this.#streams.set(run, this.#executor.stream(work))
     else
       new Promise<Outcome>((resolve) => resolve(outside(() => this.#executor.run(work)))).then(
