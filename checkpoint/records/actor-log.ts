@@ -24,11 +24,10 @@ import type { RecordSource } from './batcher.ts'
 import type { CallTable, SettledCall } from './call-table.ts'
 import { Chain } from './chain.ts'
 import { CIPHER_OVERHEAD_BYTES } from './cipher.ts'
-import { encode } from './codec.ts'
+import { encode, NO_PATCH } from './codec.ts'
 import type { ActorLife } from './journal-index.ts'
 import type { Keys } from './keyring.ts'
 import { encodeLarge, type LargeSnapshot } from './large-snapshot.ts'
-import { NO_PATCH } from './patches.ts'
 import {
   type EncodedRecord,
   encodeDelta,

@@ -3,7 +3,8 @@
 
 import { types } from 'node:util'
 import { classHere, isMap, isPlainDate, isSet, typeOf } from '../realms.ts'
-import { isPlain, MAX_HOLES } from './exact.ts'
+import { MAX_HOLES } from './exact.ts'
+import { isPlain } from './patches.ts'
 import { Reference } from './reference.ts'
 
 /** A value that cannot be stored. `path` leads to it (`state.items[3].socket`), `what` describes it. */

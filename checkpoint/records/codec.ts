@@ -7,6 +7,7 @@ import { asBuffer, readValue, refuse } from '../cbor-reader.ts'
 import { type OwnForm, writeValue } from '../cbor-writer.ts'
 import { checkUser } from './checked.ts'
 import { ofSpecial, specialOf } from './exact.ts'
+import type { Patch } from './patches.ts'
 import { contentOf, type MakeRef, Reference, referentOf } from './reference.ts'
 
 export { checkUser, memberPath, UnserialisableValue } from './checked.ts'
@@ -45,3 +46,10 @@ function ofOwnTag(tag: number, content: readonly unknown[], makeRef?: MakeRef): 
 export function encodeUser(value: unknown, root: string): Uint8Array {
   return encode(value, checkUser(value, root))
 }
+
+/** In the record of a call that has left the state as it was. */
+export const NO_PATCH = encode(undefined)
+
+/** Whether it is a patch shows when it is applied. */
+export const decodePatch = (bytes: Uint8Array, makeRef: MakeRef | undefined): Patch | undefined =>
+  decodeUser(bytes, makeRef) as Patch | undefined

@@ -2,6 +2,7 @@
 // special form, which keeps them as they are.
 
 import { isBytes } from '../realms.ts'
+import { isPlain } from './patches.ts'
 
 /** The content of the special form's tag. */
 export type Special =
@@ -16,12 +17,6 @@ export type Special =
 export const MAX_HOLES = 10_000
 
 export const holesIn = (list: readonly unknown[]): number => list.length - Object.keys(list).length
-
-/** An object without a class of its own. */
-export function isPlain(value: object): boolean {
-  const prototype: unknown = Object.getPrototypeOf(value)
-  return prototype === Object.prototype || prototype === null
-}
 
 /** Undefined if the value needs no special form. */
 export function specialOf(value: unknown): Special | undefined {

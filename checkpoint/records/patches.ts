@@ -10,11 +10,8 @@
 //
 // A piece is a range of the old value as two numbers, `from, to`, or something to insert. So dropping the oldest of 1,000
 // messages and adding one is `[PIECES, [1, 1000, [message]]]`.
-
-import { types } from 'node:util'
-import { decodeUser, encode } from './codec.ts'
-import { isPlain } from './exact.ts'
-import type { MakeRef } from './reference.ts'
+//
+// Browsers apply the patches of watches with this file, so it imports nothing and uses nothing of Node.js.
 
 export const VALUE = 0
 export const KEYS = 1
@@ -27,15 +24,16 @@ export type Patch =
   | readonly [kind: typeof PIECES, pieces: readonly unknown[], ...items: unknown[]]
   | readonly [kind: typeof ENTRIES, patch: Patch]
 
-/** In the record of a call that has left the state as it was. */
-export const NO_PATCH = encode(undefined)
-
-/** Whether it is a patch shows when it is applied. */
-export const decodePatch = (bytes: Uint8Array, makeRef: MakeRef | undefined): Patch | undefined =>
-  decodeUser(bytes, makeRef) as Patch | undefined
-
 export type Collection = Map<unknown, unknown> | Set<unknown>
 export type Binary = NodeJS.TypedArray
+
+/** An object without a class of its own. */
+export function isPlain(value: object): boolean {
+  const prototype: unknown = Object.getPrototypeOf(value)
+  return prototype === Object.prototype || prototype === null
+}
+
+const isBinary = (value: unknown): value is Binary => ArrayBuffer.isView(value) && 'length' in value
 
 /** The list that {@link ENTRIES} patches. */
 export const entriesOf = (collection: Collection): unknown[] =>
@@ -60,7 +58,7 @@ export function patched(value: unknown, patch: Patch, owned?: WeakSet<object>): 
   if (!Array.isArray(patch)) throw misfit()
   if (patch[0] === VALUE) return patch[1]
   if (typeof value === 'string' && patch[0] === PIECES) return patchedText(value, patch[1])
-  if (types.isTypedArray(value) && patch[0] === PIECES) return patchedBinary(value, patch[1])
+  if (isBinary(value) && patch[0] === PIECES) return patchedBinary(value, patch[1])
   if (typeof value !== 'object' || value === null) throw misfit()
   const isCollection = value instanceof Map || value instanceof Set
   if (isCollection && patch[0] === ENTRIES) return patchedEntries(value, patch[1], owned)
@@ -143,10 +141,11 @@ function patchedText(text: string, pieces: readonly unknown[]): string {
 }
 
 function patchedBinary(old: Binary, pieces: readonly unknown[]): Binary {
-  const spans = spansOf(old, pieces, types.isTypedArray)
+  const spans = spansOf(old, pieces, isBinary)
   const length = spans.reduce((sum, { from, to }) => sum + to - from, 0)
-  const Type = old.constructor as Uint8ArrayConstructor
-  const whole = Buffer.isBuffer(old) ? Buffer.alloc(length) : new Type(length)
+  // The species, because the constructor of a Buffer must not be called.
+  const Type: Uint8ArrayConstructor = Reflect.get(old.constructor, Symbol.species)
+  const whole = new Type(length)
   let at = 0
   for (const { items, from, to } of spans) {
     whole.set(items.subarray(from, to) as Uint8Array, at)

@@ -8,7 +8,8 @@
 
 import { anything, count, list } from '../shapes.ts'
 import { decodeUser, encode } from './codec.ts'
-import { holesIn, isPlain } from './exact.ts'
+import { holesIn } from './exact.ts'
+import { isPlain } from './patches.ts'
 import type { MakeRef } from './reference.ts'
 
 const ITEMS = 0

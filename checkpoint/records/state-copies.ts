@@ -7,7 +7,8 @@
 // A new copy owns nothing, so its first change of a large Map copies the Map. Reads beside writes would pay that again
 // and again. So a copy that is free again catches up with the changes that it has missed, and becomes the newest.
 
-import { decodePatch, type Patch, patched } from './patches.ts'
+import { decodePatch } from './codec.ts'
+import { type Patch, patched } from './patches.ts'
 import type { MakeRef } from './reference.ts'
 
 /** Applying a small patch takes about as long as copying containers of a state with this many bytes. */

@@ -5,8 +5,7 @@
 
 import { inspect } from 'node:util'
 import { isOrdinary, isTooDeep } from '../../../checkpoint/records/checked.ts'
-import { isPlain } from '../../../checkpoint/records/exact.ts'
-import { type Patch, shallowCopy } from '../../../checkpoint/records/patches.ts'
+import { isPlain, type Patch, shallowCopy } from '../../../checkpoint/records/patches.ts'
 import { StateError } from '../../api/errors.ts'
 import { difference, isObject, pathTo } from './diff.ts'
 

@@ -5,7 +5,7 @@
 import { types } from 'node:util'
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
-import { isPlain } from '../../../checkpoint/records/exact.ts'
+import { isPlain } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StoredState } from '../../../checkpoint/records/replay.ts'
 import { textOf } from '../messages/remote-error.ts'
