@@ -44,6 +44,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     observe: ['actors', 'transport'],
     metrics: ['observe'],
     otel: ['metrics'],
+    http: ['actors'],
     peer: ['metrics', 'directory', 'dash', 'platform'],
   },
   'node/actors': {

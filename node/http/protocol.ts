@@ -1,0 +1,116 @@
+// What a gateway and its clients say to each other. Browsers load this file, so it imports nothing of Node.js.
+//
+// Over HTTP, below the gateway's URL, with each part of the path percent-encoded:
+//
+//     POST /Type/name/method            the body is the list of arguments; the answer is the result
+//     GET  /Type/name/method?args=[…]   a read. With `Accept: text/event-stream` a watch, with these events:
+//                                       `message` (a whole value), `status` (a WatchStatus, when it is other than
+//                                       before; at first it is live, without restarts), `problem` (the last one)
+//
+// Over a WebSocket, at the gateway's URL itself, each message is a text: a line of JSON, and for some kinds a body on a
+// second line, written by devalue. The body is apart so that one encoded patch serves all clients of a watch.
+//
+// Both sides answer whatever fails with a Problem.
+
+import { parse, stringify } from 'devalue'
+
+/** The subprotocol that a client must offer. */
+export const SUBPROTOCOL = 'actor-mesh.1'
+
+/** With this header set to `devalue`, arguments, results, values and a problem's `data` are written by devalue, not as plain JSON. */
+export const ENCODING_HEADER = 'mesh-encoding'
+
+/** `<session>,<n>,<floor>` of a POST, as in `hello` and `call`. */
+export const SESSION_HEADER = 'mesh-session'
+
+/** A session's ID is random, and chosen by the client. */
+export const SESSION_ID = /^[\w-]{16,64}$/
+
+/** A gateway sends something at least this often, on sockets and event streams. After three silent periods, it is gone. */
+export const BEAT_MS = 2000
+
+/** An error, as `application/problem+json` (RFC 9457). */
+export interface Problem {
+  /** The usual phrase for the status. */
+  readonly title: string
+  /** The HTTP status, also on a WebSocket. After 429, 503 and 504 it can help to send the same again later. */
+  readonly status: number
+  /** Never changes: the code of a PublicError, or one of the gateway's. */
+  readonly code: string
+  readonly detail: string
+  /** `no`: this attempt has changed nothing. It says nothing about an earlier attempt that got no answer. */
+  readonly executed: 'no' | 'unknown'
+  /** The data of a PublicError; for INVALID_ARGUMENTS, a list of `{ path, message }`. */
+  readonly data?: unknown
+}
+
+export interface WatchStatus {
+  /** False while the gateway cannot tell that the value is fresh. */
+  readonly live: boolean
+  /** How often the watch began anew after an accepted loss, since this client asked for it. Only then can a value go back. */
+  readonly restarts: number
+}
+
+interface OfActor {
+  readonly type: string
+  readonly name: string
+}
+
+/** `n` and `id` are whole numbers from 0. Watches and presences share their IDs, and a connection uses each ID once. */
+export type ClientMessage =
+  /**
+   * The first message, and the answer to `renew`. The app's `user` sees the token as `Authorization: Bearer <token>`.
+   * Other messages may follow at once. A client keeps its session over all its connections.
+   */
+  | { readonly kind: 'hello'; readonly session: string; readonly token?: string | undefined }
+  /**
+   * Body: the arguments. Calls begin in the order of their messages. The same `n` takes effect once, through whichever
+   * gateway. `floor`: the client has its answers to all calls below this number, or has given up on them.
+   */
+  | (OfActor & { readonly kind: 'call'; readonly n: number; readonly floor: number; readonly method: string })
+  /** Body: the arguments. */
+  | (OfActor & { readonly kind: 'watch'; readonly id: number; readonly method: string })
+  /** Body: the value. The first one with its ID begins a presence, and later ones change it. */
+  | (OfActor & { readonly kind: 'present'; readonly id: number })
+  /** Ends a watch or a presence. It gets no answer. */
+  | { readonly kind: 'end'; readonly id: number }
+
+export type GatewayMessage =
+  /** The answer to each `hello`. A larger message closes the connection. A call beyond `maxCalls` unanswered ones is refused. */
+  | { readonly kind: 'welcome'; readonly maxMessageBytes: number; readonly maxCalls: number }
+  /** Asks for a `hello` with a fresh token, within ten seconds. */
+  | { readonly kind: 'renew' }
+  | { readonly kind: 'beat' }
+  /** Body: the result. This connection's watches of the actor have been sent what the call changed, unless that took over a second. */
+  | { readonly kind: 'result'; readonly n: number }
+  /** Body: a Problem. */
+  | { readonly kind: 'failed'; readonly n: number }
+  /** Body: the whole value. The first one is as fresh as a read. */
+  | (WatchStatus & { readonly kind: 'value'; readonly id: number })
+  /** Body: a Patch for the value before. */
+  | (WatchStatus & { readonly kind: 'patch'; readonly id: number })
+  | (WatchStatus & { readonly kind: 'status'; readonly id: number })
+  /** Body: the Problem that has refused or ended a watch or a presence. */
+  | { readonly kind: 'ended'; readonly id: number }
+  /**
+   * Body: the Problem for which the gateway now closes the connection. After a `welcome`, a new connection is worth a
+   * try, because it has fresh cookies. A connection that closes without this message is always worth one.
+   */
+  | { readonly kind: 'closing' }
+
+/** Throws if the value is no plain data. Shared parts stay shared. */
+export const encodeBody = (value: unknown): string => stringify(value)
+
+export const decodeBody = (text: string): unknown => parse(text)
+
+/** `body` comes from {@link encodeBody}. */
+export const encodeMessage = (message: ClientMessage | GatewayMessage, body?: string): string =>
+  body === undefined ? JSON.stringify(message) : `${JSON.stringify(message)}\n${body}`
+
+/** For a client, which trusts its gateway. */
+export function decodeGatewayMessage(text: string): { message: GatewayMessage; body: unknown } {
+  const cut = text.indexOf('\n')
+  return cut < 0
+    ? { message: JSON.parse(text), body: undefined }
+    : { message: JSON.parse(text.slice(0, cut)), body: decodeBody(text.slice(cut + 1)) }
+}
