@@ -67,8 +67,8 @@ test('peers have unique names, and whole IDs only with --verbose', async () => {
     { ...second!, peerId: two!, name: 'shop' },
   ]
   const cause = `it waits for ${one}, which is away, and for everybody else who keeps its copies, as long as that takes`
-  const [actor] = node.actors()
-  node.actors = () => [
+  const [actor] = node.currentActors
+  node.currentActors = [
     {
       ...actor!,
       type: 'Probe',

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 // In an app: from 'actor-mesh'
-import { type ActorClass, createNode, type MeshNode, type PeerRef } from '../node/index.ts'
+import { type ActorClass, type ActorStatus, createNode, type MeshNode, type PeerRef } from '../node/index.ts'
 
 export interface LocalMesh {
   readonly nodes: readonly MeshNode[]
@@ -37,27 +37,24 @@ export async function startLocalMesh(size: number, actors: readonly ActorClass[]
     nodes,
     hostOf(type, name) {
       const up = nodes.find((node) => !closed.has(node)) ?? founder
-      const seen = up.actors().find((actor) => actor.type === type && actor.name === name)
+      const seen = up.actor(type, name).status()
       const host = nodes.find((node) => node.peerId === seen?.peer?.peerId)
       if (host === undefined) throw new Error(`${type}/${name} has no host at the moment`)
       return host
     },
     async copied() {
-      const isCopied = (): boolean => {
-        const up = nodes.filter((node) => !closed.has(node))
-        const isUp = (peer: PeerRef | null): boolean => up.some(({ peerId }) => peerId === peer?.peerId)
-        return up.every(
-          (node) =>
-            node.status().registrySafe &&
-            node
-              .actors()
-              .filter(({ status }) => status !== 'dead' && status !== 'stopped')
-              .every(
-                ({ peer, keepers }) => isUp(peer) && (keepers.filter(isUp).length - 1) * 2 > keepers.length,
-              ),
-        )
+      const isUp = (peer: PeerRef | null): boolean =>
+        nodes.some((node) => !closed.has(node) && node.peerId === peer?.peerId)
+      const isCopied = ({ status, peer, keepers }: ActorStatus): boolean =>
+        status === 'dead' ||
+        status === 'stopped' ||
+        (isUp(peer) && (keepers.filter(isUp).length - 1) * 2 > keepers.length)
+      const hasCopies = async (node: MeshNode, after?: string): Promise<boolean> => {
+        const { actors, next } = await node.actors({ after })
+        return actors.every(isCopied) && (next === undefined || hasCopies(node, next))
       }
-      while (!isCopied()) await sleep(20)
+      for (const node of nodes)
+        while (!closed.has(node) && !(node.status().registrySafe && (await hasCopies(node)))) await sleep(20)
     },
     async end() {
       await Promise.all(nodes.map((node) => node.close()))

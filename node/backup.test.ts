@@ -381,11 +381,11 @@ test('an actor that was being deleted at the moment of a backup delivers its las
     }
   }
   const actors = { Bank, Payer }
-  const payers = (node: MeshNode) => node.actors().filter(({ type }) => type === 'Payer')
+  const payers = async (node: MeshNode) => (await node.actors({ type: Payer })).actors
   const node = await start({ actors })
   await node.actor(Payer, 'ada').pay()
   node.deleteActor('Payer', 'ada').catch(() => {})
-  await vi.waitFor(() => expect(payers(node)).toMatchObject([{ status: 'stopping' }]), 20_000)
+  await vi.waitFor(async () => expect(await payers(node)).toMatchObject([{ status: 'stopping' }]), 20_000)
   const file = join(tempDir(), 'backup')
   await node.backup(file)
   await node.close()
@@ -397,6 +397,6 @@ test('an actor that was being deleted at the moment of a backup delivers its las
     const { balance } = await restored.actor(Bank, 'main').look()
     // On a slow machine, the send is a dead letter before the target has started.
     expect(balance === OPENING + 5 || (await restored.deadLetters()).length === 1).toBe(true)
-    expect(payers(restored)).toEqual([])
+    expect(await payers(restored)).toEqual([])
   }, 20_000)
 })

@@ -42,15 +42,15 @@ test('a peer is lost: its daemon waits, the others continue, and it returns with
   const off = await start({ name: 'off', invite, host: false })
   const all = [a, b, c].map(({ peerId }) => peerId).sort()
   const listed = (node: MeshNode) => node.daemons(Probe).map(({ peer }) => peer.peerId)
-  await vi.waitFor(() => {
+  await vi.waitFor(async () => {
     for (const node of [a, b, c, off]) expect(listed(node).sort()).toEqual(all)
-    expect(off.actors().every(({ status }) => status === 'running')).toBe(true)
+    expect((await off.actors()).actors.every(({ status }) => status === 'running')).toBe(true)
   }, 20_000)
   for (const { peer, ref } of off.daemons(Probe))
     expect(await ref.read()).toEqual({ starts: 1, peer: peer.peerId })
   const { dataDir, peerId } = c
   await c.close()
-  const ofC = () => a.actors().find(({ name }) => name === peerId)!
+  const ofC = () => a.actor(Probe, peerId).status()!
   await vi.waitFor(() => expect(ofC()).toMatchObject({ status: 'waiting', peer: null }), 20_000)
   expect(ofC().cause).toBe('it lives on c only, which is not here')
   expect(a.status().warnings.filter((text) => text.includes('Probe/'))).toEqual([])

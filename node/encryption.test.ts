@@ -108,23 +108,20 @@ test('with a key, no file contains readable data, and a peer with the key contin
   const nodes = await meshWith({ key: KEY })
   const [a, b, keeper] = nodes as [MeshNode, MeshNode, MeshNode]
   await fill(nodes)
-  await vi.waitFor(() => {
-    const kept = a
-      .actors()
-      .find(({ name }) => name === 'v')
-      ?.keepers.map(({ name }) => name)
+  await vi.waitFor(async () => {
+    const kept = (await a.actors()).actors.find(({ name }) => name === 'v')?.keepers.map(({ name }) => name)
     expect(kept).toContain('keeper')
   }, 20_000)
   expect(await where(nodes)).toEqual({})
-  expect(a.actors().every(({ peer }) => peer?.name !== 'keeper')).toBe(true)
-  const host = a.actors().find(({ name }) => name === 'v')!.peer!.name
+  expect((await a.actors()).actors.every(({ peer }) => peer?.name !== 'keeper')).toBe(true)
+  const host = (await a.actors()).actors.find(({ name }) => name === 'v')!.peer!.name
   const [lost, other] = host === 'a' ? [a, b] : [b, a]
   await lost.close()
   expect(await keeper.actor(Vault, 'v').with({ timeoutMs: 45_000 }).said()).toEqual([
     mark('init'),
     ...Array.from({ length: 3 }, () => mark('state')),
   ])
-  expect(other.actors().find(({ name }) => name === 'v')!.peer!.name).toBe(other.name)
+  expect((await other.actors()).actors.find(({ name }) => name === 'v')!.peer!.name).toBe(other.name)
   expect(await where(nodes)).toEqual({})
 })
 

@@ -30,6 +30,7 @@ export type {
   SendRef,
 } from './api/actor.ts'
 export { Actor } from './api/actor.ts'
+export type { ActorPage, ActorQuery } from './api/actor-list.ts'
 export type {
   ActorOptionsInput,
   CheckpointPolicy,

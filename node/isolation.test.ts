@@ -208,7 +208,7 @@ test('a migrated state, also with encryption, and the report of a crash', async 
   expect(await before.actor(Shape, 'x').grow(3)).toBe(3)
   await before.actor(Shape, 'x').crash('a secret')
   expect(await before.actor(Shape, 'x').grow(1)).toBe(4)
-  expect(JSON.stringify([before.actors(), before.reports()])).not.toContain('a secret')
+  expect(JSON.stringify([(await before.actors()).actors, before.reports()])).not.toContain('a secret')
   await before.close()
   const after = await createNode({ dataDir: join(dataDir, 'shapes'), actors: [NewerShape], encryption })
   expect(await after.actor(NewerShape, 'x').grow(1)).toEqual([4, 1])

@@ -27,7 +27,7 @@ test('the host of a watched key is killed: the watcher, which runs no actors, ge
     }
   })()
   watching.catch(() => {}) // awaited at the end
-  const [shard] = node.actors().filter(({ type }) => type === 'mesh:kv')
+  const [shard] = (await node.actors({ type: 'mesh:kv' })).actors
   const host = net.hostOf(await net.views(), 'mesh:kv', shard!.name)
   expect(shard!.peer!.peerId).not.toBe(node.peerId)
   for (let n = 1; n <= 40; n++) {

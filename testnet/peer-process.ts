@@ -5,6 +5,7 @@ import { writeSync } from 'node:fs'
 import { flushCompileCache } from 'node:module'
 import { pino } from 'pino'
 import { importActors } from '../node/actors-module.ts'
+import { allActors } from '../node/api/actor-list.ts'
 import type { MeshNode, NodeEvents } from '../node/api/node.ts'
 import { errorToWire } from '../node/control/wire.ts'
 import { exitNow } from '../node/platform/exit.ts'
@@ -86,9 +87,10 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   return snapshot()
 }
 
-function snapshot(): PeerSnapshot {
+async function snapshot(): Promise<PeerSnapshot> {
   const it = running()
-  return { status: it.status(), members: it.members(), actors: it.actors(), reports: it.reports() }
+  const actors = await allActors(it)
+  return { status: it.status(), members: it.members(), actors, reports: it.reports() }
 }
 
 async function unload(): Promise<undefined> {

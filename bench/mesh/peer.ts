@@ -1,6 +1,7 @@
 // The jobs of a process that is one peer of a mesh and calls its actors.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { allActors } from '../../node/api/actor-list.ts'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import { type BlockAppended, createNode } from '../../node/index.ts'
 import { makeInstruments } from '../../node/metrics/instruments.ts'
@@ -25,9 +26,13 @@ const running = (): MeshNode => {
   if (node === undefined) throw new Error('this peer was not started')
   return node
 }
-const until = async (what: string, holds: () => boolean, forMs = 60_000): Promise<void> => {
+const until = async (
+  what: string,
+  holds: () => boolean | Promise<boolean>,
+  forMs = 60_000,
+): Promise<void> => {
   const deadline = performance.now() + forMs
-  while (!holds()) {
+  while (!(await holds())) {
     if (performance.now() > deadline) throw new Error(`not within ${forMs} ms: ${what}`)
     await new Promise((resolve) => setTimeout(resolve, POLL_MS))
   }
@@ -142,15 +147,14 @@ export async function kept({
 }): Promise<number> {
   await until(
     `${keepers} live keepers of every ${type}`,
-    () => {
+    async () => {
       const alive = new Set(
         running()
           .members()
           .filter(({ liveness }) => liveness === 'alive')
           .map(({ name }) => name),
       )
-      return running()
-        .actors()
+      return (await allActors(running()))
         .filter((actor) => actor.type === type)
         .every((actor) => actor.keepers.filter(({ name }) => alive.has(name)).length >= keepers)
     },

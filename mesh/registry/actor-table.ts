@@ -1,6 +1,6 @@
 // The registry's actors, and the resources that they use on each boot. The sums are updated with every change, so that
 // a command that gives an actor a home knows what is left there, however large the mesh is. So is the list of the few
-// actors that regular checks have to look at.
+// actors that regular checks have to look at, and the order of all keys.
 
 import { type ActorKey, type BootId, typeOfActor } from '../ids.ts'
 import { Occupancy, type Occupant } from '../placement/occupancy.ts'
@@ -25,10 +25,23 @@ function isUnusual({ status, home, version = 0, unfit, failures, trials, options
   )
 }
 
+/** How many of the sorted keys come before the text. */
+function placeOf(sorted: readonly string[], text: string): number {
+  let [low, high] = [0, sorted.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (sorted[middle]! < text) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
 export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
   readonly #boots = new Map<BootId, Occupancy>()
   readonly #alike = new Map<BootId, Map<string, AlikeActors>>()
   readonly #unusual = new Map<ActorKey, ActorEntry>()
+  /** Sorted when somebody first asks for the order, and kept so from then on. */
+  #sorted: ActorKey[] | undefined
 
   static of(entries: Iterable<ActorEntry>): ActorTable {
     const table = new ActorTable()
@@ -48,6 +61,13 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
     return [...this.#unusual.values()]
   }
 
+  inOrder(prefix: string, after: string | undefined, limit: number): readonly ActorEntry[] {
+    this.#sorted ??= [...this.keys()].sort()
+    const first = placeOf(this.#sorted, after === undefined || after < prefix ? prefix : `${after}\0`)
+    const keys = this.#sorted.slice(first, first + limit).filter((key) => key.startsWith(prefix))
+    return keys.map((key) => this.get(key)!)
+  }
+
   override set(key: ActorKey, entry: ActorEntry): this {
     const before = this.get(key)
     if (
@@ -59,6 +79,7 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
       if (before) this.#count(before, -1)
       this.#count(entry, 1)
     }
+    if (!before) this.#sorted?.splice(placeOf(this.#sorted, key), 0, key)
     if (isUnusual(entry)) this.#unusual.set(key, entry)
     else this.#unusual.delete(key)
     return super.set(key, entry)
@@ -66,7 +87,10 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
 
   override delete(key: ActorKey): boolean {
     const before = this.get(key)
-    if (before) this.#count(before, -1)
+    if (before) {
+      this.#count(before, -1)
+      this.#sorted?.splice(placeOf(this.#sorted, key), 1)
+    }
     this.#unusual.delete(key)
     return super.delete(key)
   }
@@ -75,6 +99,7 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
     this.#boots.clear()
     this.#alike.clear()
     this.#unusual.clear()
+    this.#sorted = undefined
     super.clear()
   }
 

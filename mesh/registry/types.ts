@@ -201,6 +201,8 @@ export interface Actors extends ReadonlyMap<ActorKey, ActorEntry> {
    * version, with a start that throws, with work that was blamed, or with failures and a limit for them. Their order can differ between peers.
    */
   unusual(): readonly ActorEntry[]
+  /** The first `limit` actors whose keys begin with `prefix` and come after `after`, in the order of their keys. */
+  inOrder(prefix: string, after: string | undefined, limit: number): readonly ActorEntry[]
 }
 
 /** The incarnation and epoch of an actor. */

@@ -37,7 +37,7 @@ import { Exchange } from './call/exchange.ts'
 import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
 import { Repeats } from './call/repeats.ts'
 import type { Target } from './call/target.ts'
-import { makeTarget } from './call/target.ts'
+import { checkType, makeTarget } from './call/target.ts'
 import { Daemons, daemonsIn } from './daemons.ts'
 import { DeadLetters, deadLetterStoreOn } from './dead-letters.ts'
 import { Ending } from './ending.ts'
@@ -307,6 +307,22 @@ export class Runtime {
     options?: CallOptions,
   ): AsyncIterable<unknown> {
     return this.#client.iterate(this.#appTarget(type, name, []), method, args, checkedOptions(options))
+  }
+
+  /** The name under which actors of the class are stored. Throws BadInputError. */
+  typeName(type: string | ActorClass): string {
+    const name = this.#types.find(type)?.name ?? String(type)
+    checkType(name)
+    return name
+  }
+
+  /** An absence counts only after catching up with the head. */
+  async has(type: string | ActorClass, name: string): Promise<boolean> {
+    const { key } = this.#appTarget(type, name, [])
+    this.#checkOpen()
+    const isKnown = (): boolean => this.#mesh.registry?.actors.has(key) === true
+    if (!isKnown()) await this.#mesh.catchUp()
+    return isKnown()
   }
 
   /** IDs of the peers that have a daemon of the type. They are the daemons' names. */

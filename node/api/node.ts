@@ -4,6 +4,7 @@
 import type { Report } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ActorClass, ActorClasses, ActorRef, AnyActor, AnyRef } from './actor.ts'
+import type { ActorPage, ActorQuery } from './actor-list.ts'
 import type { CreateOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
 import type { DeadLetter, DeadLetterQuery } from './dead-letters.ts'
@@ -19,7 +20,7 @@ import type {
   RotateOptions,
   RotateOutcome,
 } from './membership.ts'
-import type { ActorName, ActorStatus, PeerRef, Risk } from './status.ts'
+import type { ActorName, PeerRef, Risk } from './status.ts'
 
 /** Time-outs and limits of the protocol, explained in mesh/settings.ts. Omitted ones keep their defaults. */
 export type NodeSettings = Partial<MeshSettings>
@@ -377,8 +378,18 @@ export interface MeshNode {
 
   status(): NodeStatus
   members(): readonly MemberStatus[]
-  /** Every actor of the mesh, according to this peer's copy of the registry. */
-  actors(): readonly ActorStatus[]
+  /**
+   * One page of the mesh's actors, also stopped and dead ones. An actor that exists from the first page to the last is
+   * on exactly one of them. What other peers did a moment ago may be missing. Without `type`, the mesh's own actors are
+   * listed, too; their types begin with `mesh:`. Rejects with BAD_INPUT.
+   */
+  actors(query?: ActorQuery): Promise<ActorPage>
+  /**
+   * Whether the actor was created and not deleted; a stopped or dead one still has its name. Creates nothing. Never false
+   * for an actor that any peer created before, but may be true for one that another peer has just deleted. Rejects with
+   * BAD_INPUT for a name that no actor can have, and with MESH_UNAVAILABLE if no head confirms an absence within 30 s.
+   */
+  hasActor(type: ActorClass | string, name: string): Promise<boolean>
   /** Reports on the actors of lost peers, oldest first. Only the newest reports are kept. */
   reports(): readonly Report[]
   /**

@@ -17,6 +17,7 @@ import {
   text,
   where,
 } from '../../checkpoint/shapes.ts'
+import { allActors } from '../api/actor-list.ts'
 import type { KvEntry } from '../api/kv.ts'
 import type { MeshNode } from '../api/node.ts'
 import { handOver } from '../hand-over.ts'
@@ -111,7 +112,7 @@ const key = text()
 export const ROUTES = {
   'GET /v1/status': operation({}, ANSWER_MS, (node) => node.status()),
   'GET /v1/members': operation({}, ANSWER_MS, (node) => node.members()),
-  'GET /v1/actors': operation({}, ANSWER_MS, (node) => node.actors()),
+  'GET /v1/actors': operation({}, ANSWER_MS, (node) => allActors(node)),
   'GET /v1/reports': operation({}, ANSWER_MS, (node) => node.reports()),
   'GET /v1/figures': operation({}, ANSWER_MS, (node) => node.figures()),
 

@@ -45,10 +45,10 @@ const increment = (node: MeshNode) => node.actor(Counter, 'visits').with({ timeo
 
 const isWhole = (nodes: readonly MeshNode[]): Promise<void> =>
   vi.waitFor(
-    () => {
+    async () => {
       for (const node of nodes) {
         expect(node.status()).toMatchObject({ admitted: true, members: nodes.length, registrySafe: true })
-        for (const { keepers } of node.actors()) expect(keepers).toHaveLength(nodes.length)
+        for (const { keepers } of (await node.actors()).actors) expect(keepers).toHaveLength(nodes.length)
       }
     },
     { timeout: 30_000, interval: 50 },

@@ -20,8 +20,9 @@ import { classKey } from '../../mesh/registry/class.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import { DataDirectoryError, MeshUnavailableError, WrongKeyError } from '../api/errors.ts'
 import type { Clock, Network, NetworkListener, ServiceFrame } from '../ports.ts'
-import { within } from '../timing.ts'
+import { NO_LIMIT_MS, within } from '../timing.ts'
 import { CallFrames } from './call-frames.ts'
+import { CatchUps } from './catch-ups.ts'
 import {
   Fenced,
   type MeshHandle,
@@ -93,6 +94,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     () => this.#core?.relays,
   )
   readonly #questions: Questions
+  readonly #catchUps: CatchUps
   readonly #registryListeners: ((state: RegistryState) => void)[] = []
   readonly #wayListeners: ((peer: PeerId, way: Way) => void)[] = []
   readonly #fencedListeners: ((old: BootId, boot: BootId) => void)[] = []
@@ -109,6 +111,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.self = options.self
     this.#boot = bootId(options.self, options.random.id())
     this.#questions = new Questions(this, options.clock)
+    this.#catchUps = new CatchUps(options.clock, () => this.command({ kind: 'noop' }, NO_LIMIT_MS))
   }
 
   /** Begins to take part. Messages that the network delivered earlier were kept. */
@@ -266,8 +269,8 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     )
   }
 
-  async catchUp(timeoutMs?: number): Promise<void> {
-    await this.command({ kind: 'noop' }, timeoutMs)
+  catchUp(timeoutMs = DEFAULT_COMMAND_TIMEOUT_MS): Promise<void> {
+    return this.#catchUps.join(timeoutMs)
   }
 
   journal(wanted: JournalClass): Promise<OpenJournal> {

@@ -1,4 +1,4 @@
-// The answers of `status()`, `members()` and `actors()`: the registry and the view in the app's terms.
+// The answers of `status()` and `members()`, and the status of an actor: the registry and the view in the app's terms.
 
 import { generationOf, withinGeneration } from '../../mesh/generation.ts'
 import {
@@ -131,10 +131,6 @@ function resourcesOf(
   )
 }
 
-export function actorStatuses(driver: MeshDriver, runtime: Runtime): ActorStatus[] {
-  return [...(driver.registry?.actors.values() ?? [])].map((actor) => actorStatus(actor, driver, runtime))
-}
-
 /** Undefined if this peer does not know the actor. */
 export function actorStatusOf(
   driver: MeshDriver,
@@ -145,7 +141,7 @@ export function actorStatusOf(
   return entry && actorStatus(entry, driver, runtime)
 }
 
-function actorStatus(actor: ActorEntry, driver: MeshDriver, runtime: Runtime): ActorStatus {
+export function actorStatus(actor: ActorEntry, driver: MeshDriver, runtime: Runtime): ActorStatus {
   const waiting =
     isHomeless(actor) || (actor.status.kind === 'running' && (isHalted(actor) || doesNotStart(actor)))
   const cause = causeOf(actor, waiting, driver, runtime)

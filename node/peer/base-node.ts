@@ -3,21 +3,16 @@
 import { peerId } from '../../mesh/ids.ts'
 import type { Report } from '../../mesh/registry/types.ts'
 import type { ActorClass, ActorRef, AnyActor, AnyRef, DeactivateReason } from '../api/actor.ts'
+import type { ActorPage, ActorQuery } from '../api/actor-list.ts'
 import type { CreateOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import type { Daemon, MemberStatus, NodeEvents, NodeStatus } from '../api/node.ts'
-import type { ActorStatus } from '../api/status.ts'
+import { actorPage } from '../observe/actor-pages.ts'
 import type { ActorView } from '../observe/actor-view.ts'
-import {
-  actorStatuses,
-  memberStatuses,
-  nodeStatus,
-  peerRef,
-  type StatusParts,
-} from '../observe/node-status.ts'
+import { memberStatuses, nodeStatus, peerRef, type StatusParts } from '../observe/node-status.ts'
 import { leave } from './leave.ts'
 import type { NodeEventSource } from './node-events.ts'
 
@@ -93,8 +88,11 @@ export abstract class BaseNode {
   members(): readonly MemberStatus[] {
     return memberStatuses(this.#parts.driver)
   }
-  actors(): readonly ActorStatus[] {
-    return actorStatuses(this.#parts.driver, this.#parts.runtime)
+  async actors(query: ActorQuery = {}): Promise<ActorPage> {
+    return actorPage(this.#parts.driver, this.#parts.runtime, query)
+  }
+  hasActor(type: string | ActorClass, name: string): Promise<boolean> {
+    return this.#parts.runtime.has(type, name)
   }
   reports(): readonly Report[] {
     return this.#parts.driver.registry?.reports ?? []

@@ -362,7 +362,7 @@ test('peers leave a mesh of three one after the other, each quickly, and the act
     expect(performance.now() - since, `${left} left`).toBeLessThan(8000)
     for (const name of names) expect(await a.actor(Counter, name).value()).toBe(3)
   }
-  expect(a.actors().map(({ restarts }) => restarts)).toEqual(names.map(() => 0))
+  expect((await a.actors()).actors.map(({ restarts }) => restarts)).toEqual(names.map(() => 0))
 })
 
 test('close is idempotent, also during a leave, and ends calls with MESH_UNAVAILABLE', async () => {
@@ -412,7 +412,7 @@ test('an idle actor is passivated on a real disk, with its events, and its refer
   await vi.waitFor(() => expect(told).toContain('actor:stopped x dead'))
   await node.deleteActor('Napper', 'x')
   expect(ref.status()).toBeUndefined()
-  expect(node.actors()).toEqual([])
+  expect((await node.actors()).actors).toEqual([])
   expect(await ref.increment(1)).toBe(1)
   expect(told[0]).toBe('actor:started x false')
   expect(told.filter((line) => line.startsWith('actor:stopped'))).toEqual([
@@ -461,7 +461,10 @@ test('an actor that fits nowhere waits and says for what, and status shows offer
   const why = 'needs gpu=1: atlas has 0 of 1 left'
   const error = await node.actor(Trainer, 'b').with({ timeoutMs: 1000 }).increment().catch(String)
   expect(error).toContain(`Trainer/b is unavailable: it has no home: ${why}`)
-  expect(node.actors().find(({ name }) => name === 'b')).toMatchObject({ status: 'waiting', cause: why })
+  expect((await node.actors()).actors.find(({ name }) => name === 'b')).toMatchObject({
+    status: 'waiting',
+    cause: why,
+  })
   const resources = { gpu: { offered: 1, used: 1 }, slots: { offered: 10, used: 0 } }
   expect(node.status()).toMatchObject({ resources, warnings: [`Trainer/b waits for a home: ${why}`] })
   expect(node.members()).toMatchObject([{ resources }])

@@ -45,7 +45,7 @@ async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
   return node
 }
 
-const soon = (check: () => void): Promise<void> => vi.waitFor(check, { timeout: 20_000 })
+const soon = (check: () => void | Promise<void>): Promise<void> => vi.waitFor(check, { timeout: 20_000 })
 const secretOf = ({ dataDir }: MeshNode): string => readFileSync(join(dataDir, 'mesh.secret'), 'utf8')
 const addressesOf = (node: MeshNode): readonly string[] => node.members().find(({ self }) => self)!.addresses
 const refused = (text: string) => ({ code: 'WRONG_SECRET', message: expect.stringContaining(text) })
@@ -194,7 +194,7 @@ describe('an expulsion', () => {
       const by = others[0]!
       const names = Array.from({ length: 12 }, (_, n) => `${n}`)
       for (const name of names) await by.actor(Counter, name).increment()
-      expect(by.actors().some(({ peer }) => peer?.peerId === gone.peerId)).toBe(true)
+      expect((await by.actors()).actors.some(({ peer }) => peer?.peerId === gone.peerId)).toBe(true)
       const calls = Promise.all(names.map((name) => by.actor(Counter, name).increment()))
       expect(await by.expel(gone.name)).toMatchObject({
         peer: { peerId: gone.peerId },
@@ -205,8 +205,8 @@ describe('an expulsion', () => {
       expect(await calls).toEqual(names.map(() => 2))
       for (const name of names) expect(await by.actor(Counter, name).increment()).toBe(3)
       await isWhole(others)
-      await soon(() => {
-        for (const { keepers } of by.actors())
+      await soon(async () => {
+        for (const { keepers } of (await by.actors()).actors)
           expect(keepers.map(({ peerId }) => peerId).sort()).toEqual(
             others.map(({ peerId }) => peerId).sort(),
           )

@@ -45,7 +45,7 @@ async function keepCalling(ledger: string): Promise<void> {
 }
 
 const peer = {
-  see: () => ({ status: node.status(), members: node.members(), actors: node.actors(), warnings }),
+  see: async () => ({ ...(await node.actors()), status: node.status(), members: node.members(), warnings }),
   startCalls(ledgers: readonly string[]): void {
     isCalling = true
     callers = ledgers.map(keepCalling)

@@ -60,9 +60,9 @@ const refusal = (text: string) => ({ code: 'DATA_DIR_UNREADABLE', message: expec
 
 const whole = (nodes: readonly MeshNode[]): Promise<void> =>
   vi.waitFor(
-    () => {
+    async () => {
       for (const node of nodes) {
-        const seen = { status: node.status(), members: node.members(), actors: node.actors() }
+        const seen = { status: node.status(), members: node.members(), actors: (await node.actors()).actors }
         expect(seen.status).toMatchObject({ admitted: true, members: nodes.length })
         expect(isWhole(seen)).toBe(true)
       }

@@ -269,7 +269,7 @@ test('the last sends of an actor that deletes itself are delivered, or dead lett
   const { mesh, node, order, sent } = await stage()
   await order.finish('main', 'down')
   await mesh.advance('1 minute')
-  expect(node.actors().filter(({ type }) => type === 'Order')).toEqual([])
+  expect((await node.actors({ type: 'Order' })).actors).toEqual([])
   expect(await sent()).toEqual(['first', 'last'])
   expect(await node.deadLetters()).toMatchObject([
     { name: 'down', args: ['first'] },
@@ -282,7 +282,7 @@ test('an actor whose host is lost while it is being deleted ends at another home
   await order.finish('down')
   await mesh.crash(mesh.hostOf(order))
   await mesh.advance('1 minute')
-  expect(node.actors().filter(({ type }) => type === 'Order')).toEqual([])
+  expect((await node.actors({ type: 'Order' })).actors).toEqual([])
   expect((await node.deadLetters()).map(({ args }) => args)).toEqual([['first'], ['last']])
 })
 

@@ -1,6 +1,7 @@
 // Whether a test mesh has done all that it can after a fault.
 
 import { live } from '../../node/driver/presence.ts'
+import { actorStatus } from '../../node/observe/node-status.ts'
 import { copiesOf } from '../view.ts'
 import type { PeerNode } from './peer-node.ts'
 
@@ -25,7 +26,9 @@ export function isRecovered(side: readonly PeerNode[]): boolean {
 function hasPlacedAll(node: PeerNode): boolean {
   const members = node.members()
   const able = members.filter(({ keep, liveness }) => keep && liveness === 'alive').length
-  return node.actors().every((actor) => {
+  const { driver } = node.peer
+  return [...(driver.registry?.actors.values() ?? [])].every((entry) => {
+    const actor = actorStatus(entry, driver, node.runtime)
     if (actor.status === 'running') return copiesOf(actor, members) >= Math.min(actor.keepersWanted, able)
     return actor.status !== 'moving' && actor.status !== 'stopping'
   })

@@ -20,16 +20,21 @@ export interface Target {
 const MAX_NAME = 512
 const NO_ARGUMENTS = new Uint8Array()
 
+/** Throws BadInputError. */
+export function checkType(type: string): void {
+  if (!/^[^/\s]+$/.test(type))
+    throw new BadInputError(
+      `${JSON.stringify(type)} can't be an actor type: give a text without slashes and spaces`,
+    )
+}
+
 export function makeTarget(
   type: string,
   name: string,
   info: TypeInfo | undefined,
   init: readonly unknown[],
 ): Target {
-  if (!/^[^/\s]+$/.test(type))
-    throw new BadInputError(
-      `${JSON.stringify(type)} can't be an actor type: give a text without slashes and spaces`,
-    )
+  checkType(type)
   if (typeof name !== 'string' || name === '' || name.length > MAX_NAME || !name.isWellFormed()) {
     const text = typeof name === 'string' ? JSON.stringify(name) : inspect(name)
     const given = name?.length > MAX_NAME ? `one of ${name.length}` : text

@@ -194,7 +194,8 @@ export class FakeNode implements MeshNode {
   }
   status = (): NodeStatus => this.currentStatus
   members = (): readonly MemberStatus[] => this.currentMembers
-  actors = (): readonly ActorStatus[] => this.currentActors
+  actors = async (): ReturnType<MeshNode['actors']> => ({ actors: this.currentActors, next: undefined })
+  hasActor = async (): Promise<boolean> => true
   reports = (): ReturnType<MeshNode['reports']> => []
   figures = async (): Promise<readonly PeerFigures[]> => this.currentFigures
   currentState: ActorState = { state: {}, record: 1, at: undefined, version: 0, agenda: [], notes: [] }

@@ -1,0 +1,42 @@
+// Lists of actors. They come in pages, so that neither a caller nor a peer has to hold all actors at once.
+
+import type { ActorClass } from './actor.ts'
+import type { ActorStatus } from './status.ts'
+
+export const DEFAULT_PAGE = 100
+/** A page is made in one go, and this many take a few milliseconds. */
+export const LARGEST_PAGE = 1000
+
+/** Which actors `node.actors` lists. */
+export interface ActorQuery {
+  /** Only actors of this class, or of the type with this name. */
+  readonly type?: ActorClass | string | undefined
+  /** Only actors whose name begins with this text. Needs `type`. */
+  readonly prefix?: string | undefined
+  /** The `next` of the page before. Any peer takes it, at any later time. */
+  readonly after?: string | undefined
+  /** The most actors on the page, from 1 to 1,000. Default 100. */
+  readonly limit?: number | undefined
+}
+
+/** A part of a list of actors. */
+export interface ActorPage {
+  /** In the order of the texts `type/name`, as `<` compares them. */
+  readonly actors: readonly ActorStatus[]
+  /** Give it as `after` to get the next page. Undefined on the last one. */
+  readonly next: string | undefined
+}
+
+/** The actors of all pages, for tools that look at a whole mesh. */
+export async function allActors(node: {
+  actors(query: ActorQuery): Promise<ActorPage>
+}): Promise<readonly ActorStatus[]> {
+  const all: ActorStatus[] = []
+  let after: string | undefined
+  do {
+    const page = await node.actors({ after, limit: LARGEST_PAGE })
+    all.push(...page.actors)
+    after = page.next
+  } while (after !== undefined)
+  return all
+}

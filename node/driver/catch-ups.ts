@@ -1,0 +1,56 @@
+// Lets everybody who wants to catch up with the head share the questions to it. One is on its way at a time.
+//
+//  U1 A caller only takes the answer to a question that was asked after its call. An earlier one may be older than
+//     something that the caller has heard of.
+
+import { MeshUnavailableError } from '../api/errors.ts'
+import type { Clock } from '../ports.ts'
+
+/** Called without an error when the peer has caught up. */
+type Waiting = (error?: unknown) => void
+
+export class CatchUps {
+  readonly #clock: Clock
+  readonly #ask: () => Promise<unknown>
+  readonly #waiting = new Set<Waiting>()
+  #isAsking = false
+
+  /** `ask` has no time limit, and rejects only if no later question can succeed. */
+  constructor(clock: Clock, ask: () => Promise<unknown>) {
+    this.#clock = clock
+    this.#ask = ask
+  }
+
+  join(timeoutMs: number): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const end: Waiting = (error) => {
+        timer.cancel()
+        this.#waiting.delete(end)
+        if (error === undefined) resolve()
+        else reject(error)
+      }
+      const timer = this.#clock.setTimer(Math.max(0, timeoutMs), () =>
+        end(
+          new MeshUnavailableError(
+            'no head answered in time. Too few peers that keep the registry can be reached',
+          ),
+        ),
+      )
+      this.#waiting.add(end)
+      if (!this.#isAsking) void this.#askForAll()
+    })
+  }
+
+  async #askForAll(): Promise<void> {
+    this.#isAsking = true
+    while (this.#waiting.size > 0) {
+      const before = [...this.#waiting] // U1
+      const error = await this.#ask().then(
+        () => undefined,
+        (error: unknown) => error,
+      )
+      for (const end of before) end(error)
+    }
+    this.#isAsking = false
+  }
+}

@@ -1,0 +1,77 @@
+import { expect, onTestFinished, test } from 'vitest'
+import { allActors } from '../../node/api/actor-list.ts'
+import { Actor, type ActorPage, type ActorQuery } from '../../node/index.ts'
+import { createTestMesh } from './index.ts'
+
+class Room extends Actor {
+  open(): void {}
+}
+class RoomKey extends Room {}
+
+async function stage(...names: string[]) {
+  const mesh = await createTestMesh({ actors: { Room, RoomKey } })
+  onTestFinished(() => mesh[Symbol.asyncDispose]())
+  await Promise.all(names.map((name) => mesh.node.actor(Room, name).open()))
+  return { mesh, node: mesh.node }
+}
+const namesIn = ({ actors }: ActorPage): readonly string[] => actors.map(({ name }) => name)
+
+test('a list has the actors of one type and prefix in order, and its last page says so', async () => {
+  const { node } = await stage('b', 'a/2', 'a', 'a/1', 'B', 'a/é')
+  await node.actor(RoomKey, 'a/0').open()
+  expect(namesIn(await node.actors())).toEqual(['B', 'a', 'a/1', 'a/2', 'a/é', 'b', 'a/0'])
+  expect(namesIn(await node.actors({ type: 'RoomKey' }))).toEqual(['a/0'])
+  const exact = await node.actors({ type: Room, prefix: 'a/', limit: 3 })
+  expect([namesIn(exact), exact.next]).toEqual([['a/1', 'a/2', 'a/é'], undefined])
+  expect(await node.actors({ type: 'Unknown' })).toEqual({ actors: [], next: undefined })
+})
+
+test('pages skip and repeat nothing while actors come and go, and peers are lost', async () => {
+  const { mesh, node } = await stage('b', 'd', 'f', 'h')
+  const first = await node.actors({ limit: 2 })
+  expect(namesIn(first)).toEqual(['b', 'd'])
+  await node.deleteActor('Room', 'd')
+  for (const name of ['a', 'e']) await node.actor(Room, name).open()
+  expect(namesIn(await node.actors({ after: first.next }))).toEqual(['e', 'f', 'h'])
+  await mesh.crash(0)
+  await node.actor(Room, 'g').open()
+  expect(namesIn(await node.actors({ after: first.next }))).toEqual(['e', 'f', 'g', 'h'])
+})
+
+test('tools get the actors of all pages', async () => {
+  const { node } = await stage('a', 'b', 'c')
+  const all = await allActors({ actors: (query) => node.actors({ ...query, limit: 2 }) })
+  expect(all.map(({ name }) => name)).toEqual(['a', 'b', 'c'])
+})
+
+test.each<[unknown, string]>([
+  ['Room', 'Give options'],
+  [{ name: 'a' }, 'options.name does not exist'],
+  [{ limit: 0 }, 'from 1 to 1000'],
+  [{ limit: 1001 }, 'from 1 to 1000'],
+  [{ limit: '5' }, 'from 1 to 1000'],
+  [{ prefix: 'a' }, 'give type, too'],
+  [{ type: 'Room', prefix: 1 }, 'give a text'],
+  [{ type: 'Room/a' }, 'without slashes'],
+  [{ type: 'Room', after: 'a' }, 'give the "next" of a page'],
+  [{ type: 'Room', after: 'RoomKey/a' }, 'give the "next" of a page'],
+])('a list refuses %j', async (query, advice) => {
+  const { node } = await stage()
+  await expect(node.actors(query as ActorQuery)).rejects.toMatchObject({
+    code: 'BAD_INPUT',
+    message: expect.stringContaining(advice),
+  })
+})
+
+test('an actor exists from its creation to its deletion, and an absence needs a head', async () => {
+  const { mesh, node } = await stage('a', 'b')
+  expect([await node.hasActor(Room, 'a'), await node.hasActor('Room', 'c')]).toEqual([true, false])
+  await node.stopActor('Room', 'a')
+  expect(await node.hasActor(Room, 'a')).toBe(true)
+  await node.deleteActor('Room', 'a')
+  expect(await node.hasActor(Room, 'a')).toBe(false)
+  await expect(node.hasActor(Room, '')).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await mesh.crash(0, 1)
+  expect(await node.hasActor(Room, 'b')).toBe(true)
+  await expect(node.hasActor(Room, 'c')).rejects.toMatchObject({ code: 'MESH_UNAVAILABLE' })
+})
