@@ -35,6 +35,19 @@ test('state-copies P2: a state that replaces another does not change the parts t
   expect([mapOf(held).size, mapOf(copies.newest).size]).toEqual([0, 2])
 })
 
+test('state-copies P2: a copy that catches up does not change what it has shared with a held one', () => {
+  const copies = new StateCopies({ map: new Map(), other: {} })
+  copies.newest.hold()
+  copies.apply(setting(1), undefined, LARGE)
+  const withOwnMap = copies.newest.hold()
+  copies.apply(encode([KEYS, [], 'added', [VALUE, 1]]), undefined, LARGE)
+  const held = copies.newest.hold()
+  withOwnMap.release()
+  copies.apply(setting(2), undefined, LARGE)
+  expect(copies.newest).toBe(withOwnMap)
+  expect([mapOf(held).size, mapOf(copies.newest).size]).toEqual([1, 2])
+})
+
 test('state-copies P2: a fork that lags behind has its own state, and neither of them keeps copying', () => {
   const copies = new StateCopies({ map: new Map(), other: {} })
   const fork = copies.fork()
@@ -47,6 +60,11 @@ test('state-copies P2: a fork that lags behind has its own state, and neither of
     maps.add(mapOf(copies.newest)).add(mapOf(fork.newest))
   }
   expect(maps.size).toBe(3)
+  // A reader comes and goes, and leaves one copy. That still shares with the fork.
+  const reader = copies.newest.hold()
+  copies.apply(setting(50), undefined, 0)
+  reader.release()
+  copies.apply(setting(51), undefined, 0)
   copies.apply(encode([KEYS, [], 'other', [KEYS, [], 'a', [VALUE, 1]]]), undefined, 0)
   expect(other).toEqual({})
 })
