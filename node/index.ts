@@ -38,7 +38,7 @@ export type {
   InstanceOptions,
   RetryOptions,
 } from './api/actor-options.ts'
-export type { CallOptions, Durability } from './api/call-options.ts'
+export type { CallOptions, CallSession, Durability } from './api/call-options.ts'
 export type {
   ActorActivated,
   BlockAppended,
@@ -60,6 +60,7 @@ export {
   DataDirectoryError,
   IncompatibleVersionError,
   JoinFailedError,
+  KeyReusedError,
   KvFullError,
   MailboxFullError,
   MeshError,
@@ -71,6 +72,7 @@ export {
   SetAsideError,
   StateError,
   TooLargeError,
+  TooManyKeysError,
   UnknownMethodError,
   UnknownTypeError,
   UnserialisableStateError,

@@ -1,7 +1,7 @@
 // One actor's state and its records: what has changed, what is written, and what is acknowledged.
 //
-//  A1 State, version, call table, agenda and sequence change together, in one synchronous step. So a snapshot always
-//     has the state after exactly the calls in its table.
+//  A1 State, version, call table, keys, agenda and sequence change together, in one synchronous step. So a snapshot
+//     always has the state after exactly the calls in its table.
 //  A2 The state in memory equals the result of a replay: patches are applied as decoded from their own bytes.
 //  A3 The first record in a journal is a snapshot of everything.
 //  A4 A log is whole if its newest record is an acknowledged snapshot with everything in it, including the floors of
@@ -26,6 +26,7 @@ import { Chain } from './chain.ts'
 import { CIPHER_OVERHEAD_BYTES } from './cipher.ts'
 import { encode, NO_PATCH } from './codec.ts'
 import type { ActorLife } from './journal-index.ts'
+import { KeyTable, type SettledKey } from './key-table.ts'
 import type { Keys } from './keyring.ts'
 import { encodeLarge, type LargeSnapshot } from './large-snapshot.ts'
 import {
@@ -70,6 +71,7 @@ interface Change {
   readonly agenda: readonly AgendaChange[]
   /** The method that made the change; empty if nobody called one. */
   readonly method: string
+  readonly key: SettledKey | undefined
 }
 
 /** How snapshots of large states are made. */
@@ -116,6 +118,7 @@ export interface ActorLogOptions {
   readonly calls: CallTable
   /** Answers of calls that changed nothing, if the snapshot has them. */
   readonly unrecorded?: CallTable
+  readonly keys?: KeyTable | undefined
   /** Default: an empty one. */
   readonly agenda?: Agenda
   /** Sequence of the record from which the state was restored; 0 for a new actor, whose state is not written yet. */
@@ -143,6 +146,8 @@ export class ActorLog implements RecordSource {
   readonly agenda: Agenda
   /** Answers of calls that changed nothing. They are no part of the state, and only {@link writeWhole} writes them. */
   unrecorded: CallTable | undefined
+  /** Undefined until it is needed: most actors never get a call with a key. */
+  keys: KeyTable | undefined
   readonly #options: Pick<ActorLogOptions, 'life' | 'isGone' | 'makeRef' | 'cipher' | 'mark' | 'slicing'>
   readonly #copies: StateCopies
   #version: number
@@ -185,6 +190,7 @@ export class ActorLog implements RecordSource {
       agenda,
       sequence,
       unrecorded,
+      keys,
       snapshot,
       bytes = 0,
       ...rest
@@ -193,6 +199,7 @@ export class ActorLog implements RecordSource {
     this.calls = calls
     this.agenda = agenda ?? new Agenda()
     this.unrecorded = unrecorded
+    this.keys = keys
     this.#copies = new StateCopies(state)
     this.#version = version
     this.#fields = fields
@@ -262,12 +269,17 @@ export class ActorLog implements RecordSource {
     agenda: readonly AgendaChange[] = [],
     putOff = false,
     method = '',
+    key?: SettledKey,
   ): void {
-    const change = { patches: patches ?? NO_PATCH, call, agenda, method }
+    const change = { patches: patches ?? NO_PATCH, call, agenda, method, key }
     this.#copies.apply(change.patches, this.#options.makeRef, this.#stateBytes)
     this.#stateBytes += change.patches.length
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta' }, putOff)
     if (call !== undefined) this.calls.settle(call, this.#sequence)
+    if (key !== undefined) {
+      this.keys ??= new KeyTable()
+      this.keys.settle(key, this.#sequence)
+    }
     for (const each of agenda) this.agenda.apply(each)
   }
 
@@ -413,6 +425,7 @@ export class ActorLog implements RecordSource {
       unrecorded,
       version: this.#version,
       fields: this.#fields,
+      keys: this.keys?.toData(),
     }
     if (slicing !== undefined && this.#stateBytes >= slicing.largeBytes) {
       const copy = this.copy.hold() // A6
@@ -529,9 +542,9 @@ export class ActorLog implements RecordSource {
     let bytes = 0
     for (const { change, sequence, kind } of pending) {
       if (change === undefined) return undefined
-      const { patches, call, agenda, method } = change
+      const { patches, call, agenda, method, key } = change
       const head: RecordHead = { actor, incarnation, epoch, sequence, kind }
-      const text = encodeDelta({ patches, calls: call === undefined ? [] : [call], agenda })
+      const text = encodeDelta({ patches, calls: call === undefined ? [] : [call], agenda, key })
       const body = this.#encrypted(head, text)
       const isNoted = method !== '' && this.#options.cipher === undefined
       records.push({ head, body, note: isNoted ? method : undefined })

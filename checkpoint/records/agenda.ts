@@ -12,6 +12,7 @@ import type { ActorKey } from '../mesh-types.ts'
 import {
   bytes,
   count,
+  flag,
   list,
   number,
   object,
@@ -24,6 +25,7 @@ import {
   where,
 } from '../shapes.ts'
 import { kept } from './kept.ts'
+import { type CallKey, callKey } from './key-table.ts'
 
 /** Names the trace of whoever wanted a call, for an app that makes traces: headers, as HTTP has them. */
 type Trace = Readonly<Record<string, string>>
@@ -87,6 +89,20 @@ export interface AlarmEntry extends AlarmExtras {
   readonly failures: number
 }
 
+/** A call with a key that has begun to call others, and has not ended. Those calls have its number. */
+export interface CallEntry {
+  readonly id: string
+  readonly n: number
+  readonly key: CallKey
+  readonly method: string
+  /** Encoded. */
+  readonly args: Uint8Array
+  /** When its key expires, in wall-clock milliseconds. */
+  readonly until: number
+  /** It runs again only if somebody repeats it. */
+  readonly isInterrupted: boolean
+}
+
 export type AgendaChange =
   /** Adds a send, and replaces any other with its number. */
   | readonly ['send', ...entry: SendLine]
@@ -101,7 +117,18 @@ export type AgendaChange =
   | readonly ['failed', id: string, at: number]
   /** The alarm has run, or was cancelled. */
   | readonly ['gone', id: string]
+  /** Adds a call with a key, and replaces any other with its ID. */
+  | readonly ['entered', ...entry: CallLine]
+  | readonly ['interrupted' | 'ended', id: string]
 
+type CallLine = readonly [
+  id: string,
+  n: number,
+  key: CallKey,
+  method: string,
+  args: Uint8Array,
+  until: number,
+]
 type SendLine = readonly [
   n: number,
   target: ActorKey,
@@ -132,7 +159,12 @@ type AlarmLine = readonly [
 ]
 
 /** The agenda as a snapshot stores it: the last number that was given, and the entries. */
-export type AgendaData = readonly [last: number, sends: readonly SendLine[], alarms: readonly AlarmLine[]]
+export type AgendaData = readonly [
+  last: number,
+  sends: readonly SendLine[],
+  alarms: readonly AlarmLine[],
+  calls?: readonly (readonly [isInterrupted: boolean, ...CallLine])[],
+]
 
 const name = text()
 /** Not only finite ones: a sum of very long intervals may be infinite. */
@@ -147,10 +179,12 @@ const calendar = tuple<[string, string]>(name, name)
 const rhythm: Reader<Rhythm> = (value) => (typeof value === 'number' ? value : calendar(value))
 const send = [number, name, number, name, bytes, bytes, sendExtras]
 const alarm = [name, time, rhythm, name, bytes, number]
+const call = [name, number, callKey, name, bytes, time]
 export const agendaData = tuple<AgendaData>(
   number,
   list(tuple(...send)),
   list(tuple(...alarm, number, alarmExtras)),
+  optional(list(tuple(flag, ...call))),
 )
 
 const CHANGES: { readonly [Kind in AgendaChange[0]]: Reader<AgendaChange> } = {
@@ -161,6 +195,9 @@ const CHANGES: { readonly [Kind in AgendaChange[0]]: Reader<AgendaChange> } = {
   begun: tuple(name, name, number),
   failed: tuple(name, name, time),
   gone: tuple(name, name),
+  entered: tuple(name, ...call),
+  interrupted: tuple(name, name),
+  ended: tuple(name, name),
 }
 const anyChange = tuple<AgendaChange>(oneOf(...Object.keys(CHANGES)))
 export const agendaChange: Reader<AgendaChange> = (value) => CHANGES[anyChange(value)[0]](value)
@@ -197,14 +234,16 @@ export class Agenda {
   // Most actors never have any.
   #sends: Map<number, SendEntry> | undefined
   #alarms: Map<string, AlarmEntry> | undefined
+  #calls: Map<string, CallEntry> | undefined
 
   static from(data: AgendaData | undefined): Agenda {
     const agenda = new Agenda()
     if (data === undefined) return agenda
-    const [last, sends, alarms] = data
+    const [last, sends, alarms, calls = []] = data
     for (const line of sends) agenda.#send(line)
     for (const [id, at, every, method, args, n, failures, extras] of alarms)
       agenda.#alarm({ id, at, every, method, args, n, failures, ...extras })
+    for (const [isInterrupted, ...line] of calls) agenda.#call(line, isInterrupted)
     agenda.#last = last
     return agenda
   }
@@ -212,6 +251,10 @@ export class Agenda {
   /** Undefined if it was never used. */
   toData(): AgendaData | undefined {
     if (this.#last === 0 && this.alarmCount === 0) return undefined
+    const calls = [...this.calls()].map(
+      ({ isInterrupted, id, n, key, method, args, until }) =>
+        [isInterrupted, id, n, key, method, args, until] as const,
+    )
     return [
       this.#last,
       [...this.sends()].map(sendLine),
@@ -225,6 +268,7 @@ export class Agenda {
         failures,
         ...ending(extras),
       ]),
+      ...(calls.length === 0 ? ([] as const) : ([calls] as const)),
     ]
   }
 
@@ -242,12 +286,22 @@ export class Agenda {
   get alarmCount(): number {
     return this.#alarms?.size ?? 0
   }
+  get callCount(): number {
+    return this.#calls?.size ?? 0
+  }
   /** Those to one target are in the order in which they were added. */
   sends(): Iterable<SendEntry> {
     return this.#sends?.values() ?? []
   }
   alarms(): Iterable<AlarmEntry> {
     return this.#alarms?.values() ?? []
+  }
+  /** The oldest first. */
+  calls(): Iterable<CallEntry> {
+    return this.#calls?.values() ?? []
+  }
+  call(id: string): CallEntry | undefined {
+    return this.#calls?.get(id)
   }
   send(n: number): SendEntry | undefined {
     return this.#sends?.get(n)
@@ -305,7 +359,28 @@ export class Agenda {
       }
       case 'gone':
         this.#alarms?.delete(change[1])
+        break
+      case 'entered': {
+        const [, ...line] = change
+        this.#call(line, false)
+        break
+      }
+      case 'interrupted': {
+        const entry = this.call(change[1])
+        // Its repeat brings the arguments again.
+        if (entry) this.#calls?.set(entry.id, { ...entry, args: new Uint8Array(), isInterrupted: true })
+        break
+      }
+      case 'ended':
+        this.#calls?.delete(change[1])
     }
+  }
+
+  #call([id, n, key, method, args, until]: CallLine, isInterrupted: boolean): void {
+    this.#calls ??= new Map()
+    this.#calls.delete(id) // the newest comes last
+    this.#calls.set(id, { id, n, key, method, args: kept(args), until, isInterrupted })
+    this.#raise(n)
   }
 
   #send([n, target, incarnation, method, args, init, extras]: SendLine): void {

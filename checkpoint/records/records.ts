@@ -11,11 +11,24 @@
 // the actor's history uses it; no state is restored from it.
 
 import type { ActorKey, CallerId } from '../mesh-types.ts'
-import { bytes, count, list, nullable, number, optional, type Reader, text, tuple, where } from '../shapes.ts'
+import {
+  bytes,
+  count,
+  flag,
+  list,
+  nullable,
+  number,
+  optional,
+  type Reader,
+  text,
+  tuple,
+  where,
+} from '../shapes.ts'
 import { reasonOf } from '../store/errors.ts'
 import { type AgendaChange, type AgendaData, agendaChange, agendaData } from './agenda.ts'
 import { type CallTableData, callTableData, type SettledCall } from './call-table.ts'
 import { decode, encode } from './codec.ts'
+import { type KeyTableData, keyTableData, type SettledKey } from './key-table.ts'
 
 const VERSION = 3
 const PREFIX_BYTES = 5
@@ -49,6 +62,8 @@ export interface SnapshotBody {
   readonly version: number
   /** The top-level fields whose initial values the state has been given. If it lacks one of them, a method has deleted it. */
   readonly fields?: readonly string[] | undefined
+  /** Idempotency keys and sessions, if it has any. */
+  readonly keys?: KeyTableData | undefined
 }
 
 /** A call with its change, or a change of the agenda without a call. */
@@ -56,6 +71,8 @@ export interface DeltaBody {
   readonly patches: Uint8Array
   readonly calls: readonly SettledCall[]
   readonly agenda: readonly AgendaChange[]
+  /** If the call has a key or a session. */
+  readonly key?: SettledKey | undefined
 }
 
 /** A change that has no record of its own, because a snapshot contains it. The caller is null if nobody called. */
@@ -98,12 +115,14 @@ export function encodeSnapshot({
   unrecorded,
   version,
   fields,
+  keys,
 }: SnapshotBody): Uint8Array {
   const rest = [
     agenda ?? null,
     unrecorded ?? null,
     version === 0 ? null : version,
     fields?.length ? fields : null,
+    keys ?? null,
   ]
   while (rest.at(-1) === null) rest.pop()
   return encode([state, calls, ...rest], state.length)
@@ -115,31 +134,34 @@ export type Besides = [
   (AgendaData | null)?,
   (CallTableData | null)?,
   (number | null)?,
-  (readonly string[])?,
+  (readonly string[] | null)?,
+  (KeyTableData | null)?,
 ]
 export const BESIDES = [
   callTableData,
   optional(nullable(agendaData)),
   optional(nullable(callTableData)),
   optional(nullable(number)),
-  optional(list(text())),
+  optional(nullable(list(text()))),
+  optional(nullable(keyTableData)),
 ]
 const snapshotFields = tuple<[Uint8Array, ...Besides]>(bytes, ...BESIDES)
 
 /** Throws on other bytes. */
 export function decodeSnapshot(bytes: Uint8Array): SnapshotBody {
-  const [state, calls, agenda, unrecorded, version, fields] = snapshotFields(decode(bytes))
+  const [state, calls, agenda, unrecorded, version, fields, keys] = snapshotFields(decode(bytes))
   return {
     state,
     calls,
     agenda: agenda ?? undefined,
     unrecorded: unrecorded ?? undefined,
     version: version ?? 0,
-    fields,
+    fields: fields ?? undefined,
+    keys: keys ?? undefined,
   }
 }
 
-export function encodeDelta({ patches, calls, agenda }: DeltaBody): Uint8Array {
+export function encodeDelta({ patches, calls, agenda, key }: DeltaBody): Uint8Array {
   const lines = calls.map((call) => [
     call.caller,
     call.n,
@@ -148,19 +170,35 @@ export function encodeDelta({ patches, calls, agenda }: DeltaBody): Uint8Array {
     call.floors.all,
     call.result,
   ])
+  if (key !== undefined) {
+    const { name, n, floor, digest, until, result, isError } = key
+    const line: KeyLine = [
+      name,
+      n,
+      floor,
+      digest,
+      until,
+      result === calls[0]?.result ? null : result,
+      isError,
+    ]
+    return encode([patches, lines, agenda, line], patches.length)
+  }
   return encode(agenda.length === 0 ? [patches, lines] : [patches, lines, agenda], patches.length)
 }
 
 type CallLine = [SettledCall['caller'], number, string, number, number, Uint8Array]
-const deltaFields = tuple<[Uint8Array, CallLine[], (readonly AgendaChange[])?]>(
+/** Without a result, it has that of the call. */
+type KeyLine = [string, number, number, string, number, Uint8Array | null, boolean]
+const deltaFields = tuple<[Uint8Array, CallLine[], (readonly AgendaChange[])?, KeyLine?]>(
   bytes,
   list(tuple(text(), number, text(), number, number, bytes)),
   optional(list(agendaChange)),
+  optional(tuple(text(), number, number, text(), number, nullable(bytes), flag)),
 )
 
 /** Throws on other bytes. */
-export function decodeDelta(bytes: Uint8Array): DeltaBody {
-  const [patches, lines, agenda = []] = deltaFields(decode(bytes))
+export function decodeDelta(body: Uint8Array): DeltaBody {
+  const [patches, lines, agenda = [], keyLine] = deltaFields(decode(body))
   const calls = lines.map(([caller, n, path, own, all, result]) => ({
     caller,
     n,
@@ -168,7 +206,10 @@ export function decodeDelta(bytes: Uint8Array): DeltaBody {
     floors: { own, all },
     result,
   }))
-  return { patches, calls, agenda }
+  if (keyLine === undefined) return { patches, calls, agenda }
+  const [name, n, floor, digest, until, own, isError] = keyLine
+  const key = { name, n, floor, digest, until, result: bytes(own ?? calls[0]?.result), isError }
+  return { patches, calls, agenda, key }
 }
 
 /** Splits a record into the parts that blocks contain. */

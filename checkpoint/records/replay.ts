@@ -6,6 +6,7 @@ import { CallTable } from './call-table.ts'
 import { isEncryptedPart } from './cipher.ts'
 import { decodePatch, decodeUser } from './codec.ts'
 import { type ActorLife, headerOf } from './journal-index.ts'
+import { KeyTable } from './key-table.ts'
 import type { Keys } from './keyring.ts'
 import { decodeLarge, isLarge, type LargeSnapshot } from './large-snapshot.ts'
 import { patched } from './patches.ts'
@@ -26,6 +27,8 @@ export interface StoredState {
 export interface Replayed extends StoredState {
   readonly calls: CallTable
   readonly agenda: Agenda
+  /** Undefined if it has no idempotency keys or sessions. */
+  readonly keys?: KeyTable | undefined
   /** Answers of calls that changed nothing, if a record has them. */
   readonly unrecorded?: CallTable
   /** Sequence of the last record. */
@@ -76,6 +79,7 @@ export function* replaying(
   let work = 0
   const calls = CallTable.from(snapshot.calls)
   const agenda = Agenda.from(snapshot.agenda)
+  let keys = snapshot.keys && KeyTable.from(snapshot.keys)
   let last = first.entry
   let endsWithCall = isWrittenForCall(last)
   for (const record of records.slice(start + 1)) {
@@ -95,6 +99,10 @@ export function* replaying(
     const patch = decodePatch(delta.patches, makeRef)
     if (patch !== undefined) state = patched(state, patch) as object
     for (const call of delta.calls) calls.settle(call, entry.sequence)
+    if (delta.key !== undefined) {
+      keys ??= new KeyTable()
+      keys.settle(delta.key, entry.sequence)
+    }
     for (const change of delta.agenda) agenda.apply(change) // agenda Q1
     last = entry
     endsWithCall = delta.calls.length > 0
@@ -105,6 +113,7 @@ export function* replaying(
     state,
     calls,
     agenda,
+    keys,
     ...unrecorded,
     version: snapshot.version,
     fields: snapshot.fields ?? [],

@@ -58,6 +58,7 @@ const BY_ERROR_CODE: ReadonlyMap<string, ExitCode> = new Map(
     MESH_UNAVAILABLE: EXIT.unavailable,
     CALL_TIMEOUT: EXIT.unavailable,
     MAILBOX_FULL: EXIT.unavailable,
+    TOO_MANY_KEYS: EXIT.unavailable,
     OVERLOADED: EXIT.unavailable,
     SET_ASIDE: EXIT.unavailable,
   }),

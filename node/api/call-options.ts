@@ -21,6 +21,29 @@ export interface CallOptions {
    * it is also on the disks of a majority. Not for sends and generators (`BAD_INPUT`).
    */
   readonly durability?: Durability
+  /**
+   * Makes it safe to repeat the call, from any peer: for 24 hours, calls to this actor with the same key take effect
+   * once, with the calls that they make, and get the first result. A call that threw leaves no key. 1 to 2,048
+   * characters. Errors: `KEY_REUSED` for another method or other arguments, `TOO_MANY_KEYS`. Not for sends and
+   * generators (`BAD_INPUT`).
+   */
+  readonly idempotencyKey?: string
+  /**
+   * Does the same for a client that numbers its calls. An actor keeps one line for all calls of a session, until 15
+   * minutes after the last one. A repeat also gets the first error. A number below an earlier floor is refused with
+   * `CALL_EXPIRED`.
+   */
+  readonly session?: CallSession
+}
+
+/** The place of a call in the session of a client. */
+export interface CallSession {
+  /** No other client may have the same one. 1 to 2,048 characters. */
+  readonly id: string
+  /** The number of the call: a whole number that rises with each new call, and stays the same in a repeat. */
+  readonly n: number
+  /** The client has the answers of all calls below this number, or has given them up. From 0 to `n`. */
+  readonly floor: number
 }
 
 export type Durability = 'replicated' | 'synced'

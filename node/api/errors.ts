@@ -92,6 +92,22 @@ export class OverloadedError extends MeshError {
   }
 }
 
+/** The actor knows this idempotency key, or this number of the session, from a call with another method or other arguments. */
+export class KeyReusedError extends MeshError {
+  override name = 'KeyReusedError'
+  constructor(message: string) {
+    super('KEY_REUSED', message, { executed: 'no' })
+  }
+}
+
+/** The actor remembers 10,000 idempotency keys and sessions, or 64 MiB of their results. It takes new ones as old ones expire. */
+export class TooManyKeysError extends MeshError {
+  override name = 'TooManyKeysError'
+  constructor(message: string) {
+    super('TOO_MANY_KEYS', message, { executed: 'no' })
+  }
+}
+
 /** Three hosts were lost while they ran this call. It is refused for half a minute, then longer each time; `killActor` ends that. */
 export class SetAsideError extends MeshError {
   override name = 'SetAsideError'

@@ -9,12 +9,13 @@ export interface HistoryOptions {
 }
 
 /**
- * The cause of a record: a call, an alarm, `onActivate` or `onDeactivate`, the actor's agenda, a restore or a fork. A
- * snapshot or release contains the whole state, and is written for the log or for the next host. For encrypted actors,
- * the log does not say what was called.
+ * The cause of a record: a call, the error of a call with a key or a session, an alarm, `onActivate` or `onDeactivate`,
+ * the actor's agenda, a restore or a fork. A snapshot or release contains the whole state, and is written for the log or
+ * for the next host. For encrypted actors, the log does not say what was called.
  */
 export type HistoryKind =
   | 'call'
+  | 'threw'
   | 'alarm'
   | 'hook'
   | 'agenda'

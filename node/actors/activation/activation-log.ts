@@ -119,6 +119,7 @@ export class ActivationLog {
     agenda,
     sequence,
     unrecorded,
+    keys,
     bytes,
   }: Omit<Replayed, 'kind' | 'endsWithCall'>): ActorLog {
     const { entry, passive, services } = this.#init
@@ -132,6 +133,7 @@ export class ActivationLog {
       fields,
       calls,
       agenda,
+      keys,
       ...(unrecorded === undefined ? {} : { unrecorded }),
       sequence,
       bytes,

@@ -28,6 +28,10 @@ export function standingOf(registry: RegistryState, caller: CallerId): Standing 
 /** A call from an actor's agenda itself, not one that it caused. Nobody waits for its result. */
 export const isSend = ({ caller, path }: CallId): boolean => path === '' && !isBoot(caller)
 
+/** The path of a keyed call that its actor finishes by itself (keyed-calls U4). No nested call has such a path. */
+export const FROM_AGENDA = 'agenda'
+export const isFromAgenda = ({ path }: CallId): boolean => path === FROM_AGENDA
+
 /** The ID of one attempt of a call. Unrecorded answers, and the calls that its method makes, go by it (outbox S7). */
 export const attemptOf = ({ id, failures = 0 }: Pick<CallFrame, 'id' | 'failures'>): CallId =>
   failures === 0 ? id : { ...id, path: `${id.path}#${failures}` }

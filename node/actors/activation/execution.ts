@@ -24,9 +24,10 @@ import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
 import { BECOME, STATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
-import { attemptOf, isSend } from './callers.ts'
+import { attemptOf, isFromAgenda, isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
 import { GRACE_MS, type Job } from './jobs.ts'
+import type { Ending, KeyedCalls } from './keyed-calls.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once, type ReadState } from './output-gate.ts'
 import { encodeWithin, replacementIn, replacing, toSend, withAlarms } from './system-calls.ts'
@@ -44,12 +45,16 @@ function after<T>(value: T | Promise<T>, then: (value: T) => void): Later {
   return undefined
 }
 
+/** False for a run from the agenda. */
+const hasCaller = ({ alarm, frame }: Job): boolean => alarm === undefined && !isFromAgenda(frame.id)
+
 const failureOf = (outcome: Outcome): Failure | undefined => ('error' in outcome ? outcome.error : undefined)
 
 export interface ExecutionInit extends HookParts {
   /** True once this object is given up. Methods that still run have no effect. */
   readonly isOver: () => boolean
   readonly answeredCalls: AnsweredCalls
+  readonly keyed: () => KeyedCalls
   /** Called whenever a method has returned. */
   readonly returned: () => void
 }
@@ -176,8 +181,9 @@ export class Execution {
     if ('error' in outcome)
       return this.#threw(job, outcome.error, base, once(gate.unchanged(job.frame, base)))
     const { result, patches, left } = outcome
-    // A send always gets a record. If it is delivered again, the next home must find that, too.
-    if (patches !== undefined || agenda.changes.length > 0 || isSend(job.frame.id))
+    // A send always gets a record. If it is delivered again, the next home must find that, too. So does a call with
+    // a key (keyed-calls U1).
+    if (patches !== undefined || agenda.changes.length > 0 || isSend(job.frame.id) || job.frame.key)
       return this.#commit(job, outcome, agenda.changes)
     const passed = left ? gate.confirmed(base) : gate.unchanged(job.frame, base)
     this.#answerUnrecorded(job, { kind: 'result', result }, base, once(passed))
@@ -219,7 +225,7 @@ export class Execution {
   ): Outcome | Promise<Outcome> {
     const { isOver, services, executor } = this.#init
     const { deadline, cancellation } = job
-    const { floors, method, args, chain: callers, actor } = job.frame
+    const { floors, method, args, chain: callers, actor, key } = job.frame
     const id = attemptOf(job.frame)
     const chain = [...callers, actor]
     const goesOn = (): boolean => !isOver() && job.runsSince !== undefined
@@ -227,6 +233,13 @@ export class Execution {
     job.waits = waits
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
     const scope = { id, floors, chain, deadline, cancellation, gate, goesOn, agenda, waits, span }
+    if (key !== undefined) {
+      const keyed = this.#init.keyed()
+      Object.assign(
+        scope,
+        kind === 'write' ? keyed.scopeOfWrite(job, key, goesOn) : keyed.scopeOfRead(job, key),
+      )
+    }
     const since = services.clock.now()
     job.runsSince = since
     const run = (): Outcome | Promise<Outcome> => {
@@ -331,24 +344,29 @@ export class Execution {
     did = job.alarm === undefined ? job.frame.method : `#alarm ${job.frame.method}`,
   ): void {
     const { log, agenda, executor, gate } = this.#init
-    const { id, floors } = job.frame
+    const { id, floors, key } = job.frame
     const kept = isSend(id) ? NOTHING : result
-    const call =
-      job.alarm === undefined
-        ? { caller: id.caller, n: id.n, path: id.path, floors, result: kept }
-        : undefined
+    const call = hasCaller(job)
+      ? { caller: id.caller, n: id.n, path: id.path, floors, result: kept }
+      : undefined
+    const ending = key && this.#init.keyed().returned(key, result)
     const changes = [...agenda.settled(), ...added]
-    const isKnown = left || added.length > 0 || job.alarm !== undefined
+    if (ending !== undefined) changes.push(...ending.changes)
+    log.keys?.forget(this.#init.services.agenda.clock.wall())
+    const isKnown = left || added.length > 0 || !hasCaller(job)
     const relaxed = isKnown ? undefined : gate.relaxed(job.frame) // live-actor L6
     const putOff = relaxed !== undefined
     this.#record(changes, patches, () => {
-      log.commit(patches, call, changes, putOff, did)
+      log.commit(patches, call, changes, putOff, did, ending?.line)
       job.isRecorded = true
     })
     executor.notify(false)
     const record = log.sequence
     const opening = putOff ? gate.putOff(relaxed) : gate.written(record)
     this.#answer(job, { kind: 'result', result }, record, opening)
+    if (key === undefined) return
+    for (const repeat of this.#init.jobs.takeRepeats(job))
+      this.#answer(repeat, { kind: 'result', result }, record, gate.written(record)) // keyed-calls U2
   }
 
   #record(changes: readonly AgendaChange[], patches: Uint8Array | undefined, commit: () => void): void {
@@ -359,12 +377,29 @@ export class Execution {
 
   #threw(job: Job, error: ErrorFrame, base: number, gate: Gate): void {
     this.spoil() // own-state O2
-    this.#answerUnrecorded(job, { kind: 'error', error }, base, gate)
+    const answer = { kind: 'error', error } as const
+    const { key } = job.frame
+    if (key === undefined) return this.#answerUnrecorded(job, answer, base, gate)
+    const { jobs, keyed, gate: output } = this.#init
+    const ending = keyed().threw(job, key, error)
+    const record = ending === undefined ? base : this.#recordError(job, ending)
+    // A repeat that came too late to prevent the cancellation runs by itself (keyed-calls U2).
+    const repeats = job.cancellation.isCancelled ? [] : jobs.takeRepeats(job)
+    for (const each of [job, ...repeats])
+      this.#answerUnrecorded(each, answer, record, ending === undefined ? gate : output.written(record))
   }
 
-  /** Remembers the answer (live-actor L4), except for alarms: only the agenda repeats them, and then they run again. */
+  /** Returns the record. */
+  #recordError(job: Job, { line, changes }: Ending): number {
+    const { log } = this.#init
+    const did = `#threw ${job.frame.method}`
+    this.#record(changes, undefined, () => log.commit(undefined, undefined, changes, false, did, line))
+    return log.sequence
+  }
+
+  /** Remembers the answer (live-actor L4), except for runs from the agenda: when that repeats them, they run again. */
   #answerUnrecorded(job: Job, answer: Answer, base: number, gate: Gate): void {
-    if (job.alarm === undefined) this.#init.answeredCalls.addUnrecorded(job.frame, base, answer)
+    if (hasCaller(job)) this.#init.answeredCalls.addUnrecorded(job.frame, base, answer)
     this.#answer(job, answer, base, gate)
   }
 

@@ -9,6 +9,7 @@
 
 import type { AlarmEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
+import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
 import { actorOfCaller, type BootId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import { MailboxFullError } from '../../api/errors.ts'
 import type { Clock } from '../../ports.ts'
@@ -17,12 +18,13 @@ import { callerGone } from '../call/call-errors.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import type { Holder } from '../call/cycles.ts'
 import { Patience } from '../call/patience.ts'
+import type { KeyedScope } from '../call/scope.ts'
 import type { Waits } from '../call/waits.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
 import { type Activity, type RunDetails, type Running, type Unfinished, waitingOf } from './activity.ts'
 import { overloadedAnswer } from './backlog.ts'
-import { isSend } from './callers.ts'
+import { isFromAgenda, isSend } from './callers.ts'
 import type { HostedStream } from './hosted-stream.ts'
 import { Mailbox } from './mailbox.ts'
 import type { HomeServices } from './services.ts'
@@ -56,6 +58,10 @@ export interface Job {
   endTrial?: EndTrial
   /** The calls for which its run waits, once it has begun. */
   waits?: Waits
+  /** Set once it runs as a write with a key. */
+  keyed?: KeyedScope
+  /** It is in the agenda, so its callers cannot cancel it any more (keyed-calls U4). */
+  isEntered?: true
   /** Set once its generator has begun. That sends its own answers. */
   stream?: HostedStream
 }
@@ -79,6 +85,8 @@ export class Jobs {
   readonly #clock: Clock
   readonly #hasObject: () => boolean
   readonly #jobs = new Map<string, Job>()
+  /** Those with a key or a session, by its place. Made on demand. */
+  #keyed: Map<string, readonly Job[]> | undefined
   readonly #mailbox = new Mailbox<Job>()
   readonly #patience = new Patience()
   /** The last call that had its turn, until it is answered. */
@@ -141,7 +149,8 @@ export class Jobs {
   /** Makes the job for a new call. Undefined if there was no room; then the call has been answered. */
   add(frame: CallFrame, reply: Reply, alarm?: AlarmEntry): Job | undefined {
     // A repair gets in although the calls of a broken actor have filled the mailbox. It leaves again within moments.
-    const isExempt = alarm !== undefined || (frame.system === true && !this.#hasObject())
+    const isExempt =
+      alarm !== undefined || isFromAgenda(frame.id) || (frame.system === true && !this.#hasObject())
     const refused = isExempt ? undefined : this.#admit(frame)
     if (refused !== undefined) {
       reply(this.#truthful(frame, refused))
@@ -161,7 +170,46 @@ export class Jobs {
     }
     this.#jobs.set(keyOf(frame.id), job)
     this.#services.backlog.add(frame)
+    if (frame.key !== undefined) {
+      this.#setWithKey(frame.key, [...this.withKey(frame.key), job])
+      for (const other of this.#twinsOf(job)) other.deadline = Math.max(other.deadline, job.deadline) // keyed-calls U2
+    }
     return job
+  }
+
+  /** The calls here with that key, or that number of a session. */
+  withKey(key: CallKey): readonly Job[] {
+    return this.#keyed?.get(placeOf(key)) ?? []
+  }
+
+  #setWithKey(key: CallKey, jobs: readonly Job[]): void {
+    this.#keyed ??= new Map()
+    if (jobs.length === 0) this.#keyed.delete(placeOf(key))
+    else this.#keyed.set(placeOf(key), jobs)
+  }
+
+  /** The other calls here with the same key, method and arguments. */
+  #twinsOf(job: Job): readonly Job[] {
+    const { key } = job.frame
+    if (key === undefined) return []
+    return this.withKey(key).filter((other) => other !== job && other.frame.key?.digest === key.digest)
+  }
+
+  /** Those of them that wait in the mailbox. */
+  repeatsOf(job: Job): readonly Job[] {
+    return this.#twinsOf(job).filter(({ isQueued }) => isQueued)
+  }
+
+  /** Takes them out of the mailbox, because they get the answer of that call. */
+  takeRepeats(job: Job): readonly Job[] {
+    const repeats = this.repeatsOf(job)
+    for (const repeat of repeats) this.#unqueue(repeat)
+    return repeats
+  }
+
+  #unqueue(job: Job): void {
+    if (job.isQueued) this.#mailbox.remove(job.frame.id.caller, job)
+    job.isQueued = false
   }
 
   /** Makes room for a new call, or returns its refusal. */
@@ -259,8 +307,13 @@ export class Jobs {
     const job = this.#find(id)
     if (job?.replies.delete(token) !== true || job.replies.size > 0) return // live-actor L5
     if (job.isQueued) this.drop(job)
-    else job.cancellation.cancel()
+    for (const each of [job, ...this.#twinsOf(job)]) if (!this.#isWanted(each)) each.cancellation.cancel()
     job.stream?.close()
+  }
+
+  /** keyed-calls U2, U4 */
+  #isWanted(job: Job): boolean {
+    return job.replies.size > 0 || job.isEntered === true || this.repeatsOf(job).length > 0
   }
 
   /** False if no such generator runs or waits here. */
@@ -311,8 +364,13 @@ export class Jobs {
     if (!this.#has(job)) return false
     this.#jobs.delete(keyOf(job.frame.id))
     this.#services.backlog.remove(job.frame)
-    if (job.isQueued) this.#mailbox.remove(job.frame.id.caller, job)
-    job.isQueued = false
+    const { key } = job.frame
+    if (key !== undefined)
+      this.#setWithKey(
+        key,
+        this.withKey(key).filter((other) => other !== job),
+      )
+    this.#unqueue(job)
     if (this.#turn === job) this.#turn = undefined
     this.touch()
     return true

@@ -38,6 +38,7 @@ import { Execution, type Later } from './execution.ts'
 import type { Hook, HookLife } from './hooks.ts'
 import { HostedStream } from './hosted-stream.ts'
 import { type Job, type Jobs, MOVING, TOO_LATE, tell } from './jobs.ts'
+import { KeyedCalls } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate } from './output-gate.ts'
 import { isSuspect, putOnRecord } from './suspects.ts'
@@ -57,6 +58,8 @@ export class LiveActor {
   readonly #gate: OutputGate
   readonly #answeredCalls: AnsweredCalls
   readonly #execution: Execution
+  /** Made on demand. */
+  #knownKeyed: KeyedCalls | undefined
   #pumping = false
   /** Nothing until it serves, and less again when it has to leave (L8). */
   #accepts: 'everything' | 'reads' | 'nothing' = 'nothing'
@@ -76,10 +79,16 @@ export class LiveActor {
       ...init,
       agenda: this.agenda,
       answeredCalls: this.#answeredCalls,
+      keyed: () => this.#keyed,
       gate: this.#gate,
       isOver: () => this.#isOver,
       returned: () => this.#returned(),
     })
+  }
+
+  get #keyed(): KeyedCalls {
+    this.#knownKeyed ??= new KeyedCalls(this.#init, this.#gate, this.agenda)
+    return this.#knownKeyed
   }
 
   get restored(): boolean {
@@ -133,7 +142,10 @@ export class LiveActor {
     this.#gate.begin()
     this.#accepts = 'everything'
     jobs.touch()
-    for (const job of jobs.takeAll()) {
+    const waiting = jobs.takeAll()
+    if (this.log.agenda.callCount > 0)
+      for (const frame of this.#keyed.unfinished()) this.receive(frame, () => {}) // keyed-calls U4
+    for (const job of waiting) {
       const reply: Reply = (answer) => jobs.answer(job, answer)
       if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job) // jobs J1
     }
@@ -200,6 +212,7 @@ export class LiveActor {
     if (frame.stream !== true) {
       this.#answeredCalls.raise(frame)
       if (this.#answeredCalls.answer(frame, reply)) return true
+      if (frame.key !== undefined && this.#keyed.answer(frame, frame.key, reply)) return true
     }
     const refused = this.#refusalOf(frame)
     if (refused !== undefined) reply(refused)
@@ -340,6 +353,9 @@ export class LiveActor {
   }
 
   #run(job: Job): Later {
+    const { frame } = job
+    if (frame.key && this.#keyed.answerInTurn(frame, frame.key, (answer) => this.#jobs.answer(job, answer)))
+      return undefined
     if (this.#answeredCalls.isInTurn(job.frame))
       return isSuspect(this.#init, job) ? this.#runSuspect(job) : this.#execution.run(job)
     this.#jobs.answer(job, { kind: 'retry', why: 'the send before it has not taken effect' })

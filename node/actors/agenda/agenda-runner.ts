@@ -1,7 +1,7 @@
 // Carries out the agenda of one live actor, and records the results.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { AgendaChange, AlarmEntry } from '../../../checkpoint/records/agenda.ts'
+import type { AgendaChange, AlarmEntry, CallEntry } from '../../../checkpoint/records/agenda.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { NO_LIMIT_MS } from '../../timing.ts'
@@ -16,6 +16,8 @@ import type { AgendaServices } from './services.ts'
 
 /** Runs the alarm's method when it has its turn; see {@link Alarms}. */
 export type AlarmRun = (frame: CallFrame, alarm: AlarmEntry) => Promise<Answer>
+
+const OF_ALARMS: ReadonlySet<AgendaChange[0]> = new Set(['set', 'begun', 'failed', 'gone'])
 
 /** The parts of the actor that its agenda needs. */
 export interface AgendaOwner {
@@ -86,7 +88,24 @@ export class AgendaRunner {
 
   /** Changes of the agenda that the next record must contain in addition to the call's own. */
   settled(): readonly AgendaChange[] {
-    return this.#outbox?.settled() ?? []
+    const answered = this.#outbox?.settled() ?? []
+    return this.#init.log.agenda.callCount === 0 ? answered : [...answered, ...this.#expiredCalls()]
+  }
+
+  /** Interrupted calls that nobody has repeated while their keys lasted. Their numbers would keep the floors down. */
+  *#expiredCalls(): Iterable<AgendaChange> {
+    const wall = this.#services.clock.wall()
+    for (const { id, until } of this.#init.log.agenda.calls()) {
+      if (until > wall) return
+      yield ['ended', id]
+    }
+  }
+
+  /** The number for the run of a call with a key, and the floor of the calls that it makes (keyed-calls U3). */
+  numberOf(entry: CallEntry | undefined): { readonly n: number; readonly floor: number } {
+    const open = this.#neededNumbers
+    const n = entry?.n ?? open.take()
+    return { n, floor: Math.min(n, open.lowest()) }
   }
 
   /** Must surround every commit with changes of the agenda. */
@@ -98,8 +117,8 @@ export class AgendaRunner {
     let alarms = false
     for (const change of changes) {
       if (change[0] === 'send') this.#neededNumbers.openSend(change[1], change[2])
-      else if (change[0] === 'begun') this.#neededNumbers.openAlarm(change[2])
-      alarms ||= change[0] !== 'send' && change[0] !== 'answered' && change[0] !== 'threw'
+      else if (change[0] === 'begun' || change[0] === 'entered') this.#neededNumbers.openRun(change[2])
+      alarms ||= OF_ALARMS.has(change[0])
     }
     void log.whenDurable(log.sequence).then(
       () => this.#acknowledged(changes, closing),
@@ -135,6 +154,7 @@ export class AgendaRunner {
     const { agenda } = this.#init.log
     return changes.flatMap((change) => {
       if (change[0] === 'answered') return change[1]
+      if (change[0] === 'ended') return agenda.call(change[1])?.n ?? []
       if (change[0] !== 'gone' && change[0] !== 'set' && change[0] !== 'failed') return []
       const n = agenda.alarm(change[1])?.n ?? 0
       return n === 0 || changes.some(([kind, letter]) => kind === 'send' && letter === n) ? [] : n // outbox S6

@@ -29,7 +29,7 @@ describe('numbers of an actor’s own calls', () => {
     numbers.openSend(one!, a)
     numbers.openSend(two!, b)
     numbers.openSend(three!, a)
-    numbers.openAlarm(alarm!)
+    numbers.openRun(alarm!)
     expect([numbers.lowest(), numbers.lowestTo(a), numbers.lowestTo(b)]).toEqual([1, 1, 2])
     numbers.close(one!)
     expect([numbers.lowest(), numbers.lowestTo(a)]).toEqual([2, 3])

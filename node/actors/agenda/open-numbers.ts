@@ -21,14 +21,15 @@ export class OpenNumbers {
   readonly #all = new Ascending()
   readonly #byTarget = new Map<ActorKey, Ascending>()
   readonly #sends = new Map<number, OpenSend>()
-  #alarms: Set<number> | undefined
+  #runs: Set<number> | undefined
 
   /** `generation` and `epoch` belong to the home (agenda Q2). */
   constructor(agenda: Agenda, generation: () => number, epoch: number) {
     this.#agenda = agenda
     this.#first = () => numbersFrom(generation(), epoch)
     for (const { n, target } of [...agenda.sends()].sort((a, b) => a.n - b.n)) this.openSend(n, target)
-    for (const { n } of agenda.alarms()) if (n > 0) this.openAlarm(n)
+    for (const { n } of agenda.alarms()) if (n > 0) this.openRun(n)
+    for (const { n } of agenda.calls()) this.openRun(n)
   }
 
   /** Returns a new number, higher than all before (agenda Q2). Some numbers are never used. */
@@ -46,13 +47,14 @@ export class OpenNumbers {
     this.#sends.set(n, { target, amongAll: known?.amongAll ?? this.#all.add(n), amongOwn: own.add(n) })
   }
 
-  openAlarm(n: number): void {
-    this.#alarms ??= new Set()
-    this.#alarms.add(n)
+  /** For the run of an alarm, or of a call with a key. */
+  openRun(n: number): void {
+    this.#runs ??= new Set()
+    this.#runs.add(n)
   }
 
   close(n: number): void {
-    this.#alarms?.delete(n)
+    this.#runs?.delete(n)
     const send = this.#sends.get(n)
     if (send === undefined) return
     this.#sends.delete(n)
@@ -68,7 +70,7 @@ export class OpenNumbers {
 
   /** The lowest open number; if none is open, a number above all that were given. */
   lowest(): number {
-    return Math.min(this.#all.lowest ?? this.#above(), ...(this.#alarms ?? []))
+    return Math.min(this.#all.lowest ?? this.#above(), ...(this.#runs ?? []))
   }
 
   lowestTo(target: ActorKey): number {

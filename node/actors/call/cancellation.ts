@@ -34,6 +34,10 @@ export class Cancellation {
   strayed: Strayed | undefined
   #listeners: (() => void)[] | undefined
 
+  get isCancelled(): boolean {
+    return this.#cancelled
+  }
+
   get signal(): AbortSignal {
     this.#controller ??= new AbortController()
     if (this.#cancelled) this.#controller.abort(reason())

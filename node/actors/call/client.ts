@@ -3,6 +3,7 @@
 
 import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import { hasMethod } from '../../../mesh/abilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
@@ -18,6 +19,7 @@ import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
+import { derivedKey, keyOf, refuseKey } from './keys.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
 import { OutgoingStream } from './outgoing-stream.ts'
@@ -203,6 +205,11 @@ export class Client {
     let stream: OutgoingStream | undefined
     try {
       refuseDurability(options, `${target.key}.${method} is a generator`)
+      refuseKey(
+        options,
+        `${target.key}.${method} is a generator, which changes nothing`,
+        'Call it without one',
+      )
       const common = this.#prepare(scope, 'stream', target, method, args, options)
       if (scope !== undefined) await pass(scope, common)
       const wait = (call: Waiting): (() => void) => waitFor(call, scope, target)
@@ -235,6 +242,9 @@ export class Client {
     if (signal?.aborted) throw cancelled(target, method, signal, 'no')
     const encoded = this.#encode(target, method, args)
     const timeoutMs = timeoutOf(options)
+    if (how === 'system')
+      refuseKey(options, `restoring or copying ${target.key} is no call of a method`, 'Do it without one')
+    const key = keyOf(options, method, encoded)
     const leftMs = scope === undefined ? timeoutMs : scope.deadline - this.#services.clock.now()
     // An earlier send that fails now still becomes a dead letter.
     const isTooLate = this.#isShut && scope === undefined && target.type !== DEAD_LETTERS_TYPE
@@ -252,6 +262,7 @@ export class Client {
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
       ...(options.durability && { durability: options.durability }),
+      ...(key && { key }),
     }
   }
 
@@ -262,6 +273,11 @@ export class Client {
   async send(target: Target, method: string, args: Arguments, options: CallOptions = {}): Promise<void> {
     const scope = currentScope()
     refuseDurability(options, `${target.key}.${method} was called by send, which returns nothing`)
+    refuseKey(
+      options,
+      `${target.key}.${method} was called by send, which could not tell you of a refusal`,
+      'Call the method with it, and await the answer',
+    )
     if (scope !== undefined) {
       this.#checkMethod(target, method, 'call')
       return scope.changing('send').send(target, method, this.#encode(target, method, args))
@@ -333,10 +349,13 @@ export class Client {
   async #startNested(scope: CallScope, init: OutgoingCallInit, done: Resolve, failed: Reject): Promise<void> {
     const { target, method, args } = init
     // Hooks and generators have no ID from which their calls could derive theirs.
-    const id = scope.id && scope.nestedId(scope.id, target.key, method, args)
+    const { keyed } = scope
+    const id = scope.id && scope.nestedId(keyed?.root ?? scope.id, target.key, method, args, init.key)
     const floors = { own: 0, all: scope.floors.all }
+    const key = init.key ?? (id && !init.system ? keyOfNested(scope, id.path, init) : undefined)
+    if (keyed !== undefined) keyed.isInterrupted = false
     await pass(scope, init)
-    this.#start(scope, id ? { ...init, identity: { id, floors: () => floors } } : init, done, failed)
+    this.#start(scope, id ? { ...init, key, identity: { id, floors: () => floors } } : init, done, failed)
   }
 
   #start(scope: CallScope | undefined, init: OutgoingCallInit, done: Resolve, failed: Reject): void {
@@ -350,6 +369,8 @@ export class Client {
         this.#pendingBytes -= weight
         waited()
         this.#unanswered.ended(init, call.givenUpAt)
+        if (scope?.keyed !== undefined && result === undefined && !call.hasThrown)
+          scope.keyed.isInterrupted = true // keyed-calls U6
         if (result === undefined) failed(error)
         else done(result)
         ended()
@@ -420,6 +441,14 @@ function throwHere(error: unknown): never {
 
 type Resolve = (result: Result) => void
 type Reject = (error: unknown) => void
+
+/** keyed-calls U7 */
+const keyOfNested = (
+  { id, keyed }: CallScope,
+  path: string,
+  { method, args }: OutgoingCallInit,
+): CallKey | undefined =>
+  id && keyed?.ofRead && derivedKey({ ...id, path }, keyed.ofRead.isSession, method, args)
 
 /** Resolves when a call from inside an actor may leave. */
 const pass = (scope: CallScope, { target, method, signal }: OutgoingCallInit): Promise<void> =>

@@ -23,6 +23,7 @@
 //  C11 A refusal is about one frame. If that was the only one, the call was not executed, whatever the host knows
 //     (jobs J3). If there were more, an overloaded host may have forgotten its refusal when the next one arrives.
 
+import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import { type ActorKey, type BootId, type CallerId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { nextLife } from '../../../mesh/registry/life-numbers.ts'
 import type { ActorEntry, LifeNumbers } from '../../../mesh/registry/types.ts'
@@ -73,6 +74,7 @@ export interface OutgoingCallInit extends Outgoing {
   readonly signal: AbortSignal | undefined
   readonly system?: true | undefined
   readonly durability?: Durability | undefined
+  readonly key?: CallKey | undefined
   readonly trace?: TraceHeaders | undefined
   /** As in {@link CallFrame}. */
   readonly failures?: number | undefined
@@ -169,6 +171,10 @@ export class OutgoingCall implements Waiting, Listener {
   /** True if the actor itself has answered, or has ended. Another attempt would change nothing. */
   get isFinal(): boolean {
     return this.#isFinal
+  }
+
+  get hasThrown(): boolean {
+    return this.#hasThrown
   }
 
   /** The host that had the call when its caller abandoned it. Undefined if it was answered, or never sent. */
@@ -396,7 +402,7 @@ export class OutgoingCall implements Waiting, Listener {
 
   #send(entry: LifeNumbers & Pick<ActorEntry, 'restarts'>, home: BootId, isNew: boolean): boolean {
     const { exchange, clock, numbers } = this.#services
-    const { target, method, args, chain, system, durability, trace, failures, after, alarm } = this.#init
+    const { target, method, args, chain, system, durability, trace, failures, after, alarm, key } = this.#init
     this.#identity ??= this.#init.identity ?? numbers.take(target.key)
     const { epoch, incarnation } = entry
     const now = clock.now()
@@ -434,6 +440,7 @@ export class OutgoingCall implements Waiting, Listener {
       leftMs: Math.max(0, this.#deadline - now),
       ...(system && { system }),
       ...(durability && { durability }),
+      ...(key && { key }),
       ...(trace && { trace }),
       ...(failures ? { failures } : {}),
       ...(after !== undefined && { after }),

@@ -83,6 +83,8 @@ const CALL_OPTIONS: Readonly<Record<keyof CallOptions, true>> = {
   retries: true,
   signal: true,
   durability: true,
+  idempotencyKey: true,
+  session: true,
 }
 
 /** Finds options that would otherwise be ignored, or fail with an unclear error. Throws BadInputError. */

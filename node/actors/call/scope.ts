@@ -4,6 +4,7 @@
 
 import { createHash } from 'node:crypto'
 import type { CallFloors, CallId } from '../../../checkpoint/records/call-table.ts'
+import { type CallKey, placeOf } from '../../../checkpoint/records/key-table.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { MeshUnavailableError, StateError } from '../../api/errors.ts'
 import {
@@ -49,9 +50,20 @@ export interface AgendaView extends AlarmsView {
   send(target: Target, method: string, args: Uint8Array): void
 }
 
+/** For the calls that a call with a key makes (keyed-calls.ts). */
+export interface KeyedScope {
+  /** Their IDs follow from this one. */
+  readonly root: CallId
+  /** The key of a read, from which their own keys follow. */
+  readonly ofRead?: CallKey
+  /** The mesh has failed one of them, and none was made since. */
+  isInterrupted: boolean
+}
+
 export interface CallScopeInit {
   /** Undefined in hooks, and in generators, which may run again: the calls that they make get independent IDs. */
   readonly id: CallId | undefined
+  readonly keyed?: KeyedScope
   readonly floors: CallFloors
   /** The actors that wait for this call, beginning with the root call's, and its own actor. */
   readonly chain: readonly ActorKey[]
@@ -74,6 +86,7 @@ export class CallScope implements RunningCall {
   /** The state behind `this.state`. Undefined if the method runs in a worker, which has its own. */
   readonly draft: CallState | undefined
   readonly id: CallId | undefined
+  readonly keyed: KeyedScope | undefined
   readonly floors: CallFloors
   readonly chain: readonly ActorKey[]
   readonly deadline: number
@@ -92,6 +105,7 @@ export class CallScope implements RunningCall {
     this.owner = owner
     this.draft = draft
     this.id = init.id
+    this.keyed = init.keyed
     this.floors = init.floors
     this.chain = init.chain
     this.deadline = init.deadline
@@ -138,13 +152,14 @@ export class CallScope implements RunningCall {
   }
 
   /**
-   * The ID of a call that the running call makes. It depends on the target, the method and the arguments, and on the
-   * number of equal calls before, but not on the order of different calls. So a repeated execution finds its first
-   * results.
+   * The ID of a call that the running call makes. It depends on the target, the method, the arguments and the key,
+   * and on the number of equal calls before, but not on the order of different calls. So a repeated execution finds
+   * its first results.
    */
-  nestedId(root: CallId, target: ActorKey, method: string, args: Uint8Array): CallId {
+  nestedId(root: CallId, target: ActorKey, method: string, args: Uint8Array, key?: CallKey): CallId {
     const hash = createHash('sha256')
     for (const text of [root.path, target, method]) hash.update(`${text.length}:${text}`)
+    if (key !== undefined) hash.update(`${placeOf(key)} `)
     const what = hash.update(args).digest('hex').slice(0, 32)
     this.#made ??= new Map()
     const times = this.#made.get(what) ?? 0

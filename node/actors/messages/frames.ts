@@ -1,6 +1,7 @@
 // The messages that peers exchange about calls. Decoding never throws, and returns undefined for any other frame.
 
 import type { CallFloors, CallId } from '../../../checkpoint/records/call-table.ts'
+import { type CallKey, callKey } from '../../../checkpoint/records/key-table.ts'
 import {
   amount,
   bytes,
@@ -49,6 +50,8 @@ export interface CallFrame extends ActorVersion {
   readonly system?: true | undefined
   /** How durable the call's change, or the state that it saw, must be before the answer, if that is more than the type asks for. */
   readonly durability?: Durability | undefined
+  /** Calls with the same one are repeats of each other (keyed-calls.ts). */
+  readonly key?: CallKey | undefined
   /** How many hosts or threads were lost with the call; missing if none. */
   readonly lost?: number | undefined
   /** How many earlier attempts of this send have thrown; missing if none (outbox S7). */
@@ -174,6 +177,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     stream: yes,
     system: yes,
     durability: optional(durability),
+    key: optional(callKey),
     failures: optional(count),
     after: optional(count),
     alarm: yes,

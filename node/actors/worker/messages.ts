@@ -82,7 +82,7 @@ export interface Calling {
 }
 
 /** The options that can be sent. The worker side handles the signal itself. */
-export type PlainOptions = Pick<CallOptions, 'timeoutMs' | 'retries' | 'durability'>
+export type PlainOptions = Omit<CallOptions, 'signal'>
 
 /** Methods of a reference that are no calls of the actor's class. */
 export type RefMember = keyof Pick<Invoke, 'history' | 'restore' | 'fork'>

@@ -219,7 +219,7 @@ export class PeerProxy {
   }
 
   #calling(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Calling {
-    const { timeoutMs, retries, durability } = options
+    const { timeoutMs, retries, durability, idempotencyKey, session } = options
     return {
       call: this.#next++,
       run: this.#runOfNow(),
@@ -230,6 +230,8 @@ export class PeerProxy {
         ...(timeoutMs === undefined ? {} : { timeoutMs }),
         ...(retries === undefined ? {} : { retries }),
         ...(durability === undefined ? {} : { durability }),
+        ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
+        ...(session === undefined ? {} : { session }),
       },
     }
   }

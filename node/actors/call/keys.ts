@@ -1,0 +1,73 @@
+// The caller's side of idempotency keys and sessions: checks the options, and makes the key that a call carries. Hosts
+// get hashes only, so a line has a fixed size, and no record has the name of a user or a session.
+
+import { createHash, hash } from 'node:crypto'
+import { inspect } from 'node:util'
+import type { CallId } from '../../../checkpoint/records/call-table.ts'
+import type { CallKey } from '../../../checkpoint/records/key-table.ts'
+import type { CallOptions, CallSession } from '../../api/call-options.ts'
+import { BadInputError } from '../../api/errors.ts'
+import { checkNames } from '../../api/option-names.ts'
+
+/** Room for a user's ID and the key that the user has chosen. */
+const MAX_LENGTH = 2048
+/** 132 bits, in base64. */
+const HASH_LENGTH = 22
+
+const SESSION: Readonly<Record<keyof CallSession, true>> = { id: true, n: true, floor: true }
+
+export const hashOf = (text: string): string => hash('sha256', text, 'base64url').slice(0, HASH_LENGTH)
+
+const digestOf = (method: string, args: Uint8Array): string =>
+  createHash('sha256')
+    .update(`${method.length}:${method}`)
+    .update(args)
+    .digest('base64url')
+    .slice(0, HASH_LENGTH)
+
+/** Undefined for an ordinary call. Throws BadInputError. */
+export function keyOf(options: CallOptions, method: string, args: Uint8Array): CallKey | undefined {
+  const { idempotencyKey, session } = options
+  if (session === undefined) {
+    if (idempotencyKey === undefined) return undefined
+    const name = hashOf(`key ${checkedText(idempotencyKey, 'idempotencyKey')}`)
+    return { name, isSession: false, n: 0, floor: 0, digest: digestOf(method, args) }
+  }
+  if (idempotencyKey !== undefined)
+    throw new BadInputError('a call has both an idempotencyKey and a session: give one of them')
+  const { id, n, floor } = checkedSession(session)
+  return { name: hashOf(`session ${id}`), isSession: true, n, floor, digest: digestOf(method, args) }
+}
+
+/** For a call that a keyed read makes (keyed-calls U7). `read`: the ID of that read, with the path of the call. */
+export function derivedKey(read: CallId, isSession: boolean, method: string, args: Uint8Array): CallKey {
+  const name = hashOf(`nested ${read.n} ${read.path} ${read.caller}`)
+  return { name, isSession, n: 0, floor: 0, digest: digestOf(method, args) }
+}
+
+/** Throws BadInputError if the options have a key or a session. */
+export function refuseKey({ idempotencyKey, session }: CallOptions, why: string, instead: string): void {
+  if (idempotencyKey === undefined && session === undefined) return
+  const given = session === undefined ? 'idempotencyKey' : 'session'
+  throw new BadInputError(`${why}, so it takes no ${given}. ${instead}`)
+}
+
+function checkedText(text: unknown, what: string): string {
+  if (typeof text === 'string' && text !== '' && text.length <= MAX_LENGTH && text.isWellFormed()) return text
+  const given = inspect(text, { maxStringLength: 40 })
+  throw new BadInputError(
+    `${what} is ${given}: give a text of 1 to ${MAX_LENGTH} whole characters, such as crypto.randomUUID()`,
+  )
+}
+
+function checkedSession(session: CallSession): CallSession {
+  if (typeof session !== 'object' || session === null)
+    throw new BadInputError(`session is ${inspect(session)}: give { id, n, floor }`)
+  checkNames(session, SESSION, 'session')
+  const { id, n, floor } = session
+  checkedText(id, 'session.id')
+  if (Number.isSafeInteger(n) && Number.isSafeInteger(floor) && floor >= 0 && floor <= n) return session
+  throw new BadInputError(
+    `session has n ${inspect(n)} and floor ${inspect(floor)}: give whole numbers with 0 <= floor <= n`,
+  )
+}
