@@ -53,10 +53,11 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     journal: ['type', 'messages'],
     call: ['type', 'messages'],
     execute: ['call'],
+    watch: ['execute'],
     kv: ['call'],
-    worker: ['execute', 'kv'],
+    worker: ['watch', 'kv'],
     agenda: ['call', 'journal'],
-    activation: ['agenda', 'execute'],
+    activation: ['agenda', 'watch'],
     host: ['activation'],
   },
 }

@@ -41,14 +41,18 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   table.boots.set(command.boot, { ...ended, status: 'dead' })
   const reports: Outcome[] = []
   const journals = journalsOf(table, command.boot).sort((a, b) => b.order - a.order)
+  const mayLose = journals.filter(({ status }) => status.kind === 'sealed' && status.loss)
   const isCrash = !planned && !command.noCrash // E2
   const counted = (actor: ActorEntry): ActorEntry =>
     isCrash ? crashed(actor, command.hostLives ? undefined : command.at) : actor
   for (const actor of table.actors.values()) {
     const isLost = actor.home === command.boot
     if (!isLost && !cut.has(actor.key)) continue
-    const next = isLost ? withoutHome(table, counted(actor), journals, command.homes[actor.key]) : actor
-    const detail = (): string => describe(next, lossOf(actor, journals, cut.get(actor.key) ?? []))
+    const loss = lossOf(actor, mayLose, cut.get(actor.key) ?? [])
+    const marked = loss === '' ? actor : { ...actor, losses: (actor.losses ?? 0) + 1 }
+    if (!isLost) table.actors.set(actor.key, marked)
+    const next = isLost ? withoutHome(table, counted(marked), journals, command.homes[actor.key]) : marked
+    const detail = (): string => describe(next, loss)
     reports.push({ actor: actor.key, outcome: outcomeOf(next), detail })
   }
   table.issued.delete(command.boot)

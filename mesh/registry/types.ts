@@ -109,6 +109,8 @@ export interface ActorEntry {
   /** Opening order of the journal that certainly has the actor's whole state of this epoch; 0 if none does. */
   readonly base: number
   readonly restarts: number
+  /** How many recoveries may have lost some of its records; 0 if left out. Its watches then begin anew. */
+  readonly losses?: number
   /** The newest version of its class that its records may have (apply A9); 0 if left out. */
   readonly version?: number
   /** Boots whose class could not start it with its state. It lives elsewhere if possible. */

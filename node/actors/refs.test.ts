@@ -67,6 +67,7 @@ const nobody = {
   history: never,
   restore: never,
   fork: never,
+  watch: never,
 }
 
 describe('references are values', () => {

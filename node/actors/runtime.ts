@@ -16,6 +16,7 @@ import { BadInputError, MeshUnavailableError, UnknownTypeError } from '../api/er
 import type { KeyValueStore } from '../api/kv.ts'
 import { outside } from '../api/running-call.ts'
 import type { ActorStatus } from '../api/status.ts'
+import type { Watch } from '../api/watch.ts'
 import { Fenced, type MeshHandle } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { ending, type RuntimeEvents, type RuntimeLogger, silent } from '../runtime-events.ts'
@@ -30,6 +31,7 @@ import type { HoldAlarm } from './agenda/services.ts'
 import { SettledClock } from './agenda/settled-clock.ts'
 import { Backups } from './backup.ts'
 import { CallNumbers } from './call/call-numbers.ts'
+import type { CallServices } from './call/call-services.ts'
 import { Client } from './call/client.ts'
 import { CREATE, Creation, createAgain, optionsFor } from './call/creation.ts'
 import { Cycles } from './call/cycles.ts'
@@ -55,6 +57,8 @@ import { Refs } from './refs.ts'
 import { ActorTypes } from './type/known-types.ts'
 import { refuseReserved } from './type/reserved.ts'
 import { optionsOf } from './type/type-info.ts'
+import { Reader } from './watch/reader.ts'
+import { Subscriptions } from './watch/subscriptions.ts'
 import { executorOpener } from './worker/open-executor.ts'
 import type { PeerCalls } from './worker/requests.ts'
 import { type StartThread, startWorkers } from './worker/thread.ts'
@@ -104,6 +108,7 @@ export class Runtime {
   readonly #creation: Creation
   readonly #cycles: Cycles
   readonly #client: Client
+  readonly #subscriptions: Subscriptions
   /** The mesh's key-value store; its shards live on peers like other actors. */
   readonly kv: KeyValueStore
   /** Sends and alarms that have failed for good. */
@@ -169,21 +174,20 @@ export class Runtime {
     })
     this.#creation = new Creation({ mesh, clock, cipher: this.#cipher })
     mesh.answer(CREATE, (referent) => this.#createFor(referent))
-    this.#client = new Client(
-      {
-        mesh,
-        clock,
-        exchange,
-        creation: this.#creation,
-        numbers: new CallNumbers(mesh),
-        repeats: new Repeats(clock),
-        makeRef: this.#makeRef,
-        closed: () => this.#closed,
-        checkOpen: () => this.#checkOpen(),
-        sendFailed: (...send) => this.deadLetters.keepSend(...send),
-      },
-      this.#limits,
-    )
+    const services: CallServices = {
+      mesh,
+      clock,
+      exchange,
+      creation: this.#creation,
+      numbers: new CallNumbers(mesh),
+      repeats: new Repeats(clock),
+      makeRef: this.#makeRef,
+      closed: () => this.#closed,
+      checkOpen: () => this.#checkOpen(),
+      sendFailed: (...send) => this.deadLetters.keepSend(...send),
+    }
+    this.#client = new Client(services, this.#limits)
+    this.#subscriptions = new Subscriptions(services, () => this.#home.watches)
     this.kv = new KeyValue({
       call: (shard, method, args, options) =>
         this.#client.call(this.#target(KV_TYPE, shard, []), method, args, options),
@@ -265,6 +269,10 @@ export class Runtime {
   /** Number of unanswered calls from here. */
   get pending(): number {
     return this.#client.pending
+  }
+  /** Numbers of the streams of watches: those that this peer has begun, and those that it serves. */
+  get watches(): Readonly<Record<'begun' | 'served', number>> {
+    return { begun: this.#subscriptions.size, served: this.#home.watches.size }
   }
   /** Number of sends that are being delivered from here. */
   get delivering(): number {
@@ -430,6 +438,7 @@ export class Runtime {
     this.#closed = true
     this.#home.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
     this.#client.look()
+    this.#subscriptions.close()
   }
 
   #target(type: string | ActorClass, name: string, init: readonly unknown[]): Target {
@@ -454,10 +463,22 @@ export class Runtime {
         this.#checkOpen()
         await this.#client.send(target, method, args, options)
       },
+      watch: (method, args, options) => this.#watch(target, method, args, options),
       status: () => this.#statusOf(target.key),
       ...this.#refs.membersOf(target),
     }
     return makeRef(target, this.#harness?.invoke(invoke) ?? invoke)
+  }
+
+  #watch(
+    target: Target,
+    method: string,
+    args: readonly unknown[] | Uint8Array,
+    options: CallOptions,
+  ): Watch<unknown> {
+    const query = this.#client.queryOf(target, method, args)
+    const follow = this.#subscriptions.follow.bind(this.#subscriptions, target, query)
+    return new Reader({ target, method, options, clock: this.#clock, follow })
   }
 
   /** Makes a stored or received reference usable. */
@@ -477,6 +498,7 @@ export class Runtime {
       call: (to, method, args, options) => this.#client.callBytes(target(to), method, args, options),
       send: (to, method, args, options) => this.#client.send(target(to), method, args, options),
       items: (to, method, args, options) => this.#client.iterateBytes(target(to), method, args, options),
+      watch: (to, method, args) => this.#watch(target(to), method, args, {}),
       members: (of) => this.#refs.membersOf(target(of)),
       status: (of) => this.#statusOf(this.#kept(of).key),
     }

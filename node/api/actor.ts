@@ -13,6 +13,7 @@ import { callOfActor } from './running-call.ts'
 import { scheduleOf } from './schedule.ts'
 import type { Schedule } from './schedule-types.ts'
 import type { ActorStatus } from './status.ts'
+import type { Watch } from './watch.ts'
 
 /** Under this key, each copy of the package in a process says where it is. The classes of two copies look the same, but are not. */
 export const COPY = Symbol.for('actor-mesh: copy')
@@ -214,7 +215,8 @@ type Answered<Result> = [Result] extends [never]
 export type ActorRef<A extends AnyActor> = {
   readonly [K in keyof A as MethodName<A, K>]: Method<A[K]>
 } & RefMembers<ActorRef<A>> &
-  WithSend<SendRef<A>>
+  WithSend<SendRef<A>> &
+  WithWatch<WatchRef<A>>
 
 /** Generators cannot be one-way calls. */
 type OneWay<F> = F extends (...args: infer Args) => infer Result
@@ -243,11 +245,42 @@ export interface WithSend<Methods> {
   readonly send: Methods
 }
 
+/** Whether a method is synchronous, as far as its type says. */
+type IsWatchable<F> = F extends (...args: never[]) => infer Result
+  ? 0 extends 1 & Result
+    ? true
+    : [Extract<Result, PromiseLike<unknown> | AsyncIterable<unknown>>] extends [never]
+      ? true
+      : false
+  : false
+
+/** The synchronous public methods of the class as watches. No type says which of them are in `readOnly`. */
+export type WatchRef<A extends AnyActor> = {
+  readonly [K in keyof A as IsWatchable<A[K]> extends true ? MethodName<A, K> : never]: A[K] extends (
+    ...args: infer Args
+  ) => infer Result
+    ? (...args: Args) => Watch<Result>
+    : never
+}
+
+/** Watches of an actor whose class the caller does not have. */
+export type AnyWatchRef = { readonly [method: string]: (...args: unknown[]) => Watch<unknown> }
+
+export interface WithWatch<Methods> {
+  /**
+   * Reads that stay fresh: `for await (const view of ref.watch.view()) …`, for each synchronous method in `readOnly`.
+   * Throws UNKNOWN_METHOD for any other; without the class, the watch ends with that error. Of the reference's options,
+   * `signal` ends the watch, and `timeoutMs` limits the wait for its first value. Inside a method, it ends with the method.
+   */
+  readonly watch: Methods
+}
+
 /** A reference to an actor whose class the caller does not have. */
 export type AnyRef = {
   readonly [method: string]: (...args: unknown[]) => Promise<unknown>
 } & RefMembers<AnyRef> &
-  WithSend<AnySendRef>
+  WithSend<AnySendRef> &
+  WithWatch<AnyWatchRef>
 
 /** What every reference has besides the actor's methods. `Ref` is its type. */
 export interface RefMembers<Ref> {

@@ -24,8 +24,8 @@ export interface MethodRan extends ActorName, Measured {
   readonly method: string
   /** Milliseconds that the call waited in the mailbox before. */
   readonly waitedMs: number
-  /** The cause of the run. A stream is a generator, whose caller sets the pace. */
-  readonly by: 'call' | 'alarm' | 'stream'
+  /** The cause of the run. A stream is a generator, whose caller sets the pace. One run of a watch serves all its watchers. */
+  readonly by: 'call' | 'alarm' | 'stream' | 'watch'
   /** As in {@link CallEnded.error}. `INTERRUPTED`: its thread was lost, and the call is retried. */
   readonly error?: string
   /** The message of the error, which may contain data of the app. Missing for encrypted actors. */

@@ -2,6 +2,7 @@
 
 import { types } from 'node:util'
 import { runningCall } from '../../node/api/running-call.ts'
+import type { Watch } from '../../node/api/watch.ts'
 import type { Need } from './time.ts'
 
 /** Lets time pass until the work is done. */
@@ -21,6 +22,25 @@ export function driven<T extends object>(wait: Wait, object: T, need: Need = 'ca
       if (typeof member !== 'function' || name === 'constructor') return member
       return (...args: unknown[]) => drive(name, member.apply(target, args))
     },
+  })
+}
+
+/** The next value may never come. But after `subscribe`, time passes until the first one is there. */
+export function drivenWatch<T>(wait: Wait, watch: Watch<T>): Watch<T> {
+  const waiting = driven(wait, watch, 'call', 'watch')
+  const subscribe: Watch<T>['subscribe'] = (listener) => {
+    const first = Promise.withResolvers<void>()
+    const stop = watch.subscribe(listener)
+    const stopWaiting = watch.subscribe(() => first.resolve())
+    wait('watch', first.promise).then(stopWaiting, () => {}) // the listener gets the error
+    return () => {
+      first.resolve()
+      stopWaiting()
+      stop()
+    }
+  }
+  return new Proxy(waiting, {
+    get: (target, name) => (name === 'subscribe' ? subscribe : Reflect.get(target, name)),
   })
 }
 

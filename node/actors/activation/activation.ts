@@ -32,6 +32,7 @@ import { type Passive, passiveOf } from '../journal/passive.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { RESTORE, SYSTEM_CALLS } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import type { WatchWork } from '../watch/watched-actor.ts'
 import { ActivationLog } from './activation-log.ts'
 import { Activator, type ActivatorOwner } from './activator.ts'
 import type { RunDetails } from './activity.ts'
@@ -84,6 +85,8 @@ export class Activation implements ActivatorOwner {
   #lastWords: { readonly over: Promise<void>; readonly cutShort: () => void } | undefined
   /** Number of copies, repairs and passivations that use the log now (passive P1). */
   #users = 0
+  /** A passivated object, while watches read what its onDeactivate has changed. A new one would change that again. */
+  #lastRead: LiveActor | undefined
 
   constructor(entry: ActorEntry, init: ActivationInit) {
     const { info, services, passive } = init
@@ -148,6 +151,12 @@ export class Activation implements ActivatorOwner {
     else void this.activate()
   }
 
+  /** Rejects if the actor ends here first. */
+  async forWatches(work: WatchWork): Promise<void> {
+    const live = (this.#phase.kind === 'idle' ? this.#lastRead : undefined) ?? (await this.activate())
+    await live.forWatches(work)
+  }
+
   async #repair(job: Job, info: TypeInfo): Promise<void> {
     const { services, passive } = this.#init
     this.#repairs ??= new ActorRepairs({
@@ -207,6 +216,7 @@ export class Activation implements ActivatorOwner {
     this.checkStaying()
     this.#phase = { kind: 'serving', live }
     live.serve()
+    services.watches.of(actor)?.changed() // by a migration or a repair
   }
 
   /** Discards what ran there, as on a lost host. The log is still here, and a new object continues from it. */
@@ -249,7 +259,7 @@ export class Activation implements ActivatorOwner {
     const log = this.log.now
     if (idleMs === 0 || log === undefined || this.#users > 0 || !this.isStaying) return undefined
     const isIdle = this.live?.isIdleSince(services.clock.now() - idleMs) ?? this.#phase.kind === 'idle'
-    if (!isIdle) return undefined
+    if (!isIdle || services.watches.of(this.entry.key)?.catchingUp !== undefined) return undefined
     if (log.durable === log.sequence) return this.#passivate(log) // passive P1
     return log.whenDurable(log.sequence).catch(() => {}) // what was put off is written first
   }
@@ -260,7 +270,13 @@ export class Activation implements ActivatorOwner {
     live?.agenda.stop() // the host wakes it for its alarms
     this.#users++
     try {
+      const { sequence } = log
       await this.#deactivate(live, 'passivated')
+      if (log.sequence > sequence && this.#phase.kind === 'idle') {
+        this.#lastRead = live
+        await this.#init.services.watches.of(this.entry.key)?.catchingUp
+        this.#lastRead = undefined
+      }
       if (this.isStaying && log.whole === undefined) await log.writeWhole() // H3
     } catch {
       // The log failed, so the actor ends here.

@@ -370,9 +370,11 @@ export class Execution {
   }
 
   #record(changes: readonly AgendaChange[], patches: Uint8Array | undefined, commit: () => void): void {
-    const { agenda, executor, log } = this.#init
+    const { agenda, executor, log, entry, services } = this.#init
     agenda.record(changes, commit)
-    if (patches !== undefined) executor.changed(versionOf(log), patches)
+    if (patches === undefined) return
+    executor.changed(versionOf(log), patches)
+    services.watches.of(entry.key)?.changed()
   }
 
   #threw(job: Job, error: ErrorFrame, base: number, gate: Gate): void {

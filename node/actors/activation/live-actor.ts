@@ -33,6 +33,7 @@ import type { Executor } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
 import { checkMethod } from '../type/type-info.ts'
+import type { WatchWork } from '../watch/watched-actor.ts'
 import { AnsweredCalls } from './answered-calls.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookLife } from './hooks.ts'
@@ -42,6 +43,7 @@ import { KeyedCalls } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate } from './output-gate.ts'
 import { isSuspect, putOnRecord } from './suspects.ts'
+import { runWatched, type WatchedParts } from './watched-run.ts'
 
 /** When an actor has to leave, its reads and generators may run for this long after the last write. Most end by then. */
 const LAST_READS_MS = 1000
@@ -67,6 +69,8 @@ export class LiveActor {
   #isOver = false
   /** Called whenever a method has returned, or a generator has ended. */
   #returned: () => void = () => {}
+  /** The work of watches, if it has to wait for a turn. It comes before the next call. */
+  #watching: (() => Promise<void>) | undefined
 
   constructor(init: LiveActorInit) {
     this.#init = init
@@ -157,6 +161,29 @@ export class LiveActor {
     if (!this.#answersAtOnce(frame, reply)) this.#accept(this.#jobs.add(frame, reply))
   }
 
+  /** Does the work of watches: beside the calls like a read, or in a turn (own-state O3). One at a time. */
+  forWatches(work: WatchWork): Promise<void> {
+    const parts: WatchedParts = {
+      ...this.#init,
+      gate: this.#gate,
+      mayRead: () => this.#accepts === 'everything' && !this.isSpoiled,
+      spoil: () => this.#execution.spoil(),
+    }
+    const go = (): Promise<void> =>
+      work(
+        (feed) => runWatched(parts, feed),
+        (record) => this.log.whenDurable(record),
+      )
+    if (!this.#init.info.ownState || this.#isOver) return go()
+    return new Promise((resolve, reject) => {
+      this.#watching = () => {
+        this.#watching = undefined
+        return go().then(resolve, reject)
+      }
+      this.#pump()
+    })
+  }
+
   /** Begins no more writes; the mailbox must be empty. Resolves when nothing runs any more (L8). */
   async drain(): Promise<void> {
     this.agenda.stop()
@@ -205,6 +232,7 @@ export class LiveActor {
     this.#jobs.answerAll(answer, begun, isLost)
     this.executor.notify(true)
     this.#returned()
+    void this.#watching?.() // It finds that it may not read.
   }
 
   /** True if the call was answered before, or is refused. */
@@ -336,10 +364,11 @@ export class LiveActor {
   }
 
   get #hasWork(): boolean {
-    return !this.#isOver && this.#jobs.queued > 0 // jobs J2
+    return !this.#isOver && (this.#jobs.queued > 0 || this.#watching !== undefined) // jobs J2
   }
 
   #next(): Later {
+    if (this.#watching !== undefined) return this.#watching()
     const job = this.#hasWork ? this.#jobs.next() : undefined
     if (job === undefined) return undefined
     // Its caller has given up. So after a jam, the actor catches up at once.

@@ -17,6 +17,7 @@ import type { HistoryReader } from '../journal/history-reader.ts'
 import type { JournalReader } from '../journal/journal-reader.ts'
 import type { JournalWriter } from '../journal/journal-writer.ts'
 import type { RestoredFrom } from '../journal/restore.ts'
+import type { HostedWatches } from '../watch/hosted-watches.ts'
 import type { Backlog } from './backlog.ts'
 import type { Elsewhere } from './elsewhere.ts'
 import type { Restarts } from './restarts.ts'
@@ -51,6 +52,7 @@ export interface HomeServices {
   readonly trials: Trials
   readonly versions: Versions
   readonly elsewhere: Elsewhere
+  readonly watches: HostedWatches
   /** For one run of a method or hook of that actor. */
   readonly waits: (actor: ActorKey) => Waits
   readonly events: RuntimeEvents

@@ -42,7 +42,10 @@ export const START: Work = { method: '', args: '' }
  * Equal calls are the same work, whoever makes them. For encrypted actors there is no hash, from which somebody could
  * guess the arguments.
  */
-export const workOf = ({ options }: ActorEntry, { method, args }: CallFrame): Work => ({
+export const workOf = (
+  { options }: ActorEntry,
+  { method, args }: Pick<CallFrame, 'method' | 'args'>,
+): Work => ({
   method,
   args: options.keyId === undefined ? digestOf(args) : '',
 })

@@ -54,7 +54,7 @@ export const dropped = (actor: ActorKey, method: string, graceMs: number): CallC
   )
 
 export function unavailable(
-  { key }: Target,
+  { key }: Pick<Target, 'key'>,
   why: string,
   forMs: number,
   executed: Executed,

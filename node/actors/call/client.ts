@@ -3,6 +3,7 @@
 
 import { isBytes, isError } from '../../../checkpoint/realms.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { kept } from '../../../checkpoint/records/kept.ts'
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import { hasMethod } from '../../../mesh/abilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
@@ -14,6 +15,7 @@ import { type RuntimeLimits, weightOfCall } from '../../runtime-limits.ts'
 import { MAX_TIMEOUT_MS, NO_LIMIT_MS, Sweep, sleep } from '../../timing.ts'
 import { tracing } from '../../tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
+import type { Query } from '../messages/watch-frames.ts'
 import { DEAD_LETTERS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls } from './call-errors.ts'
@@ -37,6 +39,9 @@ const MANY_CALLS = 1000
 
 /** Calls that are due within this time get timers of their own. Otherwise each would cause a look at all the others. */
 const DUE_SOON_MS = 100
+
+/** The arguments of a watch stay in memory at both ends, and name it there. */
+const MAX_QUERY_BYTES = 64 * 1024
 
 /** Arguments as values, or encoded. */
 type Arguments = readonly unknown[] | Uint8Array
@@ -223,6 +228,17 @@ export class Client {
     }
   }
 
+  /** What a watch asks its host. Throws if it has no chance. */
+  queryOf(target: Target, method: string, values: Arguments): Query {
+    try {
+      this.#services.checkOpen()
+      this.#checkMethod(target, method, 'watch')
+      return { method, args: kept(this.#encode(target, method, values, MAX_QUERY_BYTES)) }
+    } catch (error) {
+      throw about(target.key, error)
+    }
+  }
+
   /** Prepares a call before it is sent. Throws if it has no chance. */
   #prepare(
     scope: CallScope | undefined,
@@ -337,11 +353,11 @@ export class Client {
     yield* this.#deliveries.keys()
   }
 
-  #encode(target: Target, method: string, args: Arguments): Uint8Array {
+  #encode(target: Target, method: string, args: Arguments, maxBytes = this.#limits.maxBytes): Uint8Array {
     const encoded = isBytes(args) ? args : encodeArguments(args, `${target.key}.${method}`)
-    if (encoded.length <= this.#limits.maxBytes) return encoded
+    if (encoded.length <= maxBytes) return encoded
     throw new TooLargeError(
-      `the arguments of ${target.key}.${method} take ${encoded.length} bytes, over the limit of ${this.#limits.maxBytes}. Send them in several calls`,
+      `the arguments of ${target.key}.${method} take ${encoded.length} bytes, over the limit of ${maxBytes}. Send them in several calls, or store them in the actor first`,
     )
   }
 
@@ -480,7 +496,7 @@ function refuseDurability({ durability }: CallOptions, why: string): void {
   if (durability !== undefined) throw new BadInputError(`${why}: call it without durability`)
 }
 
-function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): number {
+export function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): number {
   if (timeoutMs > 0 && !Number.isNaN(timeoutMs)) return Math.min(timeoutMs, MAX_TIMEOUT_MS)
   throw new BadInputError(`timeoutMs is ${timeoutMs}: give a number of milliseconds above 0`)
 }

@@ -9,12 +9,14 @@ import { BadInputError } from '../../api/errors.ts'
 import type { ActorHistory, ForkOptions, HistoryOptions, RestoreOptions } from '../../api/history.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
+import type { Watch } from '../../api/watch.ts'
 
 /** The operations behind a reference. */
 export interface Invoke {
   /** Returns a promise of the result, or the items of a generator. */
   call(method: string, args: readonly unknown[], options: CallOptions): unknown
   send(method: string, args: readonly unknown[], options: CallOptions): Promise<void>
+  watch(method: string, args: readonly unknown[], options: CallOptions): Watch<unknown>
   status(): ActorStatus | undefined
   history(options?: HistoryOptions): Promise<ActorHistory>
   restore(from: RestoreOptions, options: CallOptions): Promise<number>
@@ -44,6 +46,7 @@ const passing = (invoke: Invoke, key: ActorKey, through: Through): Invoke => ({
   ...invoke,
   call: (...call) => through(() => invoke.call(...call), key),
   send: (...send) => through(() => invoke.send(...send), undefined),
+  watch: (...watch) => through(() => invoke.watch(...watch), key),
 })
 
 export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions = {}): AnyRef {
@@ -55,7 +58,8 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
     ['restore', (from: RestoreOptions) => invoke.restore({ ...from }, options)],
     ['fork', (name: string, from?: ForkOptions) => invoke.fork(name, from ?? {}, options)],
     ['toString', () => `[actor ${key}]`],
-    ['send', makeSends(invoke, options)],
+    ['send', makeWay('send', invoke, options)],
+    ['watch', makeWay('watch', invoke, options)],
   ])
   return new Proxy(new Reference(referent), {
     get(target, name) {
@@ -96,12 +100,12 @@ export function checkedOptions(options: CallOptions = {}): CallOptions {
   return options
 }
 
-/** Makes every name a one-way call. The object itself can be called too, as an actor's own method `send`. */
-function makeSends(invoke: Invoke, options: CallOptions): unknown {
-  return new Proxy((...args: unknown[]) => invoke.call('send', args, options), {
+/** Makes every name a one-way call, or a watch. The object itself can be called too, as an actor's own method of that name. */
+function makeWay(way: 'send' | 'watch', invoke: Invoke, options: CallOptions): unknown {
+  return new Proxy((...args: unknown[]) => invoke.call(way, args, options), {
     get(_target, name) {
       if (typeof name === 'symbol' || NOT_METHODS.has(name)) return undefined
-      return (...args: unknown[]) => invoke.send(name, args, options)
+      return (...args: unknown[]) => invoke[way](name, args, options)
     },
   })
 }

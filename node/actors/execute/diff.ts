@@ -195,11 +195,11 @@ export function pathTo(path: string, container: unknown, key: unknown): string {
   return `${path}.get(${typeof key === 'string' ? JSON.stringify(key) : isObject(key) ? '…' : String(key)})`
 }
 
-/** Encodes a patch for `state`. Throws UnserialisableValue, with the path, for a value that cannot be stored. */
-export const encodePatch = (state: object, patch: Patch): Uint8Array =>
+/** Encodes a patch for `before`. Throws UnserialisableValue, with the path from `root`, for a value that cannot be stored. */
+export const encodePatch = (before: unknown, patch: Patch, root = 'state'): Uint8Array =>
   encode(
     patch,
-    checkPatch(state, patch, () => 'state', 0),
+    checkPatch(before, patch, () => root, 0),
   )
 
 /** Returns about the size of its values. */

@@ -3,7 +3,7 @@
 //
 // What the method itself puts into the state gets no part. It stays the object that it is, and is read at the end.
 
-import { inspect } from 'node:util'
+import { inspect, types } from 'node:util'
 import { isOrdinary, isTooDeep } from '../../../checkpoint/records/checked.ts'
 import { isPlain, type Patch, shallowCopy } from '../../../checkpoint/records/patches.ts'
 import { StateError } from '../../api/errors.ts'
@@ -83,7 +83,10 @@ export function patchOf(stored: unknown, present: unknown): Patch | undefined {
 }
 
 /** Replaces the views in a value by plain data. That shares unchanged parts with the state, so it must only be read. */
-export const plain: ToPlain = (value) => (isObject(value) ? new Unviewing().value(value) : value)
+export const plain: ToPlain = (value) => (isObject(value) ? new Unviewing(false).value(value) : value)
+
+/** The same, with copies of all that is not a part of the state. So it stays as it is while that state is held. */
+export const lasting: ToPlain = (value) => new Unviewing(true).value(value)
 
 /** Visiting a container again costs less than remembering it, unless a few of them are used again and again. */
 const MOST_FORGOTTEN = 1_000_000
@@ -94,6 +97,12 @@ class Unviewing {
   #containers = 0
   /** Those after the first {@link MOST_FORGOTTEN}, with what they became. */
   #known: Map<object, unknown> | undefined
+
+  readonly #copies: boolean
+
+  constructor(copies: boolean) {
+    this.#copies = copies
+  }
 
   readonly value: ToPlain = (value) => {
     if (!isObject(value)) return value
@@ -119,9 +128,11 @@ class Unviewing {
       if (entries === old || !isOrdinary(value)) return value
       return value instanceof Map ? new Map(entries) : new Set(entries)
     }
+    const mustCopy = this.#copies && isOrdinary(value)
+    if (!Array.isArray(value) && !isPlain(value)) return mustCopy ? leafCopy(value) : value
+    let copy = mustCopy ? shallowCopy(value as Record<string, unknown>) : undefined
     // The keys of a list cost a string each.
-    if (Array.isArray(value) ? !Object.values(value).some(isObject) : !isPlain(value)) return value
-    let copy: Record<string, unknown> | undefined
+    if (Array.isArray(value) && !Object.values(value).some(isObject)) return copy ?? value
     for (const key of Object.keys(value)) {
       const member = (value as Readonly<Record<string, unknown>>)[key]
       const made = this.value(member)
@@ -132,6 +143,12 @@ class Unviewing {
     }
     return copy ?? value
   }
+}
+
+/** Copies a Date or binary data, and leaves anything else as it is. Buffer's own `slice` copies nothing. */
+export function leafCopy(value: object): object {
+  if (types.isDate(value)) return new Date(value.getTime())
+  return types.isTypedArray(value) ? Uint8Array.prototype.slice.call(value) : value
 }
 
 /** Node.js prints the inside of a view, which is empty, unless the view has this function. */

@@ -12,7 +12,7 @@ import { StateError } from '../../api/errors.ts'
 import type { CallState } from '../call/scope.ts'
 import { difference, encodePatch, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
-import { type Part, partOf, patchOf, plain, type Whole } from './draft-part.ts'
+import { leafCopy, type Part, partOf, patchOf, plain, type Whole } from './draft-part.ts'
 import { CollectionPart, RecordPart } from './draft-table.ts'
 
 const RECENT_LOOKS = 100
@@ -42,8 +42,8 @@ export class Draft implements CallState, Whole {
     if (stored instanceof Reference) return stored
     if (!types.isDate(stored) && !types.isTypedArray(stored))
       return new RecordPart(stored as never, this, parent, key).view
-    // No view can stand in for these, so the method gets a copy. Buffer's own `slice` copies nothing.
-    const copy = types.isDate(stored) ? new Date(stored.getTime()) : Uint8Array.prototype.slice.call(stored)
+    // No view can stand in for these, so the method gets a copy.
+    const copy = leafCopy(stored)
     this.atEnd(() => {
       const isSame = copy instanceof Date && Object.is(copy.getTime(), (stored as Date).getTime())
       if (!isSame && difference(stored, copy) !== undefined) parent?.touch().add(key)

@@ -38,7 +38,8 @@ export type WorkScope = CallScopeInit
 
 /** One run of a method, or of a hook, whose result nobody gets. */
 export interface Invocation {
-  readonly kind: 'write' | 'read' | 'stream' | 'hook'
+  /** `watch` is a read whose method must return at once. */
+  readonly kind: 'write' | 'read' | 'watch' | 'stream' | 'hook'
   readonly method: string
   /** Encoded. */
   readonly args: Uint8Array
@@ -48,7 +49,10 @@ export interface Invocation {
 
 /** The result of a method, and its change of the state. `left`: it called other actors, or asked for a checkpoint. */
 export interface Done {
+  /** Encoded. Empty if a watch gets `value` instead. */
   readonly result: Uint8Array
+  /** Has parts of the state on which the method ran, and stays as it is while that is held. */
+  readonly value?: unknown
   readonly patches: Uint8Array | undefined
   readonly left: boolean
 }

@@ -10,9 +10,10 @@ import { passedOn } from '../call/call-errors.ts'
 import { besideCalls, CallScope, type CallState } from '../call/scope.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
-import type { TypeInfo } from '../type/type-info.ts'
+import { notSynchronous, type TypeInfo } from '../type/type-info.ts'
 import { Context } from './context.ts'
 import { Draft, encodeItem } from './draft.ts'
+import { lasting } from './draft-part.ts'
 import {
   type Done,
   type Executor,
@@ -80,8 +81,10 @@ export class LocalExecutor implements Executor {
     const scope = this.#scope(work, draft)
     try {
       const returned = scope.run(() => this.#call(work))
-      if (isPromise(returned)) return this.#returnedLater(work, scope, draft, returned)
-      return this.#returned(work, scope, draft, returned)
+      if (!isPromise(returned)) return this.#returned(work, scope, draft, returned)
+      if (work.kind !== 'watch') return this.#returnedLater(work, scope, draft, returned)
+      returned.then(undefined, () => {}) // nobody waits for it
+      throw notSynchronous(this.#info, work.method)
     } catch (error) {
       return this.#threw(work, scope, draft, error)
     }
@@ -102,14 +105,17 @@ export class LocalExecutor implements Executor {
 
   #returned({ kind, method }: Invocation, scope: CallScope, draft: CallState, returned: unknown): Done {
     const { maxBytes } = this.#limits
-    const result = kind === 'hook' ? NOTHING : draft.encodeResult(returned)
+    const isValue = kind === 'watch' && draft instanceof Draft
+    const value = isValue ? lasting(returned) : undefined
+    const result = kind === 'hook' || isValue ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
     closeCall(scope)
     const patches = draft.finish()
-    if (kind === 'read') refuseChange(this.#info, method, patches)
+    if (kind === 'read' || kind === 'watch') refuseChange(this.#info, method, patches)
     if (patches !== undefined && patches.length > maxBytes)
       throw tooLarge('change of state', patches.length, maxBytes)
-    return { result, patches, left: scope.left }
+    const { left } = scope
+    return isValue ? { result, value, patches, left } : { result, patches, left }
   }
 
   #threw({ method }: Invocation, scope: CallScope, draft: CallState, error: unknown): Outcome {

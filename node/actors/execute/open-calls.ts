@@ -18,7 +18,7 @@ import { Draft } from './draft.ts'
 
 interface OpenCall {
   readonly scope: CallScope
-  readonly kind: 'write' | 'read' | 'stream' | 'hook'
+  readonly kind: 'write' | 'read' | 'watch' | 'stream' | 'hook'
   /** The state on which it began. */
   readonly base: object
 }

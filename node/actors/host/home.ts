@@ -32,6 +32,7 @@ import type { JournalReader } from '../journal/journal-reader.ts'
 import { JournalWriter } from '../journal/journal-writer.ts'
 import { plainError, toFrame } from '../messages/remote-error.ts'
 import type { ActorTypes } from '../type/known-types.ts'
+import { HostedWatches } from '../watch/hosted-watches.ts'
 import { Host } from './host.ts'
 
 export interface HomeInit {
@@ -61,6 +62,7 @@ export interface Home {
   readonly host: Host
   readonly journals: JournalWriter
   readonly wakeUps: WakeUps
+  readonly watches: HostedWatches
 }
 
 export function makeHome(init: HomeInit): Home {
@@ -92,7 +94,15 @@ export function makeHome(init: HomeInit): Home {
   const warn = ({ key }: ActorEntry, text: string, error: unknown): void =>
     logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
   const turns = new ActorTurns(clock, init.pause)
+  const watches = new HostedWatches({
+    ...init.limits,
+    clock,
+    makeRef: init.makeRef,
+    admit: (frame) => host.admitWatch(frame),
+    watchable: (entry) => host.watchable(entry),
+  })
   const host: Host = new Host({
+    watches,
     boot,
     wakeUps,
     agenda: agendaServices(init, wakeUps),
@@ -127,7 +137,7 @@ export function makeHome(init: HomeInit): Home {
       events.recovered?.({ actor: key, epoch, sequence, journal: source.journal })
     },
   })
-  return { host, journals, wakeUps }
+  return { host, journals, wakeUps, watches }
 }
 
 function agendaServices(

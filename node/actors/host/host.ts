@@ -23,8 +23,11 @@ import type { Passive } from '../journal/passive.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
+import type { WatchFrame } from '../messages/watch-frames.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { isReserved } from '../type/reserved.ts'
+import { checkMethod } from '../type/type-info.ts'
+import { NOT_HERE, type Watchable } from '../watch/watched-actor.ts'
 import { Copier } from './copier.ts'
 import { EarlyCalls } from './early-calls.ts'
 import { Rekeyer } from './rekeyer.ts'
@@ -227,6 +230,39 @@ export class Host {
     reply({ kind: 'retry', why: 'its host does not know it any more' })
   }
 
+  /** Returns the actor's entry, or why the watcher has to try again. Throws if the method cannot be watched. */
+  admitWatch(frame: WatchFrame): ActorEntry | string {
+    const entry = this.#init.mesh.registry?.actors.get(frame.actor)
+    if (entry === undefined || !this.#serves(frame.actor, frame) || this.#isQuiet) return NOT_HERE
+    if (isHalted(entry)) return whyHalted(entry)
+    const info = this.#init.types.find(typeOfActor(entry.key))
+    if (info === undefined) throw new UnknownTypeError(lacksClass(entry.key))
+    const elsewhere = this.#init.elsewhere.moveFor(entry, info, frame.method)
+    if (elsewhere === undefined) checkMethod(info, frame.method, 'watch')
+    return elsewhere ?? entry
+  }
+
+  watchable(entry: ActorEntry): Watchable {
+    const { mesh, journals } = this.#init
+    return {
+      isServed: () => this.#serves(entry.key, entry),
+      read: (work) => this.#activationFor(entry).forWatches(work),
+      confirm: () => journals.confirm(entry.options.class),
+      losses: () =>
+        (mesh.registry?.lostOrders.length ?? 0) + (mesh.registry?.actors.get(entry.key)?.losses ?? 0),
+    }
+  }
+
+  /** Whether that life of the actor is here, and has not begun its release. */
+  #serves(actor: ActorKey, life: LifeNumbers): boolean {
+    const entry = this.#init.mesh.registry?.actors.get(actor)
+    if (this.#over || this.#isClosing || !entry || !this.#isHere(entry) || !isSameLife(entry, life))
+      return false
+    const activation = this.#activations.get(actor)
+    if (activation !== undefined && isSameLife(activation.entry, life) && !activation.isStaying) return false
+    return entry.status.kind === 'running' || this.#isOpen(entry)
+  }
+
   mayMove(actor: ActorKey): boolean {
     return this.#activations.get(actor)?.live?.isBusy !== true
   }
@@ -296,6 +332,7 @@ export class Host {
     for (const actor of this.#activations.values()) actor.end(answer, error)
     this.#activations.clear()
     this.#passive.clear()
+    this.#init.watches.check()
     this.#early.release((_frame, reply) => reply(answer))
   }
 
@@ -329,7 +366,7 @@ export class Host {
       if (!isLoaded) this.#copier.giveWay(activation.activate())
       return activation
     }
-    const why = `the host of ${frame.actor} does not have the class ${type}. Start it with that class`
+    const why = lacksClass(frame.actor)
     return isSend(frame.id) ? { kind: 'retry', why } : errorAnswer(new UnknownTypeError(why))
   }
 
@@ -372,6 +409,7 @@ export class Host {
     if (this.#activations.get(key) !== activation || this.#over) return
     this.#activations.delete(key)
     this.#passive.set(key, passive)
+    this.#init.watches.of(key)?.passivated()
     this.#init.events.passivated?.({ actor: key, epoch: passive.epoch })
   }
 
@@ -390,6 +428,7 @@ export class Host {
     const registry = this.#init.mesh.registry
     if (registry === undefined || this.#over) return
     this.#seen.forget(registry)
+    this.#init.watches.check()
     for (const [key, activation] of this.#activations) {
       const entry = registry.actors.get(key)
       if (entry !== undefined && this.#isHere(entry) && isSameLife(activation.entry, entry)) continue
@@ -448,6 +487,9 @@ function idleEvery({ types, limits }: HostInit): number {
   const times = types.all.map(({ idleMs }) => idleMs ?? limits.idleMs).filter((ms) => ms > 0)
   return times.length === 0 ? 0 : Math.min(IDLE_LOOK_MOST_MS, Math.min(...times) / 4)
 }
+
+const lacksClass = (actor: ActorKey): string =>
+  `the host of ${actor} does not have the class ${typeOfActor(actor)}. Start it with that class`
 
 const moved = ({ incarnation, epoch }: ActorEntry): Answer => ({ kind: 'moved', incarnation, epoch })
 

@@ -119,7 +119,7 @@ export type Frame = CallFrame | CancelFrame | MoreFrame | AnswerFrame | ProbeFra
 export const CALL_SERVICE = 'call'
 
 /** As much as HTTP servers accept. */
-const MAX_HEADER = 8192
+export const MAX_HEADER = 8192
 
 const name = text()
 const yes = optional(oneOf(true))
@@ -146,13 +146,13 @@ function errorAt(depth: number): Reader<ErrorFrame> {
   })
 }
 const executed = oneOf('no', 'unknown')
-const error = errorAt(0)
+export const errorFrame = errorAt(0)
 
 const answer = variants<Answer, 'kind'>('kind', {
   result: { result: bytes },
-  error: { error, isRefusal: yes },
+  error: { error: errorFrame, isRefusal: yes },
   items: { first: count, items: list(bytes) },
-  end: { count, error: optional(error) },
+  end: { count, error: optional(errorFrame) },
   moved: { incarnation: count, epoch: count },
   missed: { boot: text<BootId>() },
   retry: { why: name, isHalted: yes },

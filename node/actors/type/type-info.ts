@@ -1,5 +1,6 @@
 // Describes a class of actors for the runtime: its name, its checked options, and the methods that can be called.
 
+import { types } from 'node:util'
 import type { ActorOptions } from '../../../mesh/registry/types.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor, COPY } from '../../api/actor.ts'
@@ -263,12 +264,13 @@ function isGenerator(type: ActorClass, method: string): boolean {
 }
 
 /** `system`: the runtime calls the method as a system call. `alarm`: the actor itself does. */
-export type How = 'call' | 'stream' | 'system' | 'alarm'
+export type How = 'call' | 'stream' | 'watch' | 'system' | 'alarm'
 
 /** Throws UnknownMethodError, also if a generator is called like an ordinary method, or an ordinary method like a generator. */
 export function checkMethod(info: TypeInfo, method: string, how: How): void {
   if (how === 'system' && SYSTEM_CALLS.has(method)) return
   if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) {
+    if (how === 'watch') return checkWatchable(info, method)
     const isStream = info.generators.has(method)
     if (isStream === (how === 'stream')) return
     throw new UnknownMethodError(
@@ -283,3 +285,17 @@ export function checkMethod(info: TypeInfo, method: string, how: How): void {
     `${info.name} has no method ${JSON.stringify(method)} that can be called: ${available}`,
   )
 }
+
+function checkWatchable(info: TypeInfo, method: string): void {
+  const declared = (info.type.prototype as unknown as Record<string, object>)[method]
+  if (info.generators.has(method) || types.isAsyncFunction(declared)) throw notSynchronous(info, method)
+  if (!info.readOnly.has(method))
+    throw new UnknownMethodError(
+      `${info.name}.${method} can't be watched, because it may change the state. If it only reads, list it in ${info.name}.options.readOnly`,
+    )
+}
+
+export const notSynchronous = ({ name }: TypeInfo, method: string): UnknownMethodError =>
+  new UnknownMethodError(
+    `${name}.${method} can't be watched, because it is asynchronous. Watch a method in readOnly that returns its result at once, from the state alone`,
+  )

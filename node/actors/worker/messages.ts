@@ -116,11 +116,13 @@ export type FromWorker =
   | { readonly t: 'done'; readonly run: number; readonly outcome: Outcome }
   | { readonly t: 'step'; readonly run: number; readonly step: Step }
   | { readonly t: 'ended'; readonly run: number }
-  | ({ readonly t: 'call' | 'send' | 'items' } & Calling)
+  | ({ readonly t: 'call' | 'send' | 'items' | 'watch' } & Calling)
   | ({ readonly t: 'member' } & Calling & { readonly method: RefMember })
   /** `this.checkpoint()` */
   | { readonly t: 'pass'; readonly call: number; readonly run: number }
-  /** Requests the next item, or ends the generator. */
+  /** Requests the next state of a watch, or one that is as fresh as a read. */
+  | { readonly t: 'state'; readonly call: number; readonly watch: number; readonly isFresh: boolean }
+  /** Requests the next item, or ends the generator or watch. */
   | { readonly t: 'pull' | 'close'; readonly call: number }
   | { readonly t: 'abort'; readonly call: number }
   | { readonly t: 'ask'; readonly question: Question }

@@ -3,7 +3,7 @@
 
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef, Referent } from '../../../checkpoint/records/reference.ts'
-import type { ActorKey } from '../../../mesh/ids.ts'
+import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import type { ActorClass, AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { CallCancelledError } from '../../api/errors.ts'
@@ -12,6 +12,7 @@ import type { KeyValueStore } from '../../api/kv.ts'
 import { outside } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import type { ActorStatus } from '../../api/status.ts'
+import type { Watch } from '../../api/watch.ts'
 import type { Clock } from '../../ports.ts'
 import { makeRef } from '../call/ref.ts'
 import { type AgendaView, currentScope } from '../call/scope.ts'
@@ -22,6 +23,7 @@ import { fromFrame } from '../messages/remote-error.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { refuseReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { Reader, type ReaderInit } from '../watch/reader.ts'
 import type { AnswerTo } from './messages.ts'
 import {
   type Calling,
@@ -32,6 +34,7 @@ import {
   type ToWorker,
 } from './messages.ts'
 import type { WorkerSideStart } from './thread.ts'
+import { followRelayed } from './watches.ts'
 
 /** The connection of a worker to the thread that started it. */
 export interface Line {
@@ -134,6 +137,7 @@ export class PeerProxy {
         currentScope()?.changing('send')
         await this.#await('send', target, method, args, options)
       },
+      watch: (method, args, options) => this.#watch(target, method, args, options),
       history: async (options) => (await this.#member(target, 'history', [options])) as ActorHistory,
       restore: async (from, options) => (await this.#member(target, 'restore', [from], options)) as number,
       fork: async (copy, from, options) => {
@@ -185,6 +189,23 @@ export class PeerProxy {
     } finally {
       signal?.removeEventListener('abort', abort)
     }
+  }
+
+  #watch(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Watch<unknown> {
+    const { post, clock } = this.#init
+    const calling = this.#calling(target, method, args, {})
+    const follow: ReaderInit['follow'] = (listener) => {
+      const watch = this.#next++
+      post({ t: 'watch', ...calling, call: watch }, [])
+      const fetch = (isFresh: boolean): Promise<Answered> => {
+        const call = this.#next++
+        const answer = this.#answerOf(call)
+        post({ t: 'state', call, watch, isFresh }, [])
+        return answer
+      }
+      return followRelayed(fetch, () => post({ t: 'close', call: watch }, []), this.makeRef, listener)
+    }
+    return new Reader({ target: { key: actorKey(target.type, target.name) }, method, options, clock, follow })
   }
 
   #iterate(target: Referent, method: string, args: readonly unknown[], options: CallOptions): AsyncGenerator {

@@ -7,6 +7,7 @@ import type { CallOptions } from '../../api/call-options.ts'
 import { StateError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
+import type { Watch } from '../../api/watch.ts'
 import type { Invoke } from '../call/ref.ts'
 import type { AgendaView, CallScope } from '../call/scope.ts'
 import { toFrame } from '../messages/remote-error.ts'
@@ -20,6 +21,7 @@ import {
   type RefMember,
   type ToWorker,
 } from './messages.ts'
+import { RelayedWatch } from './watches.ts'
 
 /** Makes calls from this peer, with encoded arguments and results, in the present scope. */
 export interface PeerCalls {
@@ -31,6 +33,7 @@ export interface PeerCalls {
     args: Uint8Array,
     options: CallOptions,
   ): AsyncGenerator<Uint8Array, void, undefined>
+  watch(target: Referent, method: string, args: Uint8Array): Watch<unknown>
   members(target: Referent): Pick<Invoke, RefMember>
   status(target: Referent): ActorStatus | undefined
 }
@@ -56,6 +59,7 @@ export class WorkerRequests {
   readonly #init: WorkerRequestsInit
   readonly #aborts = new Map<number, AbortController>()
   readonly #items = new Map<number, AsyncGenerator<Uint8Array, void, undefined>>()
+  readonly #watches = new Map<number, RelayedWatch>()
 
   constructor(init: WorkerRequestsInit) {
     this.#init = init
@@ -71,6 +75,10 @@ export class WorkerRequests {
         return this.#open(message)
       case 'member':
         return this.#member(message)
+      case 'watch':
+        return this.#watch(message)
+      case 'state':
+        return this.#state(message)
       case 'pass':
         return this.#pass(message.call, message.run)
       case 'pull':
@@ -89,6 +97,8 @@ export class WorkerRequests {
   /** The worker is gone, and nobody takes results any more. Its calls continue, like those of a lost host. */
   end(): void {
     for (const items of this.#items.values()) void outside(() => items.return(undefined).catch(() => {}))
+    for (const watch of this.#watches.values()) watch.close()
+    this.#watches.clear()
     this.#items.clear()
     this.#aborts.clear()
   }
@@ -122,6 +132,23 @@ export class WorkerRequests {
       return encodeUser(result, 'result')
     }
     this.#settle(calling.call, this.#inScope(calling.run, work))
+  }
+
+  /** The worker sees to it that the watch belongs to its run. */
+  #watch({ call, target, method, args }: Calling): void {
+    const open = (): Watch<unknown> => this.#init.calls.watch(target, method, args)
+    this.#watches.set(
+      call,
+      outside(() => new RelayedWatch(open)),
+    )
+  }
+
+  #state({ call, watch, isFresh }: FromWorker & { readonly t: 'state' }): void {
+    const relayed = this.#watches.get(watch)
+    this.#settle(
+      call,
+      outside(async () => (isFresh ? relayed?.fresh() : relayed?.next())),
+    )
   }
 
   #pass(call: number, run: number): void {
@@ -171,6 +198,8 @@ export class WorkerRequests {
   }
 
   #forget(call: number): void {
+    this.#watches.get(call)?.close()
+    this.#watches.delete(call)
     this.#items.delete(call)
     this.#aborts.delete(call)
   }

@@ -1,7 +1,7 @@
 // The worker's side of an executor. Runs methods for the peer's thread, on the states that it gets from there (executor
 // I2).
 
-import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
 import { Builder } from '../../../checkpoint/records/pieces.ts'
 import { StateCopies } from '../../../checkpoint/records/state-copies.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
@@ -11,6 +11,7 @@ import { Cancellation } from '../call/cancellation.ts'
 import { Context } from '../execute/context.ts'
 import type { GeneratorRun, Invocation, Outcome, Step, Version } from '../execute/executor.ts'
 import { LocalExecutor } from '../execute/local-executor.ts'
+import { explain } from '../execute/method-errors.ts'
 import { UnfitState } from '../execute/migration.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import { ActorTypes } from '../type/known-types.ts'
@@ -32,6 +33,7 @@ type Change = ToWorker & { readonly t: 'changed' }
 const NO_TIME_LIMIT = Number.POSITIVE_INFINITY
 
 export class WorkerSide {
+  readonly #info: TypeInfo
   readonly #post: Line['post']
   readonly #executor: LocalExecutor
   readonly #peer: PeerProxy
@@ -53,6 +55,7 @@ export class WorkerSide {
     const types = new ActorTypes(classes)
     const info = findClass(types, start.type, module)
     this.#hasLocalReads = info.localReads
+    this.#info = info
     this.#peer = new PeerProxy({ generators: start.generators, types, info, post, ask, clock })
     const { actor, kv, makeRef } = this.#peer
     const context = new Context(start.context, { actor: actor as ActorContext['actor'], kv })
@@ -160,9 +163,20 @@ export class WorkerSide {
     if (kind === 'stream') this.#streams.set(run, this.#executor.stream(work))
     else
       new Promise<Outcome>((resolve) => resolve(outside(() => this.#executor.run(work)))).then(
-        (outcome) => this.#done(run, outcome),
+        (outcome) => this.#done(run, kind === 'watch' ? this.#encoded(method, outcome) : outcome),
         (error: unknown) => this.#done(run, { error: toFrame(error) }),
       )
+  }
+
+  /** A value cannot leave this thread as it is. */
+  #encoded(method: string, outcome: Outcome): Outcome {
+    if ('error' in outcome || outcome.result.length > 0) return outcome
+    const { value, ...done } = outcome
+    try {
+      return { ...done, result: encodeUser(value, 'result') }
+    } catch (error) {
+      return { error: toFrame(explain(this.#info, method, error)) }
+    }
   }
 
   #done(run: number, outcome: Outcome): void {

@@ -1,0 +1,99 @@
+// One run of a watched method. It is a read without a caller: it has no job, and does not count as a use of the actor.
+
+import { nameOfActor } from '../../../mesh/ids.ts'
+import { methodRan } from '../../api/channels.ts'
+import { mark } from '../../blocked-loop.ts'
+import { tracing } from '../../tracing.ts'
+import { Cancellation } from '../call/cancellation.ts'
+import { type Done, ExecutorLost, type Outcome, type Version, versionOf } from '../execute/executor.ts'
+import { explain } from '../execute/method-errors.ts'
+import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
+import type { Feed } from '../watch/feed.ts'
+import type { LiveActorInit } from './live-actor-init.ts'
+import { errorType, publishRun } from './measured.ts'
+import type { OutputGate } from './output-gate.ts'
+import { type EndTrial, setAsideError, workOf } from './trials.ts'
+
+export interface WatchedParts extends LiveActorInit {
+  readonly gate: OutputGate
+  /** False if the object may not be read any more. */
+  readonly mayRead: () => boolean
+  /** The method threw. */
+  readonly spoil: () => void
+}
+
+/** Gives the feed the result on the newest state, in a turn. False if the object cannot do that any more. */
+export async function runWatched(parts: WatchedParts, feed: Feed): Promise<boolean> {
+  const { entry, services, log, mayRead } = parts
+  const work = () => workOf(entry, feed)
+  let endTrial: EndTrial | undefined
+  if (feed.isSuspect || services.trials.lostWith(entry, work) > 0) {
+    endTrial = await services.trials.begin(entry, work())
+    if (endTrial === undefined) {
+      feed.threw(toFrame(setAsideError(entry, work())), log.durable)
+      return true
+    }
+  }
+  try {
+    const hasRun = await services.turns.take(() => mayRead() && run(parts, feed))
+    feed.isSuspect &&= !hasRun
+    return hasRun
+  } catch (error) {
+    if (!(error instanceof ExecutorLost)) throw error
+    feed.isSuspect = true
+    endTrial?.(true)
+    return false
+  } finally {
+    endTrial?.()
+  }
+}
+
+function run(parts: WatchedParts, feed: Feed): true | Promise<true> {
+  const { entry, info, executor, log, gate, services, mayRead, spoil } = parts
+  const { clock, mesh } = services
+  const { method, args, trace } = feed
+  const base = versionOf(log)
+  const since = clock.now()
+  // Later runs serve all watchers, and belong to the trace of none.
+  const span = trace && tracing.tracer?.run({ type: info.name, method }, trace)
+  feed.trace = undefined
+  const take = (outcome: Outcome): true => {
+    const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, base)
+    if (error !== undefined) feed.threw(error, base.sequence)
+    if ('error' in outcome) spoil() // own-state O2
+    span?.end(error && errorType(error))
+    if (!methodRan.hasSubscribers) return true
+    const actor = { peer: mesh.self, type: info.name, name: nameOfActor(entry.key) }
+    publishRun(entry, { ...actor, method, by: 'watch', waitedMs: 0, durationMs: clock.now() - since }, error)
+    return true
+  }
+  const scope = {
+    id: undefined,
+    floors: { own: 0, all: 0 },
+    chain: [entry.key],
+    deadline: Number.POSITIVE_INFINITY,
+    cancellation: new Cancellation(),
+    gate: () => gate.confirmed(base.sequence),
+    goesOn: mayRead,
+    agenda: undefined,
+    span,
+  }
+  mark()
+  const outcome = executor.run({ kind: 'watch', method, args, base, scope })
+  mark(entry.key, method)
+  return outcome instanceof Promise ? outcome.then(take) : take(outcome)
+}
+
+function errorOfTaking(
+  { info }: WatchedParts,
+  feed: Feed,
+  done: Done,
+  base: Version,
+): ErrorFrame | undefined {
+  try {
+    feed.take(done, base.sequence, base.copy)
+    return undefined
+  } catch (error) {
+    return toFrame(explain(info, feed.method, error))
+  }
+}

@@ -1,0 +1,111 @@
+// The messages between a peer that watches an actor and its host. A stream is one watch between two peers, for one life
+// of the actor. Decoding never throws, and returns undefined for any other frame.
+
+import { bytes, count, oneOf, optional, record, text, tryRead, variants } from '../../../checkpoint/shapes.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { TraceHeaders } from '../../tracing.ts'
+import { type ActorVersion, errorFrame, MAX_HEADER } from './frames.ts'
+import type { ErrorFrame } from './remote-error.ts'
+
+export const WATCH_SERVICE = 'watch'
+
+/** A method with its encoded arguments. */
+export interface Query {
+  readonly method: string
+  readonly args: Uint8Array
+}
+
+/** The same text for equal queries. */
+export const keyOfQuery = ({ method, args }: Query): string =>
+  `${method.length}:${method}${Buffer.from(args).toString('latin1')}`
+
+interface Asking {
+  /** Names the stream. */
+  readonly token: string
+  /** The watcher raises it to ask for news that are as fresh as a read. */
+  readonly ask: number
+  /** The watcher has heard nothing for a while, so the last news may be lost. */
+  readonly again?: true | undefined
+}
+
+/** Begins a stream. It is repeated until the first news arrive. */
+export interface WatchFrame extends Asking, Query, ActorVersion {
+  readonly kind: 'watch'
+  readonly actor: ActorKey
+  /** Of the value that the watcher has from an earlier stream. */
+  readonly digest?: string | undefined
+  /** A host was lost before it answered this watch, which may be the reason. */
+  readonly isSuspect?: true | undefined
+  readonly trace?: TraceHeaders | undefined
+}
+
+/** The watcher has the news with the number `n`, and is ready for more. */
+export interface GotFrame extends Asking {
+  readonly kind: 'got'
+  readonly n: number
+}
+
+export interface UnwatchFrame {
+  readonly kind: 'unwatch'
+  readonly token: string
+}
+
+/** Without `patch`, the value is unchanged. */
+export interface NewsFrame {
+  readonly kind: 'news'
+  readonly token: string
+  /** No other news of that boot have this number. */
+  readonly n: number
+  /** The number of the news before, to whose value the patch applies. 0: these are the first. */
+  readonly after: number
+  /** Encoded. A whole value is a patch, too. */
+  readonly patch?: Uint8Array | undefined
+  readonly record: number
+  /** Changes whenever somebody accepts that records of the actor may be lost. */
+  readonly losses: number
+  /** After this ask had arrived, the host has proved that the value is the newest. */
+  readonly fresh?: number | undefined
+}
+
+/** The stream is over. Without `error`, the watcher begins another one. */
+export interface OverFrame {
+  readonly kind: 'over'
+  readonly token: string
+  readonly why: string
+  readonly error?: ErrorFrame | undefined
+}
+
+export type ToHost = WatchFrame | GotFrame | UnwatchFrame
+export type ToWatcher = NewsFrame | OverFrame
+
+const token = text()
+const yes = optional(oneOf(true))
+const asking = { token, ask: count, again: yes }
+
+const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
+  watch: {
+    ...asking,
+    actor: text<ActorKey>(),
+    incarnation: count,
+    epoch: count,
+    method: text(),
+    args: bytes,
+    digest: optional(text()),
+    isSuspect: yes,
+    trace: optional(record(text(MAX_HEADER), text(MAX_HEADER))),
+  },
+  got: { ...asking, n: count },
+  unwatch: { token },
+  news: {
+    token,
+    n: count,
+    after: count,
+    patch: optional(bytes),
+    record: count,
+    losses: count,
+    fresh: optional(count),
+  },
+  over: { token, why: text(), error: optional(errorFrame) },
+})
+
+export const readWatchFrame = (body: unknown): ToHost | ToWatcher | undefined => tryRead(frame, body)

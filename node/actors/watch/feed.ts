@@ -1,0 +1,149 @@
+// The results of one method with one list of arguments, at the actor's host. All peers that watch it share them.
+
+import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
+import type { TraceHeaders } from '../../tracing.ts'
+import { difference, encodePatch } from '../execute/diff.ts'
+import type { Done } from '../execute/executor.ts'
+import { tooLarge } from '../execute/method-errors.ts'
+import type { ErrorFrame } from '../messages/remote-error.ts'
+import type { Query } from '../messages/watch-frames.ts'
+import { digestOfValue, withPatch } from './values.ts'
+
+/** One result, as watchers have it. */
+export class Edition {
+  /** Undefined if only its digest is known. */
+  #content: { readonly value: unknown } | undefined
+  #digest: string | undefined
+  /** The patches from earlier editions, while a watcher has one of these. Undefined: they are equal. */
+  readonly #patches = new WeakMap<Edition, Uint8Array | undefined>()
+
+  constructor(known: { readonly value: unknown } | string) {
+    if (typeof known === 'string') this.#digest = known
+    else this.#content = known
+  }
+
+  get content(): { readonly value: unknown } | undefined {
+    return this.#content
+  }
+
+  get digest(): string {
+    this.#digest ??= digestOfValue(this.#content!.value)
+    return this.#digest
+  }
+
+  /** Frees the memory of the value. */
+  forget(): void {
+    this.#digest = this.digest
+    this.#content = undefined
+  }
+
+  followedBy(patch: Uint8Array, makeRef: MakeRef): Edition {
+    const next = new Edition({ value: withPatch(this.#content!.value, patch, makeRef) })
+    next.#patches.set(this, patch)
+    return next
+  }
+
+  /** For a watcher that has `base`: one patch, however much it has missed. Undefined if it needs none. */
+  patchFrom(base: Edition | undefined): Uint8Array | undefined | 'forgotten' {
+    if (base === this) return undefined
+    if (base?.content === undefined || this.#content === undefined) {
+      if (base?.digest !== undefined && base.digest === this.digest) return undefined
+      return this.#content === undefined ? 'forgotten' : encode([VALUE, this.#content.value])
+    }
+    if (!this.#patches.has(base)) {
+      const patch = difference(base.content.value, this.#content.value)
+      this.#patches.set(base, patch && encode(patch))
+    }
+    return this.#patches.get(base)
+  }
+}
+
+/** What a run of the method has given, and the record of the state on which it ran. */
+export type Result = { readonly record: number } & (
+  | { readonly edition: Edition }
+  | { readonly error: ErrorFrame }
+)
+
+export interface FeedLimits {
+  readonly maxBytes: number
+  readonly makeRef: MakeRef
+}
+
+export class Feed implements Query {
+  readonly method: string
+  readonly args: Uint8Array
+  readonly #limits: FeedLimits
+  /** Its method may have ended a host or a thread, so the next run is put on record (trials.ts). */
+  isSuspect = false
+  /** Of the watcher for whom the next run is made. */
+  trace: TraceHeaders | undefined
+  /** The newest result, which may not be durable yet. */
+  newest: Result | undefined
+  /** The newest durable one. */
+  shown: Result | undefined
+  /**
+   * The newest value as the method returned it. It has parts of the held state, and so has the next one: whatever has not
+   * changed is the very same object, and is not compared.
+   */
+  #returned: { readonly value: unknown; readonly copy: StateCopy } | undefined
+
+  constructor({ method, args }: Query, limits: FeedLimits) {
+    this.method = method
+    this.args = args
+    this.#limits = limits
+  }
+
+  /** Takes the result of a run on `copy`, before that can change. Throws UnserialisableValue or TooLargeError. */
+  take(done: Done, record: number, copy: StateCopy): void {
+    const isEncoded = done.result.length > 0
+    const value = isEncoded ? decodeUser(done.result, this.#limits.makeRef) : done.value
+    const edition = this.#editionOf(value)
+    this.release()
+    if (!isEncoded) this.#returned = { value, copy: copy.hold() }
+    if (edition !== this.#edition) this.newest = { edition, record }
+  }
+
+  threw(error: ErrorFrame, record: number): void {
+    this.release()
+    this.newest = { error, record }
+  }
+
+  /** Lets go of the actor's state. */
+  release(): void {
+    this.#returned?.copy.release()
+    this.#returned = undefined
+  }
+
+  /** Lets go of the value, too. */
+  forget(): void {
+    this.release()
+    this.#edition?.forget()
+  }
+
+  get #edition(): Edition | undefined {
+    return this.newest !== undefined && 'edition' in this.newest ? this.newest.edition : undefined
+  }
+
+  #editionOf(value: unknown): Edition {
+    const { makeRef } = this.#limits
+    const last = this.#edition
+    if (last?.content === undefined)
+      return new Edition({ value: decodeUser(this.#within(encodeUser(value, 'result')), makeRef) })
+    const before = (this.#returned ?? last.content).value
+    const patch = difference(before, value)
+    return patch === undefined ? last : last.followedBy(this.#encoded(before, patch), makeRef)
+  }
+
+  #encoded(before: unknown, patch: Patch): Uint8Array {
+    return this.#within(encodePatch(before, patch, 'result'))
+  }
+
+  #within(bytes: Uint8Array): Uint8Array {
+    const { maxBytes } = this.#limits
+    if (bytes.length > maxBytes) throw tooLarge('result', bytes.length, maxBytes)
+    return bytes
+  }
+}

@@ -1,0 +1,133 @@
+// The watches of all actors of one host: which stream a frame belongs to, who may begin one, and when it is forgotten.
+// watched-actor.ts has the rules for what is sent.
+
+import type { ActorKey } from '../../../mesh/ids.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { OverloadedError } from '../../api/errors.ts'
+import type { Clock } from '../../ports.ts'
+import { Debounce } from '../../timing.ts'
+import { toFrame } from '../messages/remote-error.ts'
+import type { GotFrame, ToHost, ToWatcher, WatchFrame } from '../messages/watch-frames.ts'
+import type { FeedLimits } from './feed.ts'
+import { type Stream, type Watchable, WatchedActor } from './watched-actor.ts'
+
+/** One confirmation of a journal serves all watches. A watcher can miss one beat before it stops being `live`. */
+const BEAT_MS = 2000
+/** A watcher answers each beat. Beats are counted, not seconds, because a pause of this process is not its silence. */
+const SILENT_BEATS = 8
+/** On a slow link, so much may still be on its way when the watcher asks for it again. */
+const LARGE_BYTES = 64 * 1024
+
+/** The way back to a watching peer. */
+export interface Back {
+  readonly send: (frame: ToWatcher) => void
+  /** Bytes that wait for its link. */
+  readonly queued: () => number
+}
+
+export interface HostedWatchesInit extends FeedLimits {
+  readonly clock: Clock
+  /** Of one actor. */
+  readonly watchLimit: number
+  /** Returns the actor's entry, or why the watcher has to try again. Throws if the method cannot be watched. */
+  readonly admit: (frame: WatchFrame) => ActorEntry | string
+  readonly watchable: (entry: ActorEntry) => Watchable
+}
+
+export class HostedWatches {
+  readonly #init: HostedWatchesInit
+  readonly #actors = new Map<ActorKey, WatchedActor>()
+  readonly #streams = new Map<string, Stream>()
+  readonly #beats: Debounce
+  #numbers = 0
+
+  constructor(init: HostedWatchesInit) {
+    this.#init = init
+    this.#beats = new Debounce(init.clock, BEAT_MS, () => this.#beat())
+  }
+
+  /** The number of streams. */
+  get size(): number {
+    return this.#streams.size
+  }
+
+  /** Undefined if nobody watches the actor. */
+  of(actor: ActorKey): Pick<WatchedActor, 'changed' | 'catchingUp' | 'passivated'> | undefined {
+    return this.#actors.get(actor)
+  }
+
+  receive(frame: ToHost, back: Back): void {
+    const stream = this.#streams.get(frame.token)
+    if (frame.kind === 'unwatch') return stream?.actor.remove(stream)
+    if (stream !== undefined) return this.#heard(stream, frame, back)
+    if (frame.kind === 'watch') return this.#begin(frame, back)
+    back.send({ kind: 'over', token: frame.token, why: 'its host has forgotten this watch' })
+  }
+
+  /** Ends the streams of actors that are not served here any more. */
+  check(): void {
+    for (const actor of [...this.#actors.values()]) actor.check()
+  }
+
+  #begin(frame: WatchFrame, { send }: Back): void {
+    const { token } = frame
+    try {
+      const entry = this.#init.admit(frame)
+      if (typeof entry === 'string') return send({ kind: 'over', token, why: entry })
+      const actor = this.#watched(entry)
+      if (actor.size >= this.#init.watchLimit && !actor.has(frame)) throw tooMany(entry.key, actor.size)
+      const stream = actor.add(frame, send)
+      this.#actors.set(entry.key, actor)
+      this.#streams.set(token, stream)
+      this.#beats.ask()
+      actor.ask(stream, frame.ask)
+    } catch (error) {
+      send({ kind: 'over', token, why: '', error: toFrame(error) })
+    }
+  }
+
+  #watched(entry: ActorEntry): WatchedActor {
+    const known = this.#actors.get(entry.key)
+    if (known?.check() === true) return known
+    return new WatchedActor({
+      ...this.#init,
+      entry,
+      actor: this.#init.watchable(entry),
+      nextNumber: () => ++this.#numbers,
+      ended: (stream) => this.#ended(stream),
+    })
+  }
+
+  #heard(stream: Stream, frame: WatchFrame | GotFrame, { send, queued }: Back): void {
+    const got = frame.kind === 'got' ? frame.n : 0
+    const { actor, underWay } = stream
+    if (got === stream.sent) stream.underWay = undefined
+    else if (got !== underWay?.after) {
+      // A late frame. If the watcher insists, it has the news of another stream, which a late frame had begun.
+      if (frame.again !== true || got === 0) return
+      actor.remove(stream)
+      return send({ kind: 'over', token: stream.token, why: 'its host has forgotten this watch' })
+    } else if (frame.again && ((underWay.patch?.length ?? 0) < LARGE_BYTES || queued() === 0)) send(underWay)
+    stream.silentBeats = 0
+    actor.ask(stream, frame.ask)
+    actor.tell(stream)
+  }
+
+  #ended({ token, actor }: Stream): void {
+    this.#streams.delete(token)
+    if (actor.size === 0) this.#actors.delete(actor.entry.key)
+    if (this.#streams.size === 0) this.#beats.stop()
+  }
+
+  #beat(): void {
+    this.#beats.ask()
+    for (const stream of [...this.#streams.values()])
+      if (++stream.silentBeats > SILENT_BEATS) stream.actor.remove(stream)
+    for (const actor of [...this.#actors.values()]) void actor.beat()
+  }
+}
+
+const tooMany = (actor: ActorKey, watches: number): OverloadedError =>
+  new OverloadedError(
+    `${actor} has ${watches} different watches, which is its limit. Close those that nobody needs, or let watchers share one: equal method and arguments count once`,
+  )

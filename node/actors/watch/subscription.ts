@@ -1,0 +1,304 @@
+// What this peer knows of one method of one actor with one list of arguments, for all who watch that here. It has one
+// stream from the actor's host at a time, and begins another whenever the actor has a new home.
+//
+//  S1 Only the present stream counts, and of it only the news that follow the last ones. Its host has at least the records
+//     of all earlier hosts. So values never go back, unless records were lost: that counts as a restart.
+//  S2 A follower gets nothing before the host has answered an ask that left after it came. So its first value is as
+//     fresh as a read, even if others have watched for long.
+//  S3 It is live only while the host proves again and again that it has the newest value (watched-actor W5).
+//  S4 With its first value, it belongs to one incarnation of the actor.
+
+import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { ActorDiedError } from '../../api/errors.ts'
+import type { WatchState } from '../../api/watch.ts'
+import { Backoff, Debounce } from '../../timing.ts'
+import type { TraceHeaders } from '../../tracing.ts'
+import { about } from '../call/call-errors.ts'
+import type { CallServices } from '../call/call-services.ts'
+import { type Absent, createOrConfirm, locate, notConnected } from '../call/locate.ts'
+import { PAUSE_MOST_MS } from '../call/outage.ts'
+import type { Target } from '../call/target.ts'
+import { fromFrame } from '../messages/remote-error.ts'
+import type { NewsFrame, Query, ToHost, ToWatcher } from '../messages/watch-frames.ts'
+import { digestOfValue, nextValue } from './values.ts'
+
+/** Silence is counted in ticks, because a pause of this process is not the host's fault. */
+export const TICK_MS = 500
+/** A beat comes every 2 s. After 3 s, a frame may be lost. */
+const AGAIN_TICKS = 6
+const LIVE_TICKS = 10
+const PAUSE_FIRST_MS = 10
+const CATCH_UP_MS = 5000
+
+export const NOT_BEGUN: WatchState<never> = {
+  value: undefined,
+  hasValue: false,
+  live: false,
+  isOver: false,
+  error: undefined,
+  position: undefined,
+  restarts: 0,
+}
+
+export interface Follower {
+  hear(state: WatchState<unknown>): void
+  /** The subscription has failed, but perhaps on an older state than this follower may see (S2). */
+  missed(): void
+}
+
+export interface SubscriptionInit {
+  readonly services: CallServices
+  readonly target: Target
+  readonly query: Query
+  readonly trace: TraceHeaders | undefined
+  /** False if the peer cannot be reached. `isLate`: it was sent before. */
+  readonly send: (to: PeerId, frame: ToHost, isLate: boolean) => boolean
+  /** The subscriptions of this peer, by the tokens of their streams. */
+  readonly streams: Map<string, Subscription>
+  readonly ended: () => void
+}
+
+interface Stream {
+  readonly token: string
+  readonly home: BootId
+  readonly entry: ActorEntry
+  /** The number of the last news; 0 before the first. */
+  got: number
+}
+
+export class Subscription {
+  readonly #init: SubscriptionInit
+  /** With the ask that each needs (S2). */
+  readonly #followers = new Map<Follower, number>()
+  /** Those who wait for an ask to be answered. */
+  readonly #asks = new Map<number, PromiseWithResolvers<void>>()
+  readonly #pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
+  readonly #retry: Debounce
+  #state: WatchState<unknown> = NOT_BEGUN
+  #stream: Stream | undefined
+  /** Where the value comes from. */
+  #origin: (Pick<NewsFrame, 'record' | 'losses'> & { readonly incarnation: number }) | undefined
+  /** Of the value, while no stream brings another. Empty: a patch did not fit, so a whole value is needed. */
+  #digest: string | undefined
+  /** What the registry said at the last look. */
+  #seen: ActorEntry | undefined
+  #asked = 0
+  #answered = 0
+  #ticksSinceNews = 0
+  #ticksSinceProof = 0
+  #isSuspect = false
+  #isLookingUp = false
+  /** Why it waits, for errors. */
+  why = 'its host has not answered'
+
+  constructor(init: SubscriptionInit) {
+    this.#init = init
+    this.#retry = new Debounce(init.services.clock, 0, () => this.#look())
+  }
+
+  add(follower: Follower): void {
+    this.#followers.set(follower, this.#asked + 1)
+    void this.fresh()
+  }
+
+  remove(follower: Follower): void {
+    if (this.#followers.delete(follower) && this.#followers.size === 0) this.end(undefined)
+  }
+
+  /** Resolves when the value is as fresh as a read that begins now, or at the end. All of one moment share an ask. */
+  fresh(): Promise<void> {
+    if (this.#state.isOver) return Promise.resolve()
+    const ask = this.#asked + 1
+    if (!this.#asks.has(ask)) {
+      this.#asks.set(ask, Promise.withResolvers())
+      if (this.#answered === this.#asked) queueMicrotask(() => this.#ask())
+    }
+    return this.#asks.get(ask)!.promise
+  }
+
+  registryChanged(): void {
+    const entry = this.#init.services.mesh.registry?.actors.get(this.#init.target.key)
+    if (entry === undefined || entry !== this.#seen) this.#look()
+  }
+
+  /** Frames to and from that peer may be lost. */
+  wayChanged(peer: PeerId): void {
+    if (this.#stream !== undefined && peerOfBoot(this.#stream.home) === peer) this.#send(true)
+  }
+
+  tick(): void {
+    if (++this.#ticksSinceNews % AGAIN_TICKS === 0) this.#send(true)
+    if (++this.#ticksSinceProof >= LIVE_TICKS && this.#state.live) this.#publish({ live: false }) // S3
+  }
+
+  hear(frame: ToWatcher): void {
+    const stream = this.#stream!
+    if (frame.kind === 'over') {
+      if (frame.error !== undefined) return this.end(fromFrame(frame.error, this.#init.services.makeRef))
+      this.#leave()
+      this.#wait(frame.why)
+    } else if (frame.after === stream.got) this.#take(frame, stream) // S1
+  }
+
+  /** `error`: undefined if nobody follows any more. */
+  end(error: unknown): void {
+    if (this.#state.isOver) return
+    this.#leave()
+    this.#retry.stop()
+    this.#init.ended()
+    const late = [...this.#followers].filter(([, ask]) => ask > Math.max(1, this.#answered))
+    for (const [follower] of late) this.#followers.delete(follower)
+    this.#answered = Number.POSITIVE_INFINITY
+    this.#publish({ live: false, isOver: true, error: about(this.#init.target.key, error) as Error })
+    for (const [follower] of late) follower.missed()
+    for (const { resolve } of this.#asks.values()) resolve()
+  }
+
+  #ask(): void {
+    if (this.#state.isOver || !this.#asks.has(this.#asked + 1)) return
+    if (this.#stream === undefined) this.#look()
+    else this.#send(false)
+  }
+
+  /** Begins a stream if there is none to the actor's present home. */
+  #look(): void {
+    if (this.#state.isOver) return
+    const { services, target } = this.#init
+    const located = locate(services.mesh, target.key)
+    const entry = located.kind === 'missing' ? undefined : located.entry
+    this.#seen = entry
+    const meant = this.#origin?.incarnation
+    if (meant !== undefined && (located.kind === 'missing' || (entry?.incarnation ?? 0) > meant))
+      return this.end(wasDeleted(target)) // S4
+    if (located.kind === 'missing' || located.kind === 'over') return void this.#lookUp(located)
+    if (located.kind === 'nowhere') return this.#wait(located.why)
+    const last = this.#stream
+    if (last?.home === located.home && last.entry.epoch === located.entry.epoch) return
+    this.#isSuspect ||= last?.got === 0 && last.entry.restarts !== located.entry.restarts
+    this.#leave()
+    this.#stream = { token: services.exchange.token(), home: located.home, entry: located.entry, got: 0 }
+    this.#init.streams.set(this.#stream.token, this)
+    this.#ticksSinceNews = 0
+    this.#send(false)
+  }
+
+  /** Creates the actor, or makes sure that it has ended. */
+  async #lookUp(located: Absent): Promise<void> {
+    if (this.#isLookingUp) return
+    this.#isLookingUp = true
+    const { services, target } = this.#init
+    try {
+      const found = await createOrConfirm(services, target, located, CATCH_UP_MS, 'no')
+      this.#isLookingUp = false
+      if (found === undefined) this.#look()
+      else if (typeof found === 'string') this.#wait(found)
+      else this.end(found)
+    } catch (error) {
+      this.end(error)
+    }
+  }
+
+  #wait(why: string): void {
+    this.why = why
+    if (!this.#state.isOver) this.#retry.ask(this.#pause.next())
+  }
+
+  #leave(): void {
+    if (this.#stream === undefined) return
+    const { token, home } = this.#stream
+    this.#stream = undefined
+    this.#init.streams.delete(token)
+    this.#init.send(peerOfBoot(home), { kind: 'unwatch', token }, false)
+  }
+
+  /** Says what it has, and what it wants. At most one ask is open, so that a crowd of them costs the host little. */
+  #send(isAgain: boolean): void {
+    if (this.#stream === undefined) return
+    const { services, target, query, trace, send } = this.#init
+    const { token, home, entry, got } = this.#stream
+    if (this.#answered === this.#asked && this.#asks.has(this.#asked + 1)) this.#asked++
+    const asking = { token, ask: this.#asked, ...(isAgain && { again: true as const }) }
+    if (got === 0 && this.#state.hasValue) this.#digest ??= digestOfValue(this.#state.value)
+    const frame: ToHost =
+      got > 0
+        ? { kind: 'got', ...asking, n: got }
+        : {
+            kind: 'watch',
+            ...asking,
+            ...query,
+            actor: target.key,
+            incarnation: entry.incarnation,
+            epoch: entry.epoch,
+            ...(this.#digest && { digest: this.#digest }),
+            ...(this.#isSuspect && { isSuspect: true as const }),
+            ...(trace && !this.#state.hasValue && { trace }),
+          }
+    const isSent = send(peerOfBoot(home), frame, isAgain)
+    this.why = isSent ? 'its host has not answered' : notConnected(services.mesh, home)
+  }
+
+  #take(news: NewsFrame, stream: Stream): void {
+    const before = this.#state
+    let { value } = before
+    try {
+      if (news.patch !== undefined) value = nextValue(value, news.patch, this.#init.services.makeRef)
+    } catch {
+      this.#digest = ''
+      this.#leave()
+      return this.#wait('a change did not fit the value that this peer has')
+    }
+    const { record, losses, fresh } = news
+    const { incarnation, epoch } = stream.entry
+    const isRestart = stream.got === 0 && this.#hasLost(news)
+    const isNew = !before.hasValue || isRestart || !Object.is(value, before.value)
+    if (isNew || stream.got === 0) this.#origin = { incarnation, record, losses }
+    stream.got = news.n
+    this.#digest = undefined
+    this.#isSuspect = false
+    this.#ticksSinceNews = 0
+    this.#pause.reset()
+    const answered = this.#answered
+    if (fresh !== undefined) {
+      this.#ticksSinceProof = 0
+      this.#answered = Math.max(answered, Math.min(fresh, this.#asked))
+    }
+    this.#send(false)
+    const live = before.live || fresh !== undefined
+    const position = `${incarnation}.${epoch}.${record}`
+    if (isNew)
+      this.#publish({ value, hasValue: true, live, position, restarts: before.restarts + Number(isRestart) })
+    else if (live !== before.live) this.#publish({ live })
+    else if (this.#answered > answered) this.#tell(answered)
+    for (const [ask, { resolve }] of this.#asks) {
+      if (ask > this.#answered) return
+      this.#asks.delete(ask)
+      resolve()
+    }
+  }
+
+  /** S1. Records can also be lost without anybody's consent: with the power of most of their keepers. */
+  #hasLost({ record, losses }: NewsFrame): boolean {
+    return this.#origin !== undefined && (losses !== this.#origin.losses || record < this.#origin.record)
+  }
+
+  #publish(change: Partial<WatchState<unknown>>): void {
+    this.#state = { ...this.#state, ...change }
+    this.#tell(0)
+  }
+
+  /** Tells the followers that needed a later ask than that, and have got it (S2). */
+  #tell(answered: number): void {
+    const state = this.#state
+    for (const [follower, ask] of this.#followers)
+      if (ask > answered && ask <= this.#answered) follower.hear(state)
+  }
+}
+
+const wasDeleted = ({ key }: Target): ActorDiedError =>
+  new ActorDiedError(
+    `${key} was stopped or deleted while it was watched. A new watch shows the present actor of this name`,
+    {
+      executed: 'no',
+    },
+  )

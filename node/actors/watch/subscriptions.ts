@@ -1,0 +1,142 @@
+// The watches that this peer has begun, one subscription for equal actor, method and arguments. Also delivers the frames
+// of watches, to these subscriptions and to the host.
+
+import type { PeerId } from '../../../mesh/ids.ts'
+import { MeshUnavailableError } from '../../api/errors.ts'
+import { outside } from '../../api/running-call.ts'
+import type { WatchState } from '../../api/watch.ts'
+import { Debounce, Sweep } from '../../timing.ts'
+import { type TraceHeaders, tracing } from '../../tracing.ts'
+import type { CallServices } from '../call/call-services.ts'
+import type { Target } from '../call/target.ts'
+import { typeOfError } from '../messages/error-type.ts'
+import {
+  keyOfQuery,
+  type Query,
+  readWatchFrame,
+  type ToHost,
+  type ToWatcher,
+  WATCH_SERVICE,
+} from '../messages/watch-frames.ts'
+import type { HostedWatches } from './hosted-watches.ts'
+import type { Following } from './reader.ts'
+import { type Follower, NOT_BEGUN, Subscription, TICK_MS } from './subscription.ts'
+
+export class Subscriptions {
+  readonly #services: CallServices
+  /** Those of the present boot. */
+  readonly #hosted: () => HostedWatches
+  readonly #all = new Map<string, Subscription>()
+  readonly #streams = new Map<string, Subscription>()
+  readonly #ticks: Debounce
+  readonly #sweep: Sweep
+
+  constructor(services: CallServices, hosted: () => HostedWatches) {
+    const { mesh, clock } = services
+    this.#services = services
+    this.#hosted = hosted
+    this.#ticks = new Debounce(clock, TICK_MS, () => {
+      this.#ticks.ask()
+      for (const subscription of [...this.#all.values()]) subscription.tick()
+    })
+    this.#sweep = new Sweep(clock, 0, () => {
+      for (const subscription of [...this.#all.values()]) subscription.registryChanged()
+    })
+    mesh.onService(WATCH_SERVICE, (from, _boot, body) => {
+      const frame = readWatchFrame(body)
+      if (frame !== undefined) this.#receive(from, frame)
+    })
+    mesh.onRegistry(() => {
+      if (this.#all.size > 0) this.#sweep.ask()
+    })
+    mesh.onWay((peer, way) => {
+      if (way !== 'none') for (const subscription of this.#all.values()) subscription.wayChanged(peer)
+    })
+  }
+
+  get size(): number {
+    return this.#all.size
+  }
+
+  /** Calls `hear` with a value that is as fresh as a read, and with each state after that. Never at once. */
+  follow(target: Target, query: Query, hear: (state: WatchState<unknown>) => void): Following {
+    // The span lasts until the first value.
+    let span = tracing.tracer?.call({ type: target.type, method: query.method })
+    const endSpan = (error: unknown): void => {
+      span?.end(error === undefined ? undefined : typeOfError(error))
+      span = undefined
+    }
+    let subscription: Subscription | undefined
+    const join = (): void => {
+      subscription = this.#services.closed() ? undefined : this.#subscription(target, query, span?.headers)
+      subscription?.add(follower)
+      if (subscription === undefined)
+        queueMicrotask(() => follower.hear({ ...NOT_BEGUN, isOver: true, error: closed() }))
+    }
+    const follower: Follower = {
+      hear: (state) => {
+        endSpan(state.error)
+        hear(state)
+      },
+      missed: join,
+    }
+    outside(join)
+    return {
+      fresh: async () => outside(() => subscription?.fresh()),
+      why: () => subscription?.why ?? '',
+      stop: () => {
+        endSpan(undefined)
+        outside(() => subscription?.remove(follower))
+      },
+    }
+  }
+
+  /** The node has closed. */
+  close(): void {
+    for (const subscription of [...this.#all.values()]) subscription.end(closed())
+  }
+
+  #subscription(target: Target, query: Query, trace: TraceHeaders | undefined): Subscription {
+    const key = `${target.key.length}:${target.key}${keyOfQuery(query)}`
+    const known = this.#all.get(key)
+    if (known !== undefined) return known
+    const subscription = new Subscription({
+      services: this.#services,
+      target,
+      query,
+      trace,
+      send: (to, frame, isLate) => this.#send(to, frame, isLate),
+      streams: this.#streams,
+      ended: () => {
+        this.#all.delete(key)
+        if (this.#all.size > 0) return
+        this.#ticks.stop()
+        this.#sweep.stop()
+      },
+    })
+    this.#all.set(key, subscription)
+    this.#ticks.ask()
+    return subscription
+  }
+
+  /** Frames to this peer itself take the same path, without the network. */
+  #send(to: PeerId, frame: ToHost | ToWatcher, isLate = false): boolean {
+    const { mesh } = this.#services
+    if (to !== mesh.self) return mesh.sendService(to, { service: WATCH_SERVICE, body: frame }, isLate)
+    queueMicrotask(() => this.#receive(to, frame))
+    return true
+  }
+
+  #receive(from: PeerId, frame: ToHost | ToWatcher): void {
+    const { mesh, closed: isClosed } = this.#services
+    if (isClosed()) return
+    if (frame.kind === 'news' || frame.kind === 'over') return this.#streams.get(frame.token)?.hear(frame)
+    this.#hosted().receive(frame, {
+      send: (answer) => void this.#send(from, answer),
+      queued: () => (from === mesh.self ? 0 : mesh.queued(from)),
+    })
+  }
+}
+
+const closed = (): Error =>
+  new MeshUnavailableError('this node was closed. Watch through another one', { executed: 'no' })

@@ -1,0 +1,30 @@
+// The values of watches. They never change, so one value can share its unchanged parts with the next.
+
+import { createHash } from 'node:crypto'
+import { decodePatch, encode } from '../../../checkpoint/records/codec.ts'
+import { type Patch, patched, VALUE } from '../../../checkpoint/records/patches.ts'
+import type { MakeRef } from '../../../checkpoint/records/reference.ts'
+import { difference, isObject } from '../execute/diff.ts'
+
+/** Stands for a value when host and watcher find out whether they have the same. */
+export const digestOfValue = (value: unknown): string =>
+  createHash('sha256').update(encode(value)).digest('base64')
+
+/** Leaves `before` as it is. Throws if the patch does not fit. */
+export const withPatch = (before: unknown, patch: Uint8Array, makeRef: MakeRef): unknown =>
+  patched(before, decodePatch(patch, makeRef) as Patch, new WeakSet())
+
+/** The next value for the app. Even if it comes whole, its unchanged parts are those of `before`. Throws if the patch does not fit. */
+export function nextValue(before: unknown, bytes: Uint8Array, makeRef: MakeRef): unknown {
+  const sent = decodePatch(bytes, makeRef) as Patch
+  const patch = sent[0] === VALUE ? difference(before, sent[1]) : sent
+  return patch === undefined ? before : frozen(patched(before, patch, new WeakSet()))
+}
+
+/** A reader that sorted a list would change it for all others, and the next patch would be applied to the wrong items. */
+function frozen(value: unknown): unknown {
+  if (!isObject(value) || Object.isFrozen(value) || ArrayBuffer.isView(value)) return value
+  const isListed = Array.isArray(value) || value instanceof Map || value instanceof Set
+  for (const member of isListed ? value.values() : Object.values(value)) frozen(member)
+  return Object.freeze(value)
+}

@@ -1,0 +1,308 @@
+// One life of an actor that is watched, at its host (ADR 0037). After a change it runs the watched methods on the newest
+// state, waits until that state is durable, and sends each watching peer what it lacks.
+//
+//  W1 No result leaves before the record of its state is acknowledged. So no failover takes a value back.
+//  W2 One pass runs at a time, on states that only move forward, and another follows if anything changed after it began.
+//     So values never go back, and the newest arrives.
+//  W3 A pass begins at most every 20 ms, and runs each method with equal arguments once.
+//  W4 A stream has at most one frame of news on its way. The next one has all that happened meanwhile, as one patch.
+//  W5 News are `fresh` only if, after the ask had arrived, this peer still served the actor, its keepers confirmed its
+//     journal, and all changes until the ask were shown. A stream begins with such news, and gets them at each beat.
+//  W6 A watch is no use of the actor, and holds nothing of it once it is passivated. Only a change, or a watcher that
+//     lacks the value, wakes it.
+
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { outside } from '../../api/running-call.ts'
+import type { Clock } from '../../ports.ts'
+import { sleep } from '../../timing.ts'
+import { tooLarge } from '../execute/method-errors.ts'
+import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
+import { keyOfQuery, type NewsFrame, type ToWatcher, type WatchFrame } from '../messages/watch-frames.ts'
+import { Edition, Feed, type FeedLimits } from './feed.ts'
+
+/** Faster than a person can see, and slow enough that a busy actor spends its time on calls. */
+const PASS_MS = 20
+
+/** `run` gives the feed a newer result, and resolves with false if the object cannot do that any more. */
+export type WatchWork = (
+  run: (feed: Feed) => Promise<boolean>,
+  whenDurable: (record: number) => Promise<void>,
+) => Promise<void>
+
+/** What watches need of the actor at its host. */
+export interface Watchable {
+  /** False once another peer may have the actor, or soon will. */
+  isServed(): boolean
+  /** Starts the actor if necessary, and does the work when reads may run. Rejects if the actor ends here first. */
+  read(work: WatchWork): Promise<void>
+  /** Resolves when keepers have said, after this call, that this boot's journal is not sealed. */
+  confirm(): Promise<void>
+  /** See {@link NewsFrame.losses}. */
+  losses(): number
+}
+
+/** One peer's watch. */
+export interface Stream {
+  readonly token: string
+  readonly send: (frame: ToWatcher) => void
+  readonly actor: WatchedActor
+  readonly feed: Feed
+  /** What the watcher has, once it has got all news. */
+  base: Edition | undefined
+  /** The number of the last news; 0 before the first. */
+  sent: number
+  /** Those news, until the watcher has them (W4). */
+  underWay: NewsFrame | undefined
+  /** The highest ask that has arrived. */
+  asked: number
+  /** An ask for which the next news are fresh (W5). */
+  proven: number | undefined
+  /** Beats since the watcher last said something. */
+  silentBeats: number
+}
+
+export interface WatchedActorInit extends FeedLimits {
+  readonly entry: ActorEntry
+  readonly actor: Watchable
+  readonly clock: Clock
+  readonly nextNumber: () => number
+  /** Called for each stream that ends. */
+  readonly ended: (stream: Stream) => void
+}
+
+export const NOT_HERE = 'it is not served by that peer at the moment'
+
+export class WatchedActor {
+  readonly entry: ActorEntry
+  readonly #init: WatchedActorInit
+  readonly #feeds = new Map<string, Feed>()
+  readonly #streams = new Map<Feed, Set<Stream>>()
+  /** The feeds for the next pass. */
+  readonly #stale = new Set<Feed>()
+  /** All feeds are, too. A write only sets this. */
+  #hasChanged = false
+  /** Resolves when the changes so far are shown. Undefined if they are. */
+  #behind: PromiseWithResolvers<void> | undefined
+  /** The same for the changes before the running pass. */
+  #passing: PromiseWithResolvers<void> | undefined
+  #isFollowing = false
+  #isBeating = false
+
+  constructor(init: WatchedActorInit) {
+    this.entry = init.entry
+    this.#init = init
+  }
+
+  /** The number of different queries. */
+  get size(): number {
+    return this.#feeds.size
+  }
+
+  /** Resolves when all changes so far are shown, or nobody watches. Undefined if that is so now. */
+  get catchingUp(): Promise<void> | undefined {
+    return (this.#behind ?? this.#passing)?.promise
+  }
+
+  has(frame: WatchFrame): boolean {
+    return this.#feeds.has(keyOfQuery(frame))
+  }
+
+  /** The caller has to {@link ask} for its first news. */
+  add(frame: WatchFrame, send: Stream['send']): Stream {
+    const key = keyOfQuery(frame)
+    let feed = this.#feeds.get(key)
+    if (feed === undefined) {
+      feed = new Feed(frame, this.#init)
+      feed.isSuspect = frame.isSuspect === true
+      feed.trace = frame.trace
+      this.#feeds.set(key, feed)
+      this.#streams.set(feed, new Set())
+      this.#rerun(feed)
+    }
+    const stream: Stream = {
+      token: frame.token,
+      send,
+      actor: this,
+      feed,
+      base: frame.digest === undefined ? undefined : new Edition(frame.digest),
+      sent: 0,
+      underWay: undefined,
+      asked: -1,
+      proven: undefined,
+      silentBeats: 0,
+    }
+    this.#streams.get(feed)!.add(stream)
+    return stream
+  }
+
+  remove(stream: Stream): void {
+    const { feed } = stream
+    const streams = this.#streams.get(feed)
+    if (streams?.delete(stream) !== true) return
+    if (streams.size === 0) {
+      this.#feeds.delete(keyOfQuery(feed))
+      this.#streams.delete(feed)
+      this.#stale.delete(feed)
+      feed.release()
+    }
+    this.#init.ended(stream)
+  }
+
+  /** The watched methods may give other results now. */
+  changed(): void {
+    this.#hasChanged = true
+    this.#fallBehind()
+  }
+
+  ask(stream: Stream, ask: number): void {
+    if (ask <= stream.asked) return
+    stream.asked = ask
+    void this.#prove([stream])
+  }
+
+  /** Shows all watchers that this host is still there, unless the last beat still waits for its proof. */
+  async beat(): Promise<void> {
+    if (this.#isBeating) return
+    this.#isBeating = true
+    await this.#prove(this.#all())
+    this.#isBeating = false
+  }
+
+  /** W6 */
+  passivated(): void {
+    for (const feed of this.#feeds.values()) feed.forget()
+    for (const { base } of this.#all()) base?.forget()
+  }
+
+  /** Ends all streams if the actor is not served here any more. Returns whether it is. */
+  check(): boolean {
+    if (this.#init.actor.isServed()) return true
+    for (const stream of this.#all()) this.#end(stream, undefined)
+    this.#behind?.resolve()
+    this.#passing?.resolve()
+    return false
+  }
+
+  /** Sends news, if there are any and the watcher is ready for them. */
+  tell(stream: Stream): void {
+    const { feed, token, proven } = stream
+    const { shown } = feed
+    if (shown === undefined || !this.#streams.get(feed)?.has(stream)) return
+    if (stream.underWay !== undefined) return // W4
+    if (stream.sent === 0 && proven === undefined) return // W5
+    if ('error' in shown) return this.#end(stream, shown.error)
+    const patch = shown.edition.patchFrom(stream.base)
+    if (patch === 'forgotten') return this.#rerun(feed) // W6
+    const { maxBytes, nextNumber, actor } = this.#init
+    if (patch !== undefined && patch.length > maxBytes)
+      return this.#end(stream, toFrame(tooLarge('result', patch.length, maxBytes)))
+    stream.base = shown.edition
+    if (patch === undefined && proven === undefined) return
+    const news: NewsFrame = {
+      kind: 'news',
+      token,
+      n: nextNumber(),
+      after: stream.sent,
+      record: shown.record,
+      losses: actor.losses(),
+      ...(patch && { patch }),
+      ...(proven !== undefined && { fresh: proven }),
+    }
+    stream.sent = news.n
+    stream.underWay = news
+    stream.proven = undefined
+    stream.send(news)
+  }
+
+  #all(): readonly Stream[] {
+    return [...this.#streams.values()].flatMap((streams) => [...streams])
+  }
+
+  #end(stream: Stream, error: ErrorFrame | undefined): void {
+    this.remove(stream)
+    stream.send({ kind: 'over', token: stream.token, why: NOT_HERE, ...(error && { error }) })
+  }
+
+  /** W5 */
+  async #prove(streams: readonly Stream[]): Promise<void> {
+    if (!this.check()) return
+    const asks = streams.map(({ asked }) => asked)
+    try {
+      await Promise.all([this.#init.actor.confirm(), this.catchingUp])
+    } catch {
+      return // This boot is over, and its end ends the streams.
+    }
+    for (const [at, stream] of streams.entries()) {
+      stream.proven = Math.max(stream.proven ?? 0, asks[at]!)
+      this.tell(stream)
+    }
+  }
+
+  #rerun(feed: Feed): void {
+    this.#stale.add(feed)
+    this.#fallBehind()
+  }
+
+  #fallBehind(): void {
+    this.#behind ??= Promise.withResolvers()
+    if (!this.#isFollowing) outside(() => void this.#follow())
+  }
+
+  /** W2 */
+  async #follow(): Promise<void> {
+    const { clock } = this.#init
+    this.#isFollowing = true
+    await sleep(clock, 0) // The calls that arrived together share a pass.
+    while (this.#behind !== undefined && this.check()) {
+      const since = clock.now()
+      const passing = this.#behind
+      this.#passing = passing
+      this.#behind = undefined
+      const workedMs = await this.#pass()
+      this.#passing = undefined
+      if (workedMs === undefined) this.#tryAgain(passing)
+      else passing.resolve()
+      // W3. Slow methods leave the actor's calls at least as much time as they take.
+      await sleep(clock, Math.max(since + PASS_MS - clock.now(), workedMs ?? 0))
+    }
+    this.#isFollowing = false
+  }
+
+  /** Whoever waits for a pass that has failed, waits for the next one. */
+  #tryAgain(failed: PromiseWithResolvers<void>): void {
+    this.changed()
+    failed.resolve(this.#behind!.promise)
+  }
+
+  /** Resolves with the time for which methods ran, or with undefined if the object was lost. */
+  async #pass(): Promise<number | undefined> {
+    const { actor, clock } = this.#init
+    const feeds = [...(this.#hasChanged ? this.#feeds.values() : this.#stale)]
+    this.#hasChanged = false
+    this.#stale.clear()
+    if (feeds.length === 0) return 0
+    let workedMs: number | undefined
+    let durable: Promise<void> | undefined
+    try {
+      await actor.read(async (run, whenDurable) => {
+        const since = clock.now()
+        for (const feed of feeds) {
+          if (this.#streams.has(feed) && !(await run(feed))) return
+          if (!this.#streams.has(feed)) feed.release()
+        }
+        workedMs = clock.now() - since
+        durable = whenDurable(feeds.reduce((last, { newest }) => Math.max(last, newest?.record ?? 0), 0))
+        durable.catch(() => {}) // It is awaited after the actor's turn.
+      })
+      await durable // W1
+    } catch {
+      return undefined
+    }
+    if (workedMs === undefined) return undefined
+    for (const feed of feeds) {
+      feed.shown = feed.newest
+      for (const stream of [...(this.#streams.get(feed) ?? [])]) this.tell(stream)
+    }
+    return workedMs
+  }
+}

@@ -1,0 +1,42 @@
+// A read that stays fresh, as an app sees it.
+
+/** What a watch knows at one moment. */
+export interface WatchState<T> {
+  /** Undefined until `hasValue`. Other watchers on this peer get the same objects, so they are frozen. */
+  readonly value: T | undefined
+  readonly hasValue: boolean
+  /** See {@link Watch.live}. */
+  readonly live: boolean
+  /** It was closed, or has failed with `error`. */
+  readonly isOver: boolean
+  readonly error: Error | undefined
+  /** Names the record from which the value comes: `<incarnation>.<epoch>.<record>`. */
+  readonly position: string | undefined
+  /** See {@link Watch.restarts}. */
+  readonly restarts: number
+}
+
+/**
+ * The result of a method, again and again: `for await (const view of room.watch.view()) …`.
+ *
+ * The first value is as fresh as a read. Values come only from durable state and never go back, also through moves and
+ * failovers. The newest always arrives; those between may be skipped. Unchanged parts of a value keep their identity.
+ *
+ * It runs while a loop, a listener or `fresh()` uses it. It ends with the error of the method, with ACTOR_DIED if the
+ * actor is stopped or deleted, and with MESH_UNAVAILABLE if the node closes.
+ */
+export interface Watch<T> extends AsyncIterable<T>, Disposable {
+  /** False before the first value, and after 5 s without proof that the value is the newest. The watch keeps trying. */
+  readonly live: boolean
+  /** How often it has begun anew because records of the actor were lost. Only then can a value be older than the last. */
+  readonly restarts: number
+  /** `listener` is called at each new value, each change of `live`, and at the end. Returns the function that unsubscribes. */
+  subscribe(listener: (state: WatchState<T>) => void): () => void
+  /**
+   * Resolves when its value is at least as fresh as a read that begins now. Rejects with the error that ends the watch,
+   * or with ACTOR_UNAVAILABLE after the `timeoutMs` of the reference.
+   */
+  fresh(): Promise<void>
+  /** Ends it for good, and all loops over it. */
+  close(): void
+}
