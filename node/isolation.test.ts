@@ -62,6 +62,21 @@ describe.each([
   const isMainThread = type === Here
   const here = (name: string) => node.actor(type, name)
 
+  test('it is watched, and watches another actor', async () => {
+    const actor = here('watched')
+    const seen: number[] = []
+    for await (const count of actor.watch.get()) {
+      if (seen.push(count) === 2) break
+      await actor.add(3)
+    }
+    expect(seen).toEqual([0, 3])
+    const name = `watched by ${type.name}`
+    await plain(name).add(1)
+    const reached = actor.until(name, 3)
+    await plain(name).add(2)
+    expect(await reached).toBe(3)
+  })
+
   test('state, errors, context, another thread', async () => {
     const actor = node.actor(type, 'state', 5)
     expect(await actor.thread()).toBe(isMainThread)

@@ -10,12 +10,20 @@ import { snippetsOf } from './snippets.ts'
 
 /** In these documents, every block of TypeScript must belong to a program. */
 const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[] = [
-  ...['actors', 'state', 'calls', 'sends-and-alarms', 'lists', 'lifecycle', 'placement', 'history'].map(
-    (page) => ({
-      path: `docs/guide/${page}.md`,
-      complete: true,
-    }),
-  ),
+  ...[
+    'actors',
+    'state',
+    'calls',
+    'watches',
+    'sends-and-alarms',
+    'lists',
+    'lifecycle',
+    'placement',
+    'history',
+  ].map((page) => ({
+    path: `docs/guide/${page}.md`,
+    complete: true,
+  })),
   { path: 'README.md', complete: false },
   { path: 'docs/guide/testing.md', complete: false },
   { path: 'docs/operating/observing.md', complete: true },

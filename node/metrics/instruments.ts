@@ -124,6 +124,13 @@ const OBSERVED: readonly Observed[] = [
     values: ({ agenda }) => [[agenda.late]],
   },
   {
+    name: 'actor_mesh.watches',
+    unit: '{watch}',
+    description: 'Watches that the peer has begun, or serves. Equal ones of one peer count once.',
+    values: ({ watches }) =>
+      Object.entries(watches).map(([side, count]) => [count, { 'actor_mesh.watch.side': side }]),
+  },
+  {
     name: 'actor_mesh.disk.used',
     unit: 'By',
     description: "Size of the peer's data directory by content.",
@@ -174,6 +181,11 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
     unit: '{run}',
     description: 'Runs of generators that have ended. Their callers set the pace.',
   })
+  const watched = meter.createHistogram('actor_mesh.watch.run.duration', {
+    ...TIMES,
+    description:
+      'Runs of watched methods, with the search for what has changed. One serves all its watchers.',
+  })
   const waited = meter.createHistogram('actor_mesh.mailbox.wait.duration', {
     ...TIMES,
     description: 'The wait of calls for their turn.',
@@ -215,6 +227,7 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
       if (!isMeasured(run.peer)) return
       const { call, type } = attributes(run)
       if (run.by === 'stream') return streams.add(1, call)
+      if (run.by === 'watch') return watched.record(run.durationMs / 1000, call)
       served.record(run.durationMs / 1000, call)
       waited.record(run.waitedMs / 1000, type)
     },

@@ -35,6 +35,7 @@ export interface PeerState {
   readonly keepersMissing: number
   /** One-way calls that are not delivered yet, and alarms, of the actors here. */
   readonly agenda: Runtime['agenda']
+  readonly watches: Runtime['watches']
   readonly disk: DiskFigures
 }
 
@@ -49,7 +50,7 @@ export interface MeasuredNode {
 
 export interface PeerStateParts {
   readonly driver: Pick<MeshDriver, 'boot' | 'members' | 'registry' | 'isHead'>
-  readonly runtime: Pick<Runtime, 'load' | 'activity' | 'agenda'>
+  readonly runtime: Pick<Runtime, 'load' | 'activity' | 'agenda' | 'watches'>
   readonly disk: () => Promise<DiskFigures>
   readonly warnings: { readonly texts: readonly string[] }
   readonly risks: () => readonly Risk[]
@@ -82,6 +83,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     calls: callsByType(runtime),
     keepersMissing: keepersMissing(driver, living),
     agenda: runtime.agenda,
+    watches: runtime.watches,
   }
 }
 

@@ -159,6 +159,15 @@ test('an error is in both spans by its code, and not by its text', async () => {
   expect(JSON.stringify(failed.map(({ events, status }) => [events, status]))).not.toContain('no 1')
 })
 
+test('a watch has a span until its first value, with the run that it causes', async () => {
+  const mesh = await peers('ab')
+  const counter = mesh.node('a').runtime.ref(Counter, await actorOn(mesh, Counter, 'b'))
+  expect(await traced(mesh, () => counter.watch.peek().fresh())).toEqual([
+    'client Counter/peek <- internal request',
+    'server Counter/peek <- client Counter/peek',
+  ])
+})
+
 test("an app's SDK reads the metrics of its nodes, until they are not wanted any more", async () => {
   const mesh = await peers('a')
   const { peer, runtime } = mesh.node('a')
@@ -173,6 +182,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     keepersMissing: 0,
     risks: [],
     agenda: runtime.agenda,
+    watches: runtime.watches,
     disk: { used: { journals: 1, registry: 1, other: 1 }, free: 9 },
   })
   const logger = pino({ enabled: false })

@@ -17,7 +17,11 @@ interface Kept {
 
 /** Runs in the peer's own thread. */
 export class Plain extends Actor<{ count: number }> {
+  static readonly options = { readOnly: ['get'] }
   override state = { count: 0 }
+  get(): number {
+    return this.state.count
+  }
   add(by: number): number {
     this.state.count += by
     return this.state.count
@@ -102,6 +106,15 @@ export class Isolated extends Actor<Kept> {
       sum += n
     }
     return sum
+  }
+  /** Watches until the count is at least that. */
+  async until(name: string, least: number): Promise<number> {
+    const watch = this.context.actor(Plain, name).watch.get()
+    for await (const count of watch) {
+      await watch.fresh()
+      if (count >= least) return count
+    }
+    return -1
   }
   async first(name: string): Promise<string> {
     const one = this.context.actor(Plain, `${name}-1`).slowly(0)

@@ -96,6 +96,11 @@ export class Feed implements Query {
     this.#limits = limits
   }
 
+  /** An error is its last result. */
+  get hasFailed(): boolean {
+    return this.newest !== undefined && 'error' in this.newest
+  }
+
   /** Takes the result of a run on `copy`, before that can change. Throws UnserialisableValue or TooLargeError. */
   take(done: Done, record: number, copy: StateCopy): void {
     const isEncoded = done.result.length > 0

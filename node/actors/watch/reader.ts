@@ -220,7 +220,10 @@ export class Reader implements Watch<unknown> {
     else if (scope === undefined) begin()
     else {
       lookAtScope()
-      scope.pass().then(begin).catch(failed)
+      scope
+        .pass()
+        .then(begin)
+        .catch((error: unknown) => failed(scope.open ? error : this.#outlasted()))
     }
   }
 

@@ -75,6 +75,7 @@ export const NOT_HERE = 'it is not served by that peer at the moment'
 export class WatchedActor {
   readonly entry: ActorEntry
   readonly #init: WatchedActorInit
+  /** Those that new watchers join, by their queries. */
   readonly #feeds = new Map<string, Feed>()
   readonly #streams = new Map<Feed, Set<Stream>>()
   /** The feeds for the next pass. */
@@ -95,7 +96,7 @@ export class WatchedActor {
 
   /** The number of different queries. */
   get size(): number {
-    return this.#feeds.size
+    return this.#streams.size
   }
 
   /** Resolves when all changes so far are shown, or nobody watches. Undefined if that is so now. */
@@ -111,7 +112,7 @@ export class WatchedActor {
   add(frame: WatchFrame, send: Stream['send']): Stream {
     const key = keyOfQuery(frame)
     let feed = this.#feeds.get(key)
-    if (feed === undefined) {
+    if (feed === undefined || feed.hasFailed) {
       feed = new Feed(frame, this.#init)
       feed.isSuspect = frame.isSuspect === true
       feed.trace = frame.trace
@@ -140,7 +141,8 @@ export class WatchedActor {
     const streams = this.#streams.get(feed)
     if (streams?.delete(stream) !== true) return
     if (streams.size === 0) {
-      this.#feeds.delete(keyOfQuery(feed))
+      const key = keyOfQuery(feed)
+      if (this.#feeds.get(key) === feed) this.#feeds.delete(key)
       this.#streams.delete(feed)
       this.#stale.delete(feed)
       feed.release()
@@ -170,7 +172,7 @@ export class WatchedActor {
 
   /** W6 */
   passivated(): void {
-    for (const feed of this.#feeds.values()) feed.forget()
+    for (const feed of this.#streams.keys()) feed.forget()
     for (const { base } of this.#all()) base?.forget()
   }
 
@@ -277,7 +279,7 @@ export class WatchedActor {
   /** Resolves with the time for which methods ran, or with undefined if the object was lost. */
   async #pass(): Promise<number | undefined> {
     const { actor, clock } = this.#init
-    const feeds = [...(this.#hasChanged ? this.#feeds.values() : this.#stale)]
+    const feeds = [...(this.#hasChanged ? this.#streams.keys() : this.#stale)]
     this.#hasChanged = false
     this.#stale.clear()
     if (feeds.length === 0) return 0
@@ -287,8 +289,8 @@ export class WatchedActor {
       await actor.read(async (run, whenDurable) => {
         const since = clock.now()
         for (const feed of feeds) {
-          if (this.#streams.has(feed) && !(await run(feed))) return
-          if (!this.#streams.has(feed)) feed.release()
+          if (this.#streams.has(feed) && !feed.hasFailed && !(await run(feed))) return
+          if (!this.#streams.has(feed)) feed.release() // Its last watcher has left meanwhile.
         }
         workedMs = clock.now() - since
         durable = whenDurable(feeds.reduce((last, { newest }) => Math.max(last, newest?.record ?? 0), 0))
@@ -301,7 +303,7 @@ export class WatchedActor {
     if (workedMs === undefined) return undefined
     for (const feed of feeds) {
       feed.shown = feed.newest
-      for (const stream of [...(this.#streams.get(feed) ?? [])]) this.tell(stream)
+      for (const stream of this.#streams.get(feed) ?? []) this.tell(stream)
     }
     return workedMs
   }

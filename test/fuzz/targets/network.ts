@@ -5,6 +5,8 @@ import { once } from 'node:events'
 import type { MessageStream } from '@libp2p/interface'
 import { Encoder } from 'cbor-x'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
+import { VALUE } from '../../../checkpoint/records/patches.ts'
+import { Reference } from '../../../checkpoint/records/reference.ts'
 import { type Reader, tryRead } from '../../../checkpoint/shapes.ts'
 import type { BootId, LogKey, PeerId } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
@@ -12,9 +14,12 @@ import { applyIssued } from '../../../mesh/registry/apply.ts'
 import { BlockReader, snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { emptyRegistry, encodeRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
 import type { IssuedCommand } from '../../../mesh/registry/types.ts'
+import { difference } from '../../../node/actors/execute/diff.ts'
 import { BLOCKS, FIND, HISTORY, LENGTH } from '../../../node/actors/messages/journal-questions.ts'
 import { pack, readBody } from '../../../node/actors/messages/packed.ts'
 import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.ts'
+import { readWatchFrame } from '../../../node/actors/messages/watch-frames.ts'
+import { digestOfValue, nextValue } from '../../../node/actors/watch/values.ts'
 import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
 import { FIGURES } from '../../../node/observe/figures-schema.ts'
 import { dialable, isOfOneMachine, probeTargets } from '../../../node/transport/addresses.ts'
@@ -55,6 +60,35 @@ const passedOn = (seeds: readonly unknown[], read: (value: unknown) => unknown) 
     read: (bytes) => read(fromPlain(bytes)),
     check: (value) => value === undefined || same(read(fromPlain(plain(value))), value),
   })
+
+const viewWith = (n: number) => ({
+  messages: [n, n + 1, n + 2].map((id) => ({ id, text: `${'long text '.repeat(5)}${n}` })),
+  users: new Map([[`user ${n}`, new Set([n])]]),
+  bytes: new Uint8Array(40).fill(n, 39),
+})
+const watched = viewWith(1)
+const digestOfWatched = digestOfValue(watched)
+const watchPatches = [[VALUE, viewWith(2)], difference(watched, viewWith(2))].map((patch) =>
+  Buffer.from(encode(patch)),
+)
+const query = { actor: 'Room/a', incarnation: 1, epoch: 2, method: 'view', args: encode([50]) }
+const watchFrames = [
+  { kind: 'watch', token: 't.1', ask: 1, ...query },
+  {
+    kind: 'watch',
+    token: 't.1',
+    ask: 1,
+    ...query,
+    again: true,
+    digest: 'abc',
+    isSuspect: true,
+    trace: { a: 'b' },
+  },
+  { kind: 'got', token: 't.1', ask: 2, n: 7 },
+  { kind: 'unwatch', token: 't.1' },
+  { kind: 'news', token: 't.1', n: 8, after: 7, patch: watchPatches[1], record: 5, losses: 0, fresh: 2 },
+  { kind: 'over', token: 't.1', why: '', error: toFrame(new RangeError('no such room')) },
+]
 
 /** Sends the bytes and ends the connection. Resolves with the number of messages that the other end delivered. */
 async function deliveries(from: MessageStream, to: MessageStream, bytes: Buffer): Promise<number> {
@@ -305,6 +339,17 @@ export const network: Targets = {
     if (frame?.kind === 'answer' && 'error' in frame.answer && frame.answer.error !== undefined)
       fromFrame(frame.answer.error, () => undefined)
     return frame
+  }),
+  watches: passedOn(watchFrames, (body) => {
+    const frame = readWatchFrame(body)
+    if (frame?.kind === 'over' && frame.error !== undefined) fromFrame(frame.error, () => undefined)
+    return frame
+  }),
+  'watch-patches': target({
+    seeds: watchPatches,
+    refusal: Error,
+    read: (bytes) => nextValue(watched, bytes, (referent) => new Reference(referent)),
+    check: () => same(digestOfValue(watched), digestOfWatched),
   }),
   'packed-calls': target({
     seeds: callFrames.flatMap((frame) => pack(frame) ?? []),
