@@ -43,6 +43,7 @@ test.each(FIXTURES)(
     const without = { kv: false, daemons: false, encrypted: false, looksBack: false, renews: false }
     await run([seed], () => ({
       nested: false,
+      keys: false,
       ...(damage ? withDamage(seed) : asDrawn ? {} : { agenda, ...without }),
     }))
   },

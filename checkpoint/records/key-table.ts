@@ -100,11 +100,6 @@ export class KeyTable {
     ])
   }
 
-  /** The number of lines. */
-  get size(): number {
-    return this.#lines.size
-  }
-
   lookup({ name, n }: Pick<CallKey, 'name' | 'n'>): KeptAnswer | 'new' | 'expired' {
     const line = this.#lines.get(name)
     if (line === undefined) return 'new'

@@ -95,6 +95,8 @@ export interface Profile {
   readonly kv: boolean
   /** Clients also call an actor with a nested state. */
   readonly nested: boolean
+  /** Clients also repeat calls with keys through other peers. */
+  readonly keys: boolean
   /** Some of the called actors are daemons. */
   readonly daemons: boolean
   /** Everything is encrypted, and one peer does not have the key. */
@@ -168,6 +170,7 @@ export function profileOf(seed: number): Profile {
     agenda: chance(0.35),
     kv: drawLater(seed, 0x6b76, 0.25) && durability !== 'synced',
     nested: true,
+    keys: drawLater(seed, 0x1de4, 0.4),
     encrypted: drawLater(seed, 0xe4c4, 0.15) && drawPlacing(seed) === undefined,
     daemons: drawLater(seed, 0xdae0, 0.2) && durability !== 'synced',
     wire: seed % WIRE_EVERY === 0,
@@ -192,7 +195,9 @@ export function profileOf(seed: number): Profile {
   const loose = durability !== 'synced' && chance(0.25)
   const own = chance(0.2)
   const proven = chance(0.2) ? 0.3 : 0
-  const whole = { ...first, idleMs, faults, loose, own, proven, looksBack: chance(0.2) }
+  // A clock that is months ahead ends all keys.
+  const keys = first.keys && !faults.has('clock-jump')
+  const whole = { ...first, keys, idleMs, faults, loose, own, proven, looksBack: chance(0.2) }
   if (drawLater(seed, 0x4a2f, 0.08)) return halfBroken(seed, whole)
   if (drawLater(seed, 0xb5e1, 0.05)) return onlyBusy(seed, whole)
   if (drawLater(seed, 0xb5e2, 0.15)) faults.set(BUSY, 1)
@@ -229,6 +234,7 @@ function halfBroken(seed: number, profile: Profile): Profile {
     agenda: false,
     kv: false,
     nested: false,
+    keys: false,
     daemons: false,
     encrypted: false,
     isolated: false,

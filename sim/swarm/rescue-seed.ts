@@ -86,6 +86,7 @@ function rescueProfile(seed: number): Profile {
     rawJournals: false,
     kv: false,
     nested: false,
+    keys: false,
     daemons: false,
     encrypted: false,
     wire: false,

@@ -17,6 +17,7 @@ import { Invariants } from '../invariants.ts'
 import { NESTED_TYPES } from '../nested.ts'
 import { Oracle } from '../oracle.ts'
 import { decidedSets, outlivesLossOf } from './budget.ts'
+import { KEYED_TYPE, KeyedWork } from './keyed-work.ts'
 import { KvWork } from './kv-work.ts'
 import type { Named } from './looking-back.ts'
 import { NestedWork } from './nested-work.ts'
@@ -53,6 +54,8 @@ export class World {
   readonly kv: KvWork | undefined
   /** Undefined if the seed has no actor with a nested state. */
   readonly nested: NestedWork | undefined
+  /** Undefined if the seed has no calls with keys. */
+  readonly keyed: KeyedWork | undefined
   readonly invariants: Invariants
   readonly oracle: Oracle
   /** Undefined if only safety is checked. */
@@ -88,6 +91,7 @@ export class World {
     this.work = new Workload(profile, seededRandom(seed ^ 0x0a11), able)
     this.kv = profile.kv ? new KvWork(profile, seededRandom(seed ^ 0x0b22)) : undefined
     this.nested = profile.nested ? new NestedWork(profile, seededRandom(seed ^ 0x0c33)) : undefined
+    this.keyed = profile.keys ? new KeyedWork(profile, seededRandom(seed ^ 0x0e55)) : undefined
     // Has another class than the actors, so their journals contain only their own records.
     this.oracle = new Oracle({
       level: profile.durability === 'replicated' ? 'replicated' : 'synced',
@@ -96,7 +100,15 @@ export class World {
     this.mesh = new SimMesh({
       seed,
       settings: profile.settings,
-      types: [KV_TYPE, DEAD_LETTERS_TYPE, 'DaemonLedger', 'Ledger', 'SyncedLedger', ...NESTED_TYPES],
+      types: [
+        KV_TYPE,
+        DEAD_LETTERS_TYPE,
+        'DaemonLedger',
+        'Ledger',
+        'SyncedLedger',
+        KEYED_TYPE,
+        ...NESTED_TYPES,
+      ],
       wire: profile.wire,
       describe: (id) => {
         const cipher = this.#cipherOf(id)
@@ -136,7 +148,12 @@ export class World {
   }
   /** Actors that can change their home by moves and kills. */
   get movable(): readonly Named[] {
-    return [...this.work.actors, ...(this.kv?.shards ?? []), ...(this.nested ? [this.nested.actor] : [])]
+    return [
+      ...this.work.actors,
+      ...(this.kv?.shards ?? []),
+      ...(this.nested ? [this.nested.actor] : []),
+      ...(this.keyed?.actors ?? []),
+    ]
   }
   get now(): number {
     return this.mesh.clock.now
@@ -290,6 +307,7 @@ export class World {
       ...this.work.history.wrong,
       ...(this.kv?.wrong ?? []),
       ...(this.nested?.wrong ?? []),
+      ...(this.keyed?.wrong ?? []),
       ...[...this.outdated].map((id) => `${id} runs on an old state of its disk and does not know it`),
     ]
   }
@@ -392,11 +410,12 @@ export class World {
     const runtime = this.work.start(
       this.mesh,
       peer,
-      this.nested?.classes(peer) ?? [],
+      [...(this.nested?.classes(peer) ?? []), ...(this.keyed?.classes(peer) ?? [])],
       this.#cipherOf(peer.id),
     )
     this.kv?.start(this.mesh, peer, runtime)
     this.nested?.start(this.mesh, peer, runtime)
+    this.keyed?.start(this.mesh, peer, runtime)
     if (this.profile.rawJournals) this.oracle.write(this.mesh, peer)
     this.say(`${peer.id} runs as ${peer.driver.boot.slice(-6)}`)
   }

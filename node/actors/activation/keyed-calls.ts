@@ -11,8 +11,8 @@
 //     the same state.
 //  U5 A call that throws leaves no key, and gives its number back: it may have undone what its calls did. But its own
 //     retries get its error at any home, and so do the repeats in a session, which only a lost answer causes.
-//  U6 A call that was interrupted keeps its number for its repeat: it was cancelled, or the mesh failed the last of its
-//     calls, or nobody has heard its error.
+//  U6 A call that was interrupted keeps its number for its repeat: it was cancelled. So does one with a key if the
+//     mesh has failed the last of its calls, or nobody waits for its error.
 //  U7 A read leaves nothing, and its repeat reads again. The calls that it makes get keys that follow from its own.
 
 import type { AgendaChange, CallEntry } from '../../../checkpoint/records/agenda.ts'
@@ -137,18 +137,23 @@ export class KeyedCalls {
 
   /** Undefined if it needs no record. */
   threw(job: Job, key: CallKey, error: ErrorFrame): Ending | undefined {
-    const { frame, keyed, cancellation } = job
+    const { keyed, cancellation } = job
     if (keyed === undefined) return undefined
-    const isUnheard = isFromAgenda(frame.id) && this.#init.jobs.repeatsOf(job).length === 0
-    if (cancellation.isCancelled || keyed.isInterrupted || isUnheard) {
+    const hearer = [job, ...this.#init.jobs.repeatsOf(job)].find((each) => this.#isAwaited(each))
+    if (cancellation.isCancelled || (!key.isSession && (keyed.isInterrupted || hearer === undefined))) {
       const changes = this.#change('interrupted', key) // U6
       return changes.length === 0 ? undefined : { line: undefined, changes }
     }
     const changes = this.#change('ended', key) // U5
     if (changes.length === 0 && !key.isSession) return undefined
-    const waiting = isFromAgenda(frame.id) ? this.#init.jobs.repeatsOf(job)[0]!.frame : frame
-    const own = key.isSession ? key : { ...key, name: errorNameOf(waiting), isSession: true }
+    const own = key.isSession ? key : { ...key, name: errorNameOf(hearer!.frame), isSession: true }
     return { line: { ...own, until: this.#until(own), result: encode(error), isError: true }, changes }
+  }
+
+  #isAwaited({ frame, replies, arrivedAt }: Job): boolean {
+    const { clock, isGone } = this.#init.services
+    if (isFromAgenda(frame.id) || replies.size === 0 || isGone(frame.id.caller)) return false
+    return clock.now() < arrivedAt + frame.leftMs
   }
 
   #lookup(frame: CallFrame, key: CallKey): ReturnType<KeyTable['lookup']> {

@@ -22,6 +22,8 @@ const call: fc.Arbitrary<CallFrame> = fc.record({
 })
 const again = fc.tuple(call, count).map(([frame, lost]): CallFrame => ({ ...frame, lost }))
 const following = fc.tuple(call, count).map(([frame, after]): CallFrame => ({ ...frame, after }))
+const key = fc.record({ name: text, digest: text, n: count, floor: count, isSession: fc.boolean() })
+const keyed = fc.tuple(call, key).map(([frame, key]): CallFrame => ({ ...frame, key }))
 const result: fc.Arbitrary<Frame> = fc.record({
   kind: fc.constant('answer' as const),
   token: text,
@@ -31,7 +33,7 @@ const result: fc.Arbitrary<Frame> = fc.record({
 describe('packed frames', () => {
   test('the usual call and its result come back unchanged', () => {
     fc.assert(
-      fc.property(fc.oneof(call, again, following, result), (frame) => {
+      fc.property(fc.oneof(call, again, following, keyed, result), (frame) => {
         expect(readBody(pack(frame))).toEqual(frame)
       }),
     )
@@ -43,6 +45,7 @@ describe('packed frames', () => {
       { stream: true },
       { system: true },
       { lost: 1, after: 1 },
+      { lost: 1, key: fc.sample(key, 1)[0] },
       { durability: 'synced' },
       { chain: ['A/a'] },
       { id: { ...usual!.id, path: 'a.0' } },
@@ -55,7 +58,7 @@ describe('packed frames', () => {
 
   test('incomplete bytes are not a frame', () => {
     fc.assert(
-      fc.property(fc.oneof(call, again, following), fc.nat(), (frame, at) => {
+      fc.property(fc.oneof(call, again, following, keyed), fc.nat(), (frame, at) => {
         const whole = pack({ ...frame, args: new Uint8Array() })!
         expect(readBody(whole.subarray(0, at % whole.length))).toBeUndefined()
       }),

@@ -12,6 +12,8 @@ const RESULT = 2
 const CALL_AGAIN = 3
 /** A send that follows another one. */
 const CALL_AFTER = 4
+/** A call with an idempotency key or a session, as all calls of a gateway's clients are. */
+const CALL_KEYED = 5
 
 /** Reads a frame as it arrived, packed or not. Undefined if no peer sends such a frame. */
 export const readBody = (body: unknown): Frame | undefined => (isBytes(body) ? unpack(body) : readFrame(body))
@@ -21,8 +23,13 @@ export function pack(body: unknown): Uint8Array | undefined {
   const frame = body as Frame
   if (frame.kind === 'call') {
     if (!isUsual(frame) || (frame.lost !== undefined && frame.after !== undefined)) return undefined
-    const { token, id, floors, actor, incarnation, epoch, method, args, leftMs, lost, after } = frame
+    const { token, id, floors, actor, incarnation, epoch, method, args, leftMs, lost, after, key } = frame
     const counts = [id.n, floors.own, floors.all, incarnation, epoch, Math.ceil(leftMs)]
+    if (key !== undefined) {
+      if ((lost ?? after) !== undefined) return undefined
+      counts.push(key.n, key.floor, Number(key.isSession))
+      return packFields(CALL_KEYED, [token, id.caller, actor, method, key.name, key.digest], counts, args)
+    }
     const kind = lost !== undefined ? CALL_AGAIN : after !== undefined ? CALL_AFTER : CALL
     if (kind !== CALL) counts.push(lost ?? after!)
     return packFields(kind, [token, id.caller, actor, method], counts, args)
@@ -31,20 +38,10 @@ export function pack(body: unknown): Uint8Array | undefined {
   return packFields(RESULT, [frame.token], [], frame.answer.result)
 }
 
-const isUsual = ({
-  id,
-  chain,
-  stream,
-  system,
-  durability,
-  trace,
-  failures,
-  alarm,
-  key,
-}: CallFrame): boolean =>
+const isUsual = ({ id, chain, stream, system, durability, trace, failures, alarm }: CallFrame): boolean =>
   id.path === '' &&
   chain.length === 0 &&
-  (stream ?? system ?? durability ?? trace ?? failures ?? alarm ?? key) === undefined
+  (stream ?? system ?? durability ?? trace ?? failures ?? alarm) === undefined
 
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new FieldReader(bytes)
@@ -56,6 +53,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const caller = reader.text() as CallerId
   const actor = reader.text() as ActorKey
   const method = reader.text()
+  const hashes = bytes[0] === CALL_KEYED ? { name: reader.text(), digest: reader.text() } : undefined
   const id = { caller, n: reader.count(), path: '' }
   const floors = { own: reader.count(), all: reader.count() }
   const incarnation = reader.count()
@@ -63,8 +61,15 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const leftMs = reader.count()
   const lost = bytes[0] === CALL_AGAIN ? reader.count() : undefined
   const after = bytes[0] === CALL_AFTER ? reader.count() : undefined
+  const key = hashes && {
+    name: hashes.name,
+    digest: hashes.digest,
+    n: reader.count(),
+    floor: reader.count(),
+    isSession: reader.count() === 1,
+  }
   const args = reader.rest()
-  if ((bytes[0] !== CALL && (lost ?? after) === undefined) || !reader.isWhole) return undefined
+  if ((bytes[0] !== CALL && (lost ?? after ?? key) === undefined) || !reader.isWhole) return undefined
   const call: CallFrame = {
     kind: 'call',
     token,
@@ -78,6 +83,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     args,
     leftMs,
   }
+  if (key !== undefined) return { ...call, key }
   if (after !== undefined) return { ...call, after }
   return lost === undefined ? call : { ...call, lost }
 }

@@ -164,6 +164,7 @@ const errors = [
 const callFrames = [
   call,
   { ...call, lost: 1 },
+  { ...call, key: { name: 'k', digest: 'd', n: 2, floor: 1, isSession: true } },
   {
     ...call,
     chain: [actor],

@@ -23,6 +23,7 @@ import {
   encodeUser,
   UnserialisableValue,
 } from '../../../checkpoint/records/codec.ts'
+import type { KeyTableData } from '../../../checkpoint/records/key-table.ts'
 import { decodeLarge, encodeLarge } from '../../../checkpoint/records/large-snapshot.ts'
 import { ENTRIES, KEYS, PIECES, VALUE } from '../../../checkpoint/records/patches.ts'
 import {
@@ -99,10 +100,13 @@ function checkValue(value: unknown, { length }: Buffer): void {
 const life = { actor: 'A/b' as ActorKey, incarnation: 1, epoch: 2 }
 const none = Uint8Array.of(0x80)
 const calls: CallTableData = [[boot, 1, 1, [[1, '', none, 1]]]]
+const callKey = { name: 'k', digest: 'd', n: 2, floor: 1, isSession: true }
+const keys: KeyTableData = [['k', 9, 1, [[1, 'd', none, false, 1]]]]
 const agenda: AgendaData = [
   2,
   [[1, life.actor, 0, 'm', none, none]],
   [['a', 9, 0, 'm', none, 0, 0, { trace: { a: 'b' }, plannedAt: 8 }]],
+  [[false, 'k', 2, callKey, 'm', none, 9]],
 ]
 const changes: readonly AgendaChange[] = [
   ['send', 3, life.actor, 0, 'm', none, none],
@@ -113,6 +117,9 @@ const changes: readonly AgendaChange[] = [
   ['begun', 'a', 4],
   ['failed', 'a', 10],
   ['gone', 'b'],
+  ['entered', 'l', 5, callKey, 'm', none, 9],
+  ['interrupted', 'l'],
+  ['ended', 'k'],
 ]
 const patches = [
   [KEYS, [], 'date', [VALUE, 1]],
@@ -120,7 +127,7 @@ const patches = [
   [KEYS, [], 'list', [PIECES, [0, 3], 2, [PIECES, [0, 2, 'new']]], 'set', [ENTRIES, [PIECES, [0, 1, [2]]]]],
   [KEYS, [], 'map', [KEYS, [], 'a', [KEYS, [], 'b', [VALUE, 2]]], 'set', [KEYS, [2], 3, [VALUE, true]]],
 ]
-const rest = { calls, agenda, unrecorded: calls, version: 1 }
+const rest = { calls, agenda, unrecorded: calls, version: 1, keys }
 const large = Buffer.concat(atOnce(encodeLarge({ state, ...rest }, 64)))
 const record = (sequence: number, kind: EncodedRecord['head']['kind'], body: Uint8Array): EncodedRecord => ({
   head: { ...life, sequence, kind },
@@ -130,7 +137,12 @@ const record = (sequence: number, kind: EncodedRecord['head']['kind'], body: Uin
 const snapshot = record(1, 'snapshot', encodeSnapshot({ state: encode(state), ...rest }))
 const deltas = patches.map((each, at) => {
   const call = { caller: boot, n: 2 + at, path: '', floors: { own: 2, all: 2 }, result: none }
-  return record(2 + at, 'delta', encodeDelta({ patches: encode(each), calls: [call], agenda: changes }))
+  const line = { ...callKey, until: 9, result: none, isError: false }
+  return record(
+    2 + at,
+    'delta',
+    encodeDelta({ patches: encode(each), calls: [call], agenda: changes, key: line }),
+  )
 })
 const blockOf = (records: readonly EncodedRecord[], partBytes?: number): Uint8Array =>
   encodeBlock(
