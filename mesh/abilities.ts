@@ -6,6 +6,10 @@ export interface Ability {
   readonly version: number
   /** Names of its methods, including those that only its alarms call. */
   readonly methods: readonly string[]
+  /** Those of them that change nothing: reads and generators. Left out if there are none. */
+  readonly readOnly?: readonly string[]
+  /** Each peer has an actor of this type. */
+  readonly daemon?: true
 }
 
 /** By type. If a type is missing, its version is 0 and its methods are unknown. */
@@ -22,3 +26,11 @@ export const versionAt = (peer: Able, type: string): number => abilityOf(peer, t
 
 export const hasMethod = (peer: Able, type: string, method: string): boolean =>
   abilityOf(peer, type)?.methods.includes(method) === true
+
+export const isReadOnly = (peer: Able, type: string, method: string): boolean =>
+  abilityOf(peer, type)?.readOnly?.includes(method) === true
+
+/** Whether a call of the method needs an actor that is stored. Callers cannot reach a method whose name begins with `_`. */
+export const needsActor = (peer: Able, type: string, method: string, isStream: boolean): boolean =>
+  abilityOf(peer, type)?.daemon === true ||
+  (!isStream && hasMethod(peer, type, method) && !isReadOnly(peer, type, method) && !method.startsWith('_'))

@@ -3,7 +3,7 @@
 
 import type { DeadLetter } from '../node/api/dead-letters.ts'
 import { checkList, type ListOperation } from '../testnet/check/linearizability.ts'
-import { brief, type Listed, type Seen } from './ledger.ts'
+import { ABSENT, brief, type Listed, type Seen } from './ledger.ts'
 import { Lives } from './lives.ts'
 
 /** An entry of an actor's agenda, which must still take effect, with the life of the actor. */
@@ -63,7 +63,10 @@ export class LedgerHistory {
     for (const actor of new Set([...this.#appends.keys(), ...this.#reads.keys()])) {
       const operations = [...(this.#appends.get(actor)?.values() ?? []), ...(this.#reads.get(actor) ?? [])]
       // Tokens of `mirror` contain what they have seen, so they are unknown in advance.
-      const { wrong, lists } = checkList(operations, false)
+      const { wrong, lists } = checkList(
+        operations.filter(({ place }) => place?.life !== ABSENT),
+        false,
+      )
       this.wrong.push(...wrong.map((text) => `${actor}: ${text}`), ...this.lives.check(actor, operations))
       for (const [life, list] of lists) lives.set(`${actor} ${life}`, list)
     }

@@ -10,6 +10,9 @@ export interface LedgerState {
   life: number
   tokens: string[]
 }
+/** The `life` that a read of a ledger sees which does not exist. */
+export const ABSENT = 0
+
 export interface Seen {
   readonly life: number
   readonly size: number

@@ -5,10 +5,16 @@
 //     one life. A second life in one incarnation would have lost acknowledged calls.
 //  2. A name has at most one life more than somebody has requested ends.
 //  3. After the answer to a deletion, nobody sees a life that was seen before the request.
+//  4. A read finds no actor only before its first life or between two lives (absence A2).
+//  5. No registry has a name that is only read (absence A1).
 
 import type { ActorKey } from '../mesh/ids.ts'
 import type { ActorEntry, RegistryState } from '../mesh/registry/types.ts'
 import type { ListOperation } from '../testnet/check/linearizability.ts'
+import { ABSENT } from './ledger.ts'
+
+/** The name of ledgers that nobody writes. */
+export const ONLY_READ = 'only-read'
 
 interface Deletion {
   readonly start: number
@@ -55,12 +61,23 @@ export class Lives {
 
   /** Reports problems with the lives that the operations on one actor have seen. */
   check(actor: string, operations: readonly ListOperation[]): readonly string[] {
-    const placed = operations.flatMap((operation) => {
+    const answered = operations.flatMap((operation) => {
       const { place, start, end } = operation
       const who = operation.kind === 'append' ? operation.value : operation.what
       return place && end !== undefined ? { who, start, end, life: place.life } : []
     })
+    const placed = answered.filter(({ life }) => life !== ABSENT)
     const wrong: string[] = []
+    for (const read of answered.filter(({ life }) => life === ABSENT)) {
+      const last = Math.max(ABSENT, ...placed.filter(({ end }) => end < read.start).map(({ life }) => life))
+      const livesOn = placed.some(({ start, life }) => start > read.end && life <= last)
+      if (last !== ABSENT && (livesOn || !this.mayHaveEnded(actor)))
+        wrong.push(
+          `${actor}: ${read.who} found no actor during life ${last} (it began at ${read.start.toFixed(0)})`,
+        )
+    }
+    if (actor.endsWith(`/${ONLY_READ}`) && this.#seen.has(actor as ActorKey))
+      wrong.push(`${actor}: a read has created it`)
     const lifeOf = new Map<number, number>()
     for (const life of new Set(placed.map((each) => each.life))) {
       const incarnation = this.#incarnations.get(`${actor} ${life}`)

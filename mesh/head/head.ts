@@ -5,6 +5,8 @@
 //    it. In a new term, a majority must also have stored the pointer first, which the first `append` carries.
 // H2 a command is accepted only from the boot that issued it: a late command of an older boot is dropped.
 // H3 the head chooses keepers and homes when it appends, never when it applies.
+// H4 an unlogged `noop` is answered once a majority of the keepers has confirmed, after its arrival, that the log is not
+//    sealed. Then no later head has committed anything that the answer would miss. It costs no disk.
 
 import type { Env } from '../env.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
@@ -151,10 +153,19 @@ export class Head {
     const known = this.#follower.state?.issued.get(issued.boot)?.results.get(issued.n)
     // H1: until then the table is that of the term before, so no position in this log can be named.
     if (known) return term.established ? this.#answer(issued, known, this.#follower.applied - 1) : undefined
+    const { command } = issued
+    if (command.kind === 'noop' && command.unlogged && this.established) return this.#confirm(term, issued)
     const name = `${issued.boot}#${issued.n}`
     if (this.#queued.has(name) || !this.#owner.canDecide(issued.command)) return
     this.#queued.add(name)
     this.#queue.push(issued)
+  }
+
+  /** H4 */
+  #confirm(term: Term, issued: IssuedCommand): void {
+    term.writer.confirm(() => {
+      if (this.#term === term) this.#answer(issued, { ok: true }, term.writer.committed - 1)
+    })
   }
 
   tick(): void {

@@ -12,7 +12,7 @@ import type { Command, CommandResult } from './types.ts'
 
 interface Waiting {
   readonly n: number
-  readonly command: Command
+  command: Command
   readonly then: (result: CommandResult) => void
   /** The name of a command that came from outside of the core. */
   readonly token: number | undefined
@@ -95,8 +95,14 @@ export class Issuer {
       if (waiting.answer || !due) continue
       const result = this.#follower.state?.issued.get(this.#env.boot)?.results.get(waiting.n)
       if (result) this.#end(waiting, result)
-      else this.#send(waiting)
+      else this.#repeat(waiting)
     }
+  }
+
+  /** The answer may have no way to this peer, and only a logged command leaves its result in the registry. */
+  #repeat(waiting: Waiting): void {
+    if (waiting.command.kind === 'noop') waiting.command = { kind: 'noop' }
+    this.#send(waiting)
   }
 
   #end({ n, then }: Waiting, result: CommandResult): void {

@@ -293,8 +293,11 @@ export interface RegistryState {
 }
 
 export type Command =
-  /** Changes nothing. Its result shows that everything committed before it is applied here. */
-  | { readonly kind: 'noop' }
+  /**
+   * Changes nothing. Its result shows that everything committed before it is applied here. `unlogged`: the head may
+   * answer without writing it (head H4).
+   */
+  | { readonly kind: 'noop'; readonly unlogged?: true }
   /** Comes before anything that needs a feature, which older peers would misread (apply A10). */
   | { readonly kind: 'use'; readonly feature: string }
   | {

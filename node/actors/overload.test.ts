@@ -133,7 +133,9 @@ describe('a host that is behind', () => {
       await mesh.clock.run(100)
     }
     const since = mesh.clock.now
-    expect(await kinds(calls)).toEqual(['OVERLOADED no', 'answered', 'other caller answered'])
+    // Late calls make their caller try a detour. A frame that was under way then has gone twice (outgoing-call C11).
+    const outcomes = (await kinds(calls)).filter((outcome) => outcome !== 'OVERLOADED unknown')
+    expect(outcomes).toEqual(['OVERLOADED no', 'answered', 'other caller answered'])
     expect(mesh.clock.now - since).toBeLessThan(2500)
     const answered = (await Promise.all(calls)).filter((outcome) => outcome.endsWith('answered'))
     expect(await mesh.await(mesh.node('b').runtime.call('Mill', 'm', 'count', []))).toBe(answered.length + 1)
@@ -203,6 +205,7 @@ describe('what a refusal says', () => {
         .node(from)
         .runtime.call('Slow', 's', method, [0])
         .catch(({ code, executed }: MeshError) => `${code} ${executed}`)
+    await mesh.await(mesh.node('d').runtime.create(Slow, 's'))
     await mesh.await(slow('b', 'look'))
     const { peer } = mesh.node('d')
     const { sendService } = peer

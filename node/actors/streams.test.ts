@@ -107,6 +107,8 @@ async function start(hosts = ['b', 'c', 'd'], init: NodeInit = {}): Promise<Runt
   const mesh = runtimeMesh(4)
   await mesh.add('a', [])
   for (const name of hosts) await mesh.add(name, [Numbered], init)
+  await mesh.await(mesh.node(hosts[0]!).runtime.create(Numbered, 'x'))
+  await mesh.untilTrue(() => mesh.node('a').peer.registry?.actors.size === 1)
   return mesh
 }
 const from = (mesh: RuntimeMesh, caller = 'a') => mesh.node(caller).runtime.ref(Numbered, 'x')

@@ -99,7 +99,10 @@ export interface ActorOptionsInput {
       }
   /** For sends to this type, and for its alarms. A sender on a peer without the class uses the defaults. */
   readonly retry?: RetryOptions
-  /** Methods that never change the state. They run alongside other calls. */
+  /**
+   * Methods that never change the state. They run alongside other calls. If the actor does not exist, they see the state
+   * from its constructor and create nothing; `onActivate` does not run for them.
+   */
   readonly readOnly?: readonly string[]
   /** `linearizable` (default), or `local`: read-only methods answer at once from the last durable state, which can be old. */
   readonly reads?: 'linearizable' | 'local'

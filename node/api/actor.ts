@@ -112,7 +112,7 @@ export interface ActorContext {
   readonly restarts: number
   /** True if the state came from a log, false at the very first start. */
   readonly restored: boolean
-  /** +1 at every change of home. */
+  /** +1 at every change of home. 0 in a read of an actor that does not exist. */
   readonly epoch: number
   /**
    * Aborted when the caller cancels the running call, or the call for which that one was made. If the method still

@@ -347,7 +347,7 @@ export interface MeshNode {
   /** Resolves when the node has stopped, whoever stopped it. */
   readonly closed: Promise<void>
 
-  /** Returns a typed reference. The first call creates the actor, with `init` as its constructor's arguments. */
+  /** Returns a typed reference. The first call that is no read creates the actor, with `init` as its constructor's arguments. */
   actor<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
   actor(type: string, name: string, ...init: unknown[]): AnyRef
   /**
@@ -356,7 +356,7 @@ export interface MeshNode {
    */
   daemons<A extends AnyActor>(type: ActorClass<A>): readonly Daemon<ActorRef<A>>[]
   daemons(type: string): readonly Daemon<AnyRef>[]
-  /** Calls a method by names, without types. Creates the actor if necessary. Rejects with a MeshError or ActorError. */
+  /** Calls a method by names, without types. Creates the actor if the method may write. Rejects with a MeshError or ActorError. */
   call(
     type: string,
     name: string,

@@ -111,7 +111,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.self = options.self
     this.#boot = bootId(options.self, options.random.id())
     this.#questions = new Questions(this, options.clock)
-    this.#catchUps = new CatchUps(options.clock, () => this.command({ kind: 'noop' }, NO_LIMIT_MS))
+    this.#catchUps = new CatchUps(options.clock, () =>
+      this.command({ kind: 'noop', unlogged: true }, NO_LIMIT_MS),
+    )
   }
 
   /** Begins to take part. Messages that the network delivered earlier were kept. */

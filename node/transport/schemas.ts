@@ -143,7 +143,7 @@ const actors = list(object<Actors<'trim'>>({ actor, epoch: count }), MANY)
 
 /** In the order in which their issuers write the fields: the head puts the commands into its log as they were read. */
 export const commands: Variants<Command, 'kind'> = {
-  noop: {},
+  noop: { unlogged: optional(oneOf(true)) },
   use: { feature: name },
   admit: {
     entry: object<Omit<PeerEntry, 'leaving' | 'outdated'>>({
@@ -154,7 +154,17 @@ export const commands: Variants<Command, 'kind'> = {
       addresses,
       labels,
       types,
-      abilities: optional(record(name, object<Ability>({ version: count, methods: types }))),
+      abilities: optional(
+        record(
+          name,
+          object<Ability>({
+            version: count,
+            methods: types,
+            readOnly: optional(types),
+            daemon: optional(oneOf(true)),
+          }),
+        ),
+      ),
       features: optional(list(name, 1_000)),
       resources,
       keyId,

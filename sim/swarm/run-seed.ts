@@ -8,7 +8,7 @@ import { MeshError } from '../../node/api/errors.ts'
 import type { ServiceFrame } from '../../node/ports.ts'
 import { TooManyEvents } from '../../testnet/in-process/clock.ts'
 import { NotInTime } from '../../testnet/in-process/mesh.ts'
-import type { Listed, Seen } from '../ledger.ts'
+import { ABSENT, type Listed, type Seen } from '../ledger.ts'
 import { inject } from './faults.ts'
 import type { Named } from './looking-back.ts'
 import { type FaultKind, type Profile, profileOf } from './profile.ts'
@@ -211,7 +211,9 @@ async function ask(world: World, { type, name, key }: Named, from: PeerId): Prom
     const seen = (await call('add', token)) as Seen
     // Calls of dead processes may still be running, and so may a stop that was requested from a frozen peer.
     const isOn =
-      seen.life === listed.life ? seen.size > listed.size : world.work.history.lives.mayHaveEnded(key)
+      seen.life === listed.life
+        ? seen.size > listed.size
+        : listed.life === ABSENT || world.work.history.lives.mayHaveEnded(key)
     if (!isOn)
       world.work.history.wrong.push(`${key}: a write after ${listed.size} tokens was number ${seen.size}`)
     return listed
@@ -235,7 +237,7 @@ async function ask(world: World, { type, name, key }: Named, from: PeerId): Prom
 async function tidy(world: World): Promise<void> {
   const end = world.now + TIDY_MS
   for (let waited = 0; world.leftovers().length > 0 && world.now < end; waited++) {
-    if (waited % 10 === 0) world.live[0]?.driver.catchUp().catch(() => {})
+    if (waited % 10 === 0) world.live[0]?.driver.command({ kind: 'noop' }).catch(() => {})
     await world.mesh.clock.run(500)
   }
   const left = world.leftovers()

@@ -9,6 +9,7 @@ import { ActorError, MeshError } from '../../node/api/errors.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { LedgerHistory } from '../history.ts'
 import { type Listed, partsOf, type Relayed, type Seen } from '../ledger.ts'
+import { ONLY_READ } from '../lives.ts'
 import { SimThreads } from '../sim-thread.ts'
 import type { Named } from './looking-back.ts'
 import { LookingBack } from './looking-back.ts'
@@ -162,7 +163,8 @@ export class Workload {
       const saves = loose && draw < 0.22
       const seen = await call<Seen>(saves ? 'addAndSave' : 'add', token)
       if (seen && (saves || !loose)) history.wrote(actor.key, token, seen, start, now())
-    } else if (draw < 0.6) {
+    } else if (draw < 0.47) await this.#readNobody(runtime, now, alive)
+    else if (draw < 0.6) {
       const seen = await call<Listed>('all')
       if (seen && !loose) history.read(actor.key, 'all', seen, start, now())
     } else if (draw < 0.68) {
@@ -184,6 +186,17 @@ export class Workload {
     } else {
       const seen = await call<Seen>(draw < 0.94 ? 'mirror' : 'watch', token, other.type, other.name)
       if (seen && !this.#isLoose(other)) history.read(other.key, 'mirror', seen, start, now())
+    }
+  }
+
+  async #readNobody(runtime: Runtime, now: () => number, alive: () => boolean): Promise<void> {
+    const { type } = this.actors[0]!
+    const start = now()
+    try {
+      const seen = await runtime.call(type, ONLY_READ, 'all', [], { timeoutMs: this.#profile.callTimeoutMs })
+      if (alive()) this.history.read(actorKey(type, ONLY_READ), 'all', seen as Listed, start, now())
+    } catch (error) {
+      if (!(error instanceof MeshError)) throw error
     }
   }
 

@@ -53,6 +53,7 @@ const others = (mesh: RuntimeMesh): string[] =>
 
 test('guarantees G5: onActivate runs before the first call, and what it changes is durable before an answer, a local read too', async () => {
   const mesh = await peers('abc')
+  await mesh.await(mesh.node('a').runtime.create(Hooked, 'x'))
   const ref = mesh.node('a').runtime.ref(Hooked, 'x')
   expect(await mesh.await(ref.all())).toEqual({ starts: ['false'], ends: [], count: 0 })
   mesh.crash(mesh.hostOf(KEY))
@@ -131,6 +132,7 @@ test('an error in onActivate is a failed start, which is retried: its change is 
   const mesh = await peers('abc')
   const { runtime } = mesh.node('a')
   failing = 3
+  await mesh.await(runtime.create(Hooked, 'calling'))
   expect((await mesh.await(runtime.ref(Hooked, 'calling').all())).starts.length).toBe(1)
   expect(seen.length).toBe(4)
   expect(await mesh.await(runtime.ref(Counter, 'side').get())).toBe(4)

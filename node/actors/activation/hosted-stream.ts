@@ -58,6 +58,11 @@ export class HostedStream {
     return this.#init.waits
   }
 
+  /** The generator has ended, although the caller may not have taken all items yet. */
+  get hasEnded(): boolean {
+    return this.#end !== undefined
+  }
+
   /** The caller has taken this many items. `again`: it wants the others to be sent again. */
   more(taken: number, again: boolean): void {
     this.#lastHeard = this.#init.clock.now()

@@ -46,7 +46,7 @@ import { isSuspect, putOnRecord } from './suspects.ts'
 import { runWatched, type WatchedParts } from './watched-run.ts'
 
 /** When an actor has to leave, its reads and generators may run for this long after the last write. Most end by then. */
-const LAST_READS_MS = 1000
+export const LAST_READS_MS = 1000
 /** An actor with a longer call stays where it is, unless it has to leave. */
 const LONG_CALL_MS = 200
 /** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */

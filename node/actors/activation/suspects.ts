@@ -2,6 +2,7 @@
 // begins (trials.ts), so that a call that ends its hosts is set aside.
 
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { isStandIn } from '../call/absence.ts'
 import type { CallFrame, Reply } from '../messages/frames.ts'
 import { isReserved } from '../type/reserved.ts'
 import type { Job } from './jobs.ts'
@@ -14,7 +15,7 @@ const MAX_TRIED_TOGETHER = 32
 type Actor = Pick<LiveActorInit, 'entry' | 'info' | 'services'>
 
 export function isSuspect(actor: Actor, job: Job): boolean {
-  if (job.endTrial !== undefined || isReserved(actor.info.name)) return false
+  if (job.endTrial !== undefined || isReserved(actor.info.name) || isStandIn(actor.entry)) return false
   return (job.frame.lost ?? 0) > 0 || isBlamed(actor, job)
 }
 

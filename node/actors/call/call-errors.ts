@@ -90,6 +90,11 @@ export function retriesUsedUp({ key }: Target, retries: number, lost: string): A
   return new ActorUnavailableError(message, why, 0, { executed: 'unknown' })
 }
 
+export function standInsLost({ key }: Target, method: string, why: string): ActorUnavailableError {
+  const message = `${key} does not exist, and ${method} was lost twice while it ran on the first state: ${why}. If the method or the constructor ends its process, repair it. Otherwise call it again`
+  return new ActorUnavailableError(message, why, 0, { executed: 'unknown' })
+}
+
 export function recreated({ key }: Target): ActorDiedError {
   const message = `${key} was stopped or deleted before it answered this call. A new call reaches the present actor of this name, or creates one`
   return new ActorDiedError(message, { executed: 'unknown' })

@@ -6,6 +6,7 @@ import type { Referent } from '../../../checkpoint/records/reference.ts'
 import { bytes, object, text } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { peerId } from '../../../mesh/ids.ts'
+import type { Member } from '../../../mesh/membership/types.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { hasKey } from '../../../mesh/placement/candidates.ts'
 import type { ActorOptions, CommandResult, RegistryState } from '../../../mesh/registry/types.ts'
@@ -64,6 +65,19 @@ export class Creation {
     return running
   }
 
+  isRunning(actor: ActorKey): boolean {
+    return this.#running.has(actor)
+  }
+
+  /** Throws UnknownTypeError if no other peer has the class. */
+  checkKnown(type: string): void {
+    if (this.#othersWith(type).length > 0 || this.#clock.now() - this.#startedAt <= TYPE_GRACE_MS) return
+    const andKey = this.#mesh.registry?.keyId === undefined ? '' : ' and the key of the mesh'
+    throw new UnknownTypeError(
+      `no peer of the mesh has the class ${type}${andKey}. Start one with that class (${this.#knownTypes()})`,
+    )
+  }
+
   async #attempt(target: Target): Promise<string> {
     const isAble = this.#mesh.registry?.keyId === this.#cipher?.keyId
     const { info } = target
@@ -95,9 +109,9 @@ export class Creation {
     }
   }
 
-  async #ask({ type, name, init }: Target): Promise<string> {
+  #othersWith(type: string): readonly Member[] {
     const keyId = this.#mesh.registry?.keyId
-    const able = this.#mesh
+    return this.#mesh
       .members()
       .filter(
         (member) =>
@@ -106,12 +120,11 @@ export class Creation {
           member.description.types.includes(type) &&
           hasKey(member.description, keyId),
       )
-    if (able.length === 0 && this.#clock.now() - this.#startedAt > TYPE_GRACE_MS) {
-      throw new UnknownTypeError(
-        `no peer of the mesh has the class ${type}${keyId === undefined ? '' : ' and the key of the mesh'}. Start one with that class (${this.#knownTypes()})`,
-      )
-    }
-    for (const { peer } of able) {
+  }
+
+  async #ask({ type, name, init }: Target): Promise<string> {
+    this.checkKnown(type)
+    for (const { peer } of this.#othersWith(type)) {
       try {
         return await this.#mesh.ask(peer, CREATE, { type, name, init }, ATTEMPT_MS)
       } catch (error) {

@@ -22,6 +22,8 @@
 //  C10 A planned stop or a move uses up no retry, unless it may have interrupted the call.
 //  C11 A refusal is about one frame. If that was the only one, the call was not executed, whatever the host knows
 //     (jobs J3). If there were more, an overloaded host may have forgotten its refusal when the next one arrives.
+//  C12 A call that was sent to a stand-in (absence.ts) stays there until that answers or is lost, even if the actor is
+//     created meanwhile. After that it belongs to no incarnation.
 
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import { type ActorKey, type BootId, type CallerId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
@@ -37,6 +39,7 @@ import type { Awaited } from '../messages/cycle-frames.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
+import { Absence, isStandIn, STAND_IN } from './absence.ts'
 import { cancelled, halted, recreated, retriesUsedUp } from './call-errors.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
@@ -136,6 +139,8 @@ export class OutgoingCall implements Waiting, Listener {
   #signal: Signal | undefined
   /** Undefined until it is needed, so that an ordinary call does not pay for it. */
   #knownOutage: Outage | undefined
+  /** Undefined unless the actor was missing. */
+  #absence: Absence | undefined
   #identity: CallIdentity | undefined
   /** The first host that got frames with this ID, and whether there were others. */
   #firstHost: BootId | undefined
@@ -304,6 +309,7 @@ export class OutgoingCall implements Waiting, Listener {
     if (this.#services.clock.now() >= this.#deadline) throw this.#outage.timedOut(this.#init, this.#executed)
     if (this.#init.isTooLate) return this.#unavailable('this peer is leaving its mesh', PAUSE_MOST_MS)
     if (this.#expired === this.#services.mesh.boot) return this.#awaitBoot()
+    if (isStandIn(this.#sent)) return this.#stayWithStandIn(this.#sent!, this.#absence!) // C12
     const located = locate(this.#services.mesh, this.#init.target.key)
     if (this.#sent !== undefined && isReplaced(this.#sent, located)) {
       if (this.#attempts === 0) return this.#withdraw() // C8
@@ -316,6 +322,32 @@ export class OutgoingCall implements Waiting, Listener {
     this.#seen = entry
     if (located.kind === 'nowhere') return this.#unavailable(located.why, PAUSE_MOST_MS)
     await this.#deliver(located.entry, located.home)
+  }
+
+  async #askStandIn(absence: Absence, leftMs: number): Promise<void> {
+    if (!absence.isConfirmed) {
+      const why = await absence.confirm(leftMs)
+      return why === undefined ? undefined : this.#unavailable(why)
+    }
+    const boot = absence.choose()
+    if (boot === undefined) return this.#unavailable(absence.whyNobody(), PAUSE_MOST_MS)
+    this.#send(STAND_IN, boot, true)
+  }
+
+  /** C12 */
+  async #stayWithStandIn(sent: Sent, absence: Absence): Promise<void> {
+    const { mesh, clock } = this.#services
+    const isThere = absence.isThere(sent.boot)
+    if (isThere && sent.delivered && !sent.isSentBack) {
+      if (clock.now() >= sent.at + this.#resendMs && !this.#send(STAND_IN, sent.boot, false))
+        return this.#unavailable(notConnected(mesh, sent.boot), PAUSE_MOST_MS)
+      return this.#answer === undefined ? this.#rest() : undefined
+    }
+    absence.pass(sent.boot)
+    if (sent.delivered && !sent.isSentBack) this.#tryAgain('its host was lost')
+    this.#stopListening()
+    this.#sent = undefined
+    if (!sent.isSentBack) await this.#unavailable(notConnected(mesh, sent.boot))
   }
 
   /** C9. False if the host cannot clear the call, or has not done so in time. */
@@ -445,6 +477,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(failures ? { failures } : {}),
       ...(after !== undefined && { after }),
       ...(alarm && { alarm }),
+      ...(isStandIn(entry) && target.init.length > 0 && { init: target.init }),
       ...(this.#lost > 0 && { lost: this.#lost }),
     }
     if (this.#knownOutage) this.#knownOutage.why = undefined // this peer itself may answer at once that it cannot
@@ -565,10 +598,14 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   async #createOrConfirm(located: Absent): Promise<void> {
-    const { incarnation = 0, target } = this.#init
+    const { incarnation = 0, target, method, system, alarm } = this.#init
     const isBound = this.#sent !== undefined || incarnation > 0
     if (located.kind === 'missing' && (isBound || this.#isLateFor(target.key))) throw this.#recreated()
     const leftMs = Math.max(1, this.#deadline - this.#services.clock.now())
+    if (located.kind === 'missing' && !system && !alarm) {
+      this.#absence ??= new Absence(this.#services, target, method, false)
+      if (!this.#absence.creates) return this.#askStandIn(this.#absence, leftMs)
+    }
     const found = await createOrConfirm(this.#services, target, located, leftMs, this.#executed)
     if (typeof found === 'string') return this.#unavailable(found)
     if (found === undefined) return
@@ -591,6 +628,7 @@ export class OutgoingCall implements Waiting, Listener {
 
   /** Ends the attempt as if its host had been lost. The next one may go to the same host. */
   #tryAgain(why: string): void {
+    if (isStandIn(this.#sent)) this.#absence?.noteLoss(why)
     this.#noteLoss()
     this.#countRetry(why)
     if (this.#sent !== undefined) this.#sent.delivered = false

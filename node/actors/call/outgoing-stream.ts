@@ -6,11 +6,12 @@
 //     deleted since the start, the stream does not create it again. Its host tells which came first (outgoing-call C9).
 //  I3 The host learns how many items were taken, so that the generator continues; that the caller is still there; and
 //     the end.
+//  I4 A stream that was opened at a stand-in (absence.ts) stays there until that ends it or is lost.
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey, BootId, PeerId } from '../../../mesh/ids.ts'
 import { peerOfBoot } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { ActorEntry, LifeNumbers } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
@@ -19,6 +20,7 @@ import type { Awaited } from '../messages/cycle-frames.ts'
 import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
 import { STREAM_ALIVE_MS, STREAM_BYTES, STREAM_ITEMS } from '../messages/stream-limits.ts'
+import { Absence, isStandIn, STAND_IN } from './absence.ts'
 import { cancelled, deleted, halted, lostInStream } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { unlessAborted } from './cancellation.ts'
@@ -52,6 +54,7 @@ export class OutgoingStream implements Waiting, Listener {
   readonly #init: OutgoingStreamInit
   readonly #signal: Signal
   readonly #outage: Outage
+  readonly #absence: Absence
   #opened: Opened | undefined
   #arrived: Uint8Array[] = []
   /** Numbers of items in this life: received, taken by the caller, and reported as taken. */
@@ -74,6 +77,7 @@ export class OutgoingStream implements Waiting, Listener {
     this.#init = init
     this.#signal = new Signal(services.clock)
     this.#outage = new Outage(services.clock)
+    this.#absence = new Absence(services, init.target, init.method, true)
     this.#waitingSince = services.clock.now()
   }
 
@@ -160,6 +164,7 @@ export class OutgoingStream implements Waiting, Listener {
       throw new MeshUnavailableError('this node was closed during the call', { executed: 'unknown' })
     const left = this.#waitingSince + timeoutMs - clock.now()
     if (left <= 0) throw this.#outage.timedOut(this.#init, 'unknown')
+    if (isStandIn(this.#opened)) return this.#stayWithStandIn(this.#opened!, left) // I4
     const located = locate(mesh, target.key)
     if (located.kind === 'home') return this.#read(located.entry, located.home, left)
     if (located.kind === 'nowhere') {
@@ -169,6 +174,7 @@ export class OutgoingStream implements Waiting, Listener {
     if (located.kind === 'missing') {
       if (this.#opened?.delivered === true && this.#received === 0) await this.#hearFormerHost(left)
       if (this.#openings > 0) throw this.#deleted()
+      if (!this.#absence.creates) return this.#askStandIn(left)
     }
     const found = await createOrConfirm(this.#services, target, located, left, 'unknown')
     if (typeof found === 'string') await this.#unavailable(found, left)
@@ -178,12 +184,37 @@ export class OutgoingStream implements Waiting, Listener {
   async #read(entry: ActorEntry, home: BootId, left: number): Promise<void> {
     const at = this.#opened
     if (at !== undefined && !isSame(at, entry, home)) this.#lost('its host was lost, or it moved')
-    if (this.#refused) {
-      this.#refused = false
-      await this.#signal.wait(Math.min(this.#outage.pause.next(), left))
-    } else if (this.#opened?.delivered !== true && !this.#open(entry, home))
+    if (this.#refused) await this.#pause(left)
+    else if (this.#opened?.delivered !== true && !this.#open(entry, home))
       await this.#unavailable(notConnected(this.#services.mesh, home), left)
     else if (!this.#hasNews()) await this.#signal.wait(left)
+  }
+
+  async #askStandIn(left: number): Promise<void> {
+    const absence = this.#absence
+    this.#close() // an attempt that reached nobody
+    if (!absence.isConfirmed) {
+      const why = await absence.confirm(left)
+      return why === undefined ? undefined : this.#unavailable(why, left)
+    }
+    if (this.#refused) return this.#pause(left)
+    const boot = absence.choose()
+    if (boot === undefined) return this.#unavailable(absence.whyNobody(), left)
+    absence.pass(boot) // there is a next attempt only if this one fails
+    if (this.#open(STAND_IN, boot)) return
+    this.#close()
+    await this.#unavailable(notConnected(this.#services.mesh, boot), left)
+  }
+
+  async #stayWithStandIn({ boot }: Opened, left: number): Promise<void> {
+    if (this.#absence.isThere(boot)) return this.#hasNews() ? undefined : this.#signal.wait(left)
+    this.#lost('its host was lost')
+    this.#absence.noteLoss('its host was lost')
+  }
+
+  #pause(left: number): Promise<void> {
+    this.#refused = false
+    return this.#signal.wait(Math.min(this.#outage.pause.next(), left))
   }
 
   /** Waits for the answer to the stream, which may be that it came after the deletion (I2). */
@@ -203,7 +234,7 @@ export class OutgoingStream implements Waiting, Listener {
     )
   }
 
-  #open({ epoch, incarnation }: ActorEntry, home: BootId): boolean {
+  #open({ epoch, incarnation }: LifeNumbers, home: BootId): boolean {
     const { exchange, mesh } = this.#services
     const { target, method, args, chain, timeoutMs } = this.#init
     const token = this.#opened?.token ?? exchange.token()
@@ -213,7 +244,8 @@ export class OutgoingStream implements Waiting, Listener {
     const floors = { own: 0, all: 0 }
     const about = { actor: target.key, incarnation, epoch, method, args }
     const opened = this.#opened
-    this.#openings++
+    const counts = isStandIn(opened) ? 0 : 1
+    this.#openings += counts
     opened.delivered = exchange.send(home, {
       kind: 'call',
       stream: true,
@@ -223,8 +255,9 @@ export class OutgoingStream implements Waiting, Listener {
       chain,
       leftMs: timeoutMs,
       ...about,
+      ...(isStandIn(opened) && target.init.length > 0 && { init: target.init }),
     })
-    if (!opened.delivered) this.#openings--
+    if (!opened.delivered) this.#openings -= counts
     this.#keepAlive()
     return opened.delivered
   }
@@ -244,8 +277,10 @@ export class OutgoingStream implements Waiting, Listener {
       const why =
         'why' in answer ? answer.why : answer.kind === 'moved' ? 'it is moving to another host' : HAS_ENDED
       this.#refused = true
+      const wasStandInLost = answer.kind === 'lost' && isStandIn(this.#opened)
       try {
         this.#lost(why)
+        if (wasStandInLost) this.#absence.noteLoss(why)
       } catch (error) {
         this.#failure ??= error as Error
       }

@@ -14,9 +14,11 @@ import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
 import { type Activity, type ActivityDetails, IDLE, type Unfinished } from '../activation/activity.ts'
 import { isSend, standingOf } from '../activation/callers.ts'
+import type { Jobs } from '../activation/jobs.ts'
 import type { HomeServices } from '../activation/services.ts'
 import type { WakeUps } from '../agenda/alarm-clock.ts'
 import { ALARM_LATE_MS } from '../agenda/limits.ts'
+import { isStandIn } from '../call/absence.ts'
 import { callerGone, diedError, inCycle } from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
 import type { Passive } from '../journal/passive.ts'
@@ -33,6 +35,7 @@ import { EarlyCalls } from './early-calls.ts'
 import { Rekeyer } from './rekeyer.ts'
 import { Releaser } from './releaser.ts'
 import { SeenCalls } from './seen-calls.ts'
+import { StandIns } from './stand-ins.ts'
 
 /** Who looks at an actor waits no longer for its last changes. */
 const SAVE_MS = 1000
@@ -62,6 +65,7 @@ export class Host {
   readonly #init: HostInit
   readonly #activations = new Map<ActorKey, Activation>()
   readonly #passive = new Map<ActorKey, Passive>()
+  readonly #standIns: StandIns
   readonly #early: EarlyCalls
   readonly #seen = new SeenCalls()
   readonly #copier: Copier
@@ -77,6 +81,7 @@ export class Host {
 
   constructor(init: HostInit) {
     this.#init = init
+    this.#standIns = new StandIns(init)
     this.#early = new EarlyCalls(init.clock)
     const activationOf = (entry: ActorEntry): Activation => this.#activationFor(entry)
     this.#copier = new Copier({ ...init, activationOf })
@@ -88,9 +93,9 @@ export class Host {
     this.#scan.ask()
   }
 
-  /** Number of actors with an object here. */
+  /** Number of actors and stand-ins with an object here. */
   get count(): number {
-    return this.#activations.size
+    return this.#activations.size + this.#standIns.count
   }
   /** Number of passivated actors here. */
   get passive(): number {
@@ -104,7 +109,8 @@ export class Host {
 
   /** Empty if all calls here are answered, apart from those to actors that cannot start. */
   unfinished(): readonly Unfinished[] {
-    return [...this.#activations.values()].flatMap(({ jobs }) => jobs.unfinished())
+    const all = [...this.#activations.values()].map(({ jobs }) => jobs)
+    return [...all, ...this.#standIns.jobs()].flatMap((jobs) => jobs.unfinished())
   }
 
   /** Resolves when all changes so far are written, also those that were put off. */
@@ -129,6 +135,7 @@ export class Host {
   *reads(): Iterable<object> {
     for (const [key, activation] of this.#activations)
       if (!isReserved(typeOfActor(key))) yield* activation.live?.reads() ?? []
+    yield* this.#standIns.reads()
   }
 
   /** Whether a method of the app's actors is running here. */
@@ -179,6 +186,7 @@ export class Host {
     if (ended !== undefined) return reply(ended)
     const decision = this.#decide(frame)
     if (decision === 'hold') this.#early.hold(frame, reply)
+    else if (decision === 'stand in') this.#standIns.receive(frame, reply)
     else if (decision instanceof Activation) this.#deliver(decision, frame, reply)
     else reply(decision)
   }
@@ -210,23 +218,25 @@ export class Host {
   cancel(frame: CancelFrame): void {
     this.#seen.end(frame.token, 'cancelled')
     this.#early.drop(frame.token)
-    this.#activations.get(frame.actor)?.jobs.cancel(frame)
+    for (const jobs of this.#jobsOf(frame.actor)) jobs.cancel(frame)
   }
 
   /** The run for which a call has to wait. Undefined if the call is not here, or has returned. */
   holder(call: Pick<CancelFrame, 'actor' | 'id'>): Holder | undefined {
-    return this.#activations.get(call.actor)?.jobs.holder(call.id)
+    return this.#jobsOf(call.actor)
+      .map((jobs) => jobs.holder(call.id))
+      .find((holder) => holder !== undefined)
   }
 
   /** Refuses a call that is part of a cycle (cycles Z3). */
   refuse(frame: RefuseFrame): void {
     const holder = this.holder(frame)
     if (holder?.isQueued === true && holder.waits?.mark === frame.run)
-      this.#activations.get(frame.actor)?.jobs.refuse(frame.id, refusal(inCycle(frame.cycle)))
+      for (const jobs of this.#jobsOf(frame.actor)) jobs.refuse(frame.id, refusal(inCycle(frame.cycle)))
   }
 
   more(frame: MoreFrame, reply: Reply): void {
-    if (this.#early.has(frame.token) || this.#activations.get(frame.actor)?.jobs.more(frame) === true) return
+    if (this.#early.has(frame.token) || this.#jobsOf(frame.actor).some((jobs) => jobs.more(frame))) return
     reply({ kind: 'retry', why: 'its host does not know it any more' })
   }
 
@@ -293,6 +303,7 @@ export class Host {
       const withHook = [...this.#activations.values()].filter(({ info }) => info?.hooks.has('onDeactivate'))
       await within(clock, close(withHook), CLOSE_HOOKS_MS, undefined)
       this.#isClosing = true
+      this.#standIns.stop({ kind: 'retry', why: 'its host is closing' })
       await Promise.all([this.#init.trials.close(), close([...this.#activations.values()])])
     }
     await within(clock, closeAll(), CLOSE_MS, undefined)
@@ -330,14 +341,22 @@ export class Host {
     this.#init.journals.stop()
     const answer: Answer = { kind: 'retry', why: 'its host lost its journals' }
     for (const actor of this.#activations.values()) actor.end(answer, error)
+    this.#standIns.stop(answer)
     this.#activations.clear()
     this.#passive.clear()
     this.#init.watches.check()
     this.#early.release((_frame, reply) => reply(answer))
   }
 
-  #decide(frame: CallFrame): Activation | Answer | 'hold' {
+  /** The calls of the actor, and those of its stand-ins. */
+  #jobsOf(actor: ActorKey): readonly Jobs[] {
+    const own = this.#activations.get(actor)?.jobs
+    return [...(own ? [own] : []), ...this.#standIns.jobs(actor)]
+  }
+
+  #decide(frame: CallFrame): Activation | Answer | 'hold' | 'stand in' {
     const registry = this.#init.mesh.registry
+    if (isStandIn(frame)) return this.#isQuiet && frame.id.path === '' ? 'hold' : 'stand in'
     const entry = registry?.actors.get(frame.actor)
     if (registry !== undefined && hasEnded(registry, frame)) {
       if (this.#seen.cameAfterEnd(frame)) return { kind: 'missed', boot: this.#init.boot } // outgoing-call C9

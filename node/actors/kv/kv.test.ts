@@ -4,7 +4,7 @@ import { Actor } from '../../api/actor.ts'
 import type { MeshError } from '../../api/errors.ts'
 import type { KeyValueStore, KvChange } from '../../api/kv.ts'
 import { Counter } from '../test-support/types.ts'
-import { KV_KEY_BYTES, KV_VALUE_BYTES, shardNames, shardOf } from './limits.ts'
+import { KV_KEY_BYTES, KV_VALUE_BYTES, shardOf } from './limits.ts'
 
 async function peers(names: string, types = [Counter] as const): Promise<RuntimeMesh> {
   const mesh = runtimeMesh(3)
@@ -74,7 +74,7 @@ test('keys of all shards are listed by prefix, sorted', async () => {
   expect(await mesh.await(kvAt(mesh, 'c').keys('a/'))).toEqual(names)
   expect(await mesh.await(kv.keys())).toHaveLength(41)
   expect(new Set([...mesh.registry.actors.keys()])).toEqual(
-    new Set(shardNames.map((name) => `mesh:kv/${name}`)),
+    new Set([...names, 'b/1'].map((key) => `mesh:kv/${shardOf(key)}`)),
   )
 })
 

@@ -25,7 +25,7 @@ import type { TraceHeaders } from '../../tracing.ts'
 import { type AwaitedRun, type Edge, MAX_LINKS, type ProbeFrame, type RefuseFrame } from './cycle-frames.ts'
 import { type ErrorFrame, MAX_CAUSES, toFrame } from './remote-error.ts'
 
-/** The actor's life that the caller means, according to its registry. */
+/** The actor's life that the caller means, according to its registry. Both are 0 for a stand-in (call/absence.ts). */
 export interface ActorVersion {
   readonly incarnation: number
   readonly epoch: number
@@ -60,6 +60,8 @@ export interface CallFrame extends ActorVersion {
   readonly after?: number | undefined
   /** It is the retry of an alarm's dead letter, so the method may be one that only the actor itself can call. */
   readonly alarm?: true | undefined
+  /** For a stand-in: the encoded arguments of the constructor; missing if there are none. */
+  readonly init?: Uint8Array | undefined
   /** The trace to which the call belongs, if its caller's app makes traces. */
   readonly trace?: TraceHeaders | undefined
   /** How long the caller will still wait. Nested calls need not take longer. */
@@ -181,6 +183,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     failures: optional(count),
     after: optional(count),
     alarm: yes,
+    init: optional(bytes),
     lost: optional(count),
     trace: optional(record(text(MAX_HEADER), text(MAX_HEADER))),
     leftMs: amount(),

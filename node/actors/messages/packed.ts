@@ -38,10 +38,20 @@ export function pack(body: unknown): Uint8Array | undefined {
   return packFields(RESULT, [frame.token], [], frame.answer.result)
 }
 
-const isUsual = ({ id, chain, stream, system, durability, trace, failures, alarm }: CallFrame): boolean =>
+const isUsual = ({
+  id,
+  chain,
+  stream,
+  system,
+  durability,
+  trace,
+  failures,
+  alarm,
+  init,
+}: CallFrame): boolean =>
   id.path === '' &&
   chain.length === 0 &&
-  (stream ?? system ?? durability ?? trace ?? failures ?? alarm) === undefined
+  (stream ?? system ?? durability ?? trace ?? failures ?? alarm ?? init) === undefined
 
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new FieldReader(bytes)

@@ -4,7 +4,7 @@ import type { Abilities } from '../../../mesh/abilities.ts'
 import type { ActorClass, ActorClasses } from '../../api/actor.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { checkModule } from './isolation.ts'
-import { describeType, type TypeInfo } from './type-info.ts'
+import { abilityOf, describeType, type TypeInfo } from './type-info.ts'
 import { namesOf } from './type-names.ts'
 
 /** A test mesh has no threads that load modules, and knows the names of the classes of all its peers. */
@@ -42,11 +42,7 @@ export class ActorTypes {
     return [...this.#types.keys()]
   }
   get abilities(): Abilities {
-    const abilities = this.all.map(({ name, version, allMethods }) => [
-      name,
-      { version, methods: [...allMethods] },
-    ])
-    return Object.fromEntries(abilities) as Abilities
+    return Object.fromEntries(this.all.map((info) => [info.name, abilityOf(info)]))
   }
 
   /** Also describes an unknown class, because a peer can call actors that it cannot run. */

@@ -1,6 +1,7 @@
 // Describes a class of actors for the runtime: its name, its checked options, and the methods that can be called.
 
 import { types } from 'node:util'
+import type { Ability } from '../../../mesh/abilities.ts'
 import type { ActorOptions } from '../../../mesh/registry/types.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor, COPY } from '../../api/actor.ts'
@@ -105,6 +106,17 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     retry: retryPolicyOf(name, input.retry),
     daemon: input.daemon === true,
     idleMs: idleMsOf(name, input),
+  }
+}
+
+/** What other peers learn of the class. */
+export function abilityOf({ version, allMethods, readOnly, generators, daemon }: TypeInfo): Ability {
+  const reads = [...new Set([...readOnly, ...generators])]
+  return {
+    version,
+    methods: [...allMethods],
+    ...(reads.length > 0 && { readOnly: reads }),
+    ...(daemon && { daemon }),
   }
 }
 

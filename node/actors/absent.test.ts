@@ -1,0 +1,245 @@
+// Calls to actors that do not exist. sim/actors-absent.test.ts has those with lagging registries and with threads.
+
+import { describe, expect, test } from 'vitest'
+import { createTestMesh } from '../../testnet/in-process/index.ts'
+import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
+import { Actor } from '../api/actor.ts'
+import type { ActorOptionsInput } from '../api/actor-options.ts'
+
+const never = (signal: AbortSignal): Promise<void> =>
+  new Promise((resolve) => signal.addEventListener('abort', () => resolve()))
+
+async function collect(items: AsyncIterable<unknown>): Promise<unknown[]> {
+  const all = []
+  for await (const item of items) all.push(item)
+  return all
+}
+
+class Shelf extends Actor<{ books: string[] }> {
+  static readonly options: ActorOptionsInput = {
+    readOnly: ['list', 'later', 'cheat', 'where', 'connection', 'first', 'visit'],
+  }
+  static hooks: string[] = []
+  override state = { books: [] as string[] }
+  #connection: { open: true } | undefined
+  constructor(...books: string[]) {
+    super()
+    if (books.includes('poison')) throw new RangeError('no such book')
+    this.state.books = books
+  }
+  protected override onActivate(): void {
+    Shelf.hooks.push('onActivate')
+    this.#connection = { open: true }
+  }
+  protected override onDeactivate(): void {
+    Shelf.hooks.push('onDeactivate')
+  }
+  add(book: string): number {
+    return this.state.books.push(book)
+  }
+  list(): string[] {
+    return this.state.books
+  }
+  async later(): Promise<string[]> {
+    await Promise.resolve()
+    return this.state.books
+  }
+  cheat(): void {
+    this.state.books.push('cheat')
+  }
+  where(): [string, number] {
+    return [this.context.peer, this.context.epoch]
+  }
+  connection(): boolean {
+    return this.#connection!.open
+  }
+  /** Waits while there is none. */
+  async first(): Promise<string | undefined> {
+    if (this.state.books.length === 0) await never(this.context.signal)
+    return this.state.books[0]
+  }
+  async visit(): Promise<void> {
+    await this.context.actor(Shelf, 'visits').add(this.context.name)
+    await this.first()
+  }
+  async *each(waits = false): AsyncGenerator<string> {
+    yield* this.state.books
+    if (waits) await never(this.context.signal)
+  }
+  async tell(name: string): Promise<void> {
+    const { send } = this.context.actor('Shelf', name)
+    await send.list!()
+    await send.add!('sent')
+    await this.context.actor('Shelf', `${name} too`).send.list!()
+  }
+  _tidy(): void {}
+}
+
+/** Two peers with the class, and one without. */
+async function stage() {
+  Shelf.hooks = []
+  const mesh = runtimeMesh()
+  for (const name of ['a', 'b']) await mesh.add(name, [Shelf])
+  await mesh.add('bare', [])
+  const stored = () => [...mesh.registry.actors.keys()]
+  return { mesh, stored, on: (name: string) => mesh.node(name).runtime }
+}
+
+describe.each(['a', 'bare'])('from the peer %s', (from) => {
+  test('absence A1, stand-ins N1, N2: reads see the state from the constructor, run no hook, and leave nothing', async () => {
+    const { mesh, stored, on } = await stage()
+    const shelf = (...books: string[]) => on(from).ref('Shelf', 'new', ...books)
+    const reads = [shelf().list!(), shelf('x').list!(), shelf('y', 'z').later!()]
+    expect(await mesh.await(Promise.all(reads))).toEqual([[], ['x'], ['y', 'z']])
+    expect(await mesh.await(collect(on(from).iterate('Shelf', 'new', 'each', [])))).toEqual([])
+    expect(await mesh.await(shelf().with({ durability: 'synced' }).list!())).toEqual([])
+    await expect(mesh.await(shelf().cheat!())).rejects.toThrow('is listed in readOnly')
+    await expect(mesh.await(shelf().connection!())).rejects.toThrow('so onActivate has not run')
+    await expect(mesh.await(shelf('poison').list!())).rejects.toThrow('no such book')
+    await mesh.clock.run(300)
+    expect([stored(), Shelf.hooks, on('a').live, on('b').live]).toEqual([[], [], 0, 0])
+    expect([...mesh.journalsOf('a'), ...mesh.journalsOf('b')]).toEqual([])
+
+    expect(await mesh.await(shelf('mine').add!('next'))).toBe(2)
+    expect(await mesh.await(shelf('other').list!())).toEqual(['mine', 'next'])
+  })
+
+  test('absence A1: a method that cannot be called like that creates nothing', async () => {
+    const { mesh, stored, on } = await stage()
+    const calls = [
+      ...['nothing', '_tidy', 'onActivate', 'each', 'constructor'].map(
+        (method) => () => on(from).call('Shelf', 'new', method, []),
+      ),
+      ...['nothing', 'add'].map((method) => () => collect(on(from).iterate('Shelf', 'new', method, []))),
+    ]
+    for (const call of calls)
+      await expect(mesh.await(call())).rejects.toMatchObject({ code: 'UNKNOWN_METHOD' })
+    expect(stored()).toEqual([])
+  })
+
+  test('absence A3: reads and the first write of one caller keep their order', async () => {
+    const { mesh, on } = await stage()
+    for (let n = 0; n < 10; n++) {
+      const shelf = on(from).ref('Shelf', `new-${n}`)
+      const calls = [shelf.list!(), shelf.add!('x'), shelf.list!()]
+      expect(await mesh.await(Promise.all(calls))).toEqual([[], 1, ['x']])
+    }
+  })
+
+  test('stand-ins N3: a read that waits for a change starts again at the actor, and its calls take effect once', async () => {
+    const { mesh, on } = await stage()
+    const shelf = on(from).ref('Shelf', 'new')
+    const waiting = Promise.all([
+      shelf.first!(),
+      shelf.visit!(),
+      on(from).iterate('Shelf', 'new', 'each', [true])[Symbol.asyncIterator]().next(),
+    ])
+    await mesh.clock.run(7000)
+    await mesh.await(on('b').ref(Shelf, 'new').add('x'))
+    expect(await mesh.await(waiting, 2000)).toEqual(['x', undefined, { done: false, value: 'x' }])
+    expect(await mesh.await(on('b').ref(Shelf, 'visits').list())).toEqual(['new'])
+  })
+
+  test('a deleted actor is read like a new one, and a stopped one is not', async () => {
+    const { mesh, stored, on } = await stage()
+    const shelf = on(from).ref('Shelf', 'old')
+    await mesh.await(shelf.add!('x'))
+    await mesh.await(on('b').stop('Shelf', 'old'))
+    await expect(mesh.await(shelf.list!())).rejects.toMatchObject({ code: 'ACTOR_DIED' })
+    await mesh.await(on('b').delete('Shelf', 'old'))
+    expect([await mesh.await(shelf.list!()), stored()]).toEqual([[], []])
+  })
+})
+
+test('outgoing-stream I4: a generator keeps its first state while the actor is created, unless it waits for more', async () => {
+  const { mesh, on } = await stage()
+  const shelf = on('a').ref(Shelf, 'new', 'x', 'y')
+  const [finite, waiting] = [shelf.each(), shelf.each(true)].map((items) => items[Symbol.asyncIterator]())
+  await mesh.await(Promise.all([finite!.next(), waiting!.next()]))
+  await mesh.await(shelf.add('z'))
+  await mesh.clock.run(3000)
+  expect([await mesh.await(finite!.next()), await mesh.await(finite!.next())]).toMatchObject([
+    { value: 'y' },
+    { done: true },
+  ])
+  await expect(mesh.await(waiting!.next())).rejects.toMatchObject({ code: 'ACTOR_UNAVAILABLE', items: 1 })
+})
+
+test('absence A4: a read goes on after the loss of one stand-in, but does not visit every peer', async () => {
+  const { mesh, on } = await stage()
+  for (const name of ['c', 'd', 'e']) await mesh.add(name, [Shelf])
+  const read = on('bare').call('Shelf', 'new', 'first', [])
+  const items = collect(on('bare').iterate('Shelf', 'new', 'each', [true]))
+  const ends = Promise.allSettled([read, items])
+  for (let losses = 0; losses < 2; losses++) {
+    await mesh.clock.run(8000)
+    expect(on('bare').pending).toBe(2)
+    mesh.crash([...mesh.nodes].find(([, { runtime }]) => runtime.live > 0)![0])
+  }
+  const lost = { reason: { message: expect.stringContaining('was lost twice') } }
+  expect(await mesh.await(ends)).toMatchObject([lost, lost])
+})
+
+test('sends of reads create nothing, and hold up no later send', async () => {
+  const { mesh, stored, on } = await stage()
+  await mesh.await(on('a').ref(Shelf, 'sender').tell('new'))
+  await mesh.untilTrue(() => on('a').agenda.sends + on('b').agenda.sends === 0)
+  expect(await mesh.await(on('a').ref(Shelf, 'new').list())).toEqual(['sent'])
+  expect(stored()).toEqual(['Shelf/sender', 'Shelf/new'])
+})
+
+test('reads of the key-value store create no shard', async () => {
+  const { mesh, stored, on } = await stage()
+  const { kv } = on('bare')
+  expect(await mesh.await(Promise.all([kv.get('key'), kv.keys()]))).toEqual([undefined, []])
+  expect(stored()).toEqual([])
+})
+
+test('a class with its own fields or with local reads has stand-ins, too', async () => {
+  class Own extends Actor {
+    static readonly options = { readOnly: ['look'] }
+    #n = 7
+    getState() {
+      return { n: this.#n }
+    }
+    loadState({ n }: { n: number }): void {
+      this.#n = n
+    }
+    look(spoils: boolean): number {
+      if (spoils) throw new RangeError(`half done at ${++this.#n}`)
+      return this.#n
+    }
+  }
+  class Near extends Shelf {
+    static override readonly options: ActorOptionsInput = { readOnly: ['list'], reads: 'local' }
+  }
+  await using mesh = await createTestMesh({ actors: { Own, Near } })
+  const own = mesh.node.actor(Own, 'new')
+  expect(await Promise.allSettled([own.look(true), own.look(false)])).toMatchObject([
+    { status: 'rejected' },
+    { value: 7 },
+  ])
+  expect(await mesh.node.actor(Near, 'new', 'x').list()).toEqual(['x'])
+  expect((await mesh.node.actors()).actors).toEqual([])
+})
+
+test('a stand-in runs where its actor could, and takes no resources from actors', async () => {
+  class Model extends Shelf {
+    static override readonly options: ActorOptionsInput = {
+      readOnly: ['where'],
+      labels: { zone: 'x' },
+      resources: { gpu: 1 },
+    }
+  }
+  const [labels, resources] = [{ zone: 'x' }, { gpu: 1 }]
+  const peers = [{ labels }, { resources }, { labels, resources, host: false }, { labels, resources }]
+  await using mesh = await createTestMesh({ actors: { Model }, peers, log: () => {} })
+  const able = mesh.peer(3).peerId
+  expect(await mesh.node.actor(Model, 'made').add('x')).toBe(1)
+  for (const node of [mesh.node, ...mesh.peers.map((peer) => mesh.peer(peer))])
+    for (const name of ['a', 'b', 'c']) expect(await node.call('Model', name, 'where', [])).toEqual([able, 0])
+  await mesh.crash(3)
+  await expect(mesh.node.actor(Model, 'a').where()).rejects.toThrow(
+    'Start one with its class, labels and resources',
+  )
+})

@@ -1,0 +1,263 @@
+// A stand-in answers the reads of an actor that does not exist (call/absence.ts). It is an object of the class with the
+// state from its constructor, served like any other, but in no registry and on no journal.
+//
+//  N1 A stand-in runs only reads and generators, and no hook. So it has nothing to store.
+//  N2 It ends a moment after its last call.
+//  N3 Once the actor exists, what still runs here has a moment to end. Then it starts again at the actor, because it may
+//     be waiting for a change, which never comes here.
+
+import { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import { CallTable } from '../../../checkpoint/records/call-table.ts'
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { type ActorKey, type BootId, typeOfActor } from '../../../mesh/ids.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { Debounce } from '../../timing.ts'
+import { Jobs } from '../activation/jobs.ts'
+import { LAST_READS_MS, LiveActor } from '../activation/live-actor.ts'
+import type { HomeServices } from '../activation/services.ts'
+import { fits, STAND_IN } from '../call/absence.ts'
+import { ExecutorLost, versionOf } from '../execute/executor.ts'
+import { explain } from '../execute/method-errors.ts'
+import type { JournalSide } from '../journal/journal-writer.ts'
+import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
+import type { ActorTypes } from '../type/known-types.ts'
+import { isReserved } from '../type/reserved.ts'
+import { checkMethod, type TypeInfo } from '../type/type-info.ts'
+
+/** The interval of the checks for N2 and N3. A generator in a thread needs a moment for its `finally`. */
+const LOOK_MS = 100
+/** Each takes some 10 MB. Further callers wait and ask again. */
+const MAX_THREADS = 16
+
+const NO_ARGUMENTS = new Uint8Array()
+const CREATED = 'it was created while a stand-in answered for it'
+
+/** The caller has confirmed the absence (absence A2), and there is never a record (N1). */
+const NO_JOURNAL: JournalSide = {
+  congested: () => false,
+  confirm: async () => {},
+  sync: async () => true,
+  mark: () => {},
+  carry: async () => undefined,
+}
+
+export interface StandInsInit extends HomeServices {
+  readonly boot: BootId
+  readonly types: ActorTypes
+}
+
+export class StandIns {
+  readonly #init: StandInsInit
+  /** One for each list of the constructor's arguments. */
+  readonly #all = new Map<ActorKey, StandIn[]>()
+  readonly #look: Debounce
+  #threads = 0
+
+  constructor(init: StandInsInit) {
+    this.#init = init
+    this.#look = new Debounce(init.clock, LOOK_MS, () => this.#lookAtAll())
+  }
+
+  get count(): number {
+    return this.jobs().length
+  }
+
+  /** The calls of the stand-ins of one actor, or of all. */
+  jobs(actor?: ActorKey): readonly Jobs[] {
+    const all = actor === undefined ? [...this.#all.values()].flat() : (this.#all.get(actor) ?? [])
+    return all.map(({ jobs }) => jobs)
+  }
+
+  /** The running reads and generators of the app's classes. */
+  reads(): readonly object[] {
+    const ofApp = [...this.#all.values()].flat().filter(({ info }) => !isReserved(info.name))
+    return ofApp.flatMap(({ jobs }) => [...jobs.running(), ...jobs.streams()])
+  }
+
+  receive(frame: CallFrame, reply: Reply): void {
+    const { types, mesh } = this.#init
+    const { actor, method, stream } = frame
+    const info = types.find(typeOfActor(actor))
+    const self = mesh.registry?.peers.get(mesh.self)
+    if (info === undefined || self === undefined || !fits(self, info))
+      return reply({
+        kind: 'retry',
+        why: 'it does not exist, and no peer that was asked has the class, labels and resources to answer for it',
+      })
+    try {
+      checkMethod(info, method, stream ? 'stream' : 'call')
+    } catch (error) {
+      return reply(errorAnswer(error))
+    }
+    if (frame.system || !(stream || info.readOnly.has(method)))
+      return reply({ kind: 'retry', why: `it does not exist, and ${method} is no read here` }) // N1
+    const standIn = this.#find(frame) ?? this.#make(frame, info)
+    if (standIn === undefined)
+      return reply({
+        kind: 'retry',
+        why: `it does not exist, and ${MAX_THREADS} threads answer for such actors already`,
+      })
+    // There is no record that could be made more durable.
+    standIn.receive({ ...frame, durability: undefined }, (answer) => reply(withAdvice(answer, info)))
+  }
+
+  stop(answer: Answer): void {
+    this.#look.stop()
+    for (const standIn of [...this.#all.values()].flat()) standIn.end(answer)
+    this.#all.clear()
+  }
+
+  #find({ actor, init = NO_ARGUMENTS }: CallFrame): StandIn | undefined {
+    return this.#all
+      .get(actor)
+      ?.find(({ entry, isOver }) => !isOver && Buffer.compare(entry.init, init) === 0)
+  }
+
+  #make({ actor: key, init = NO_ARGUMENTS }: CallFrame, info: TypeInfo): StandIn | undefined {
+    if (info.isolation !== undefined) {
+      if (this.#threads >= MAX_THREADS) return undefined
+      this.#threads++
+    }
+    const keyId = this.#init.mesh.registry?.keyId
+    const entry: ActorEntry = {
+      ...STAND_IN,
+      key,
+      init,
+      options: { ...info.options, ...(keyId !== undefined && { keyId }) },
+      home: this.#init.boot,
+      sources: [],
+      base: 0,
+      status: { kind: 'running' },
+    }
+    const standIn = new StandIn(entry, info, this.#init)
+    this.#all.set(key, [...(this.#all.get(key) ?? []), standIn])
+    this.#look.ask()
+    return standIn
+  }
+
+  #lookAtAll(): void {
+    for (const [key, all] of this.#all) {
+      for (const standIn of all) standIn.look()
+      const [over, left] = [all.filter(({ isOver }) => isOver), all.filter(({ isOver }) => !isOver)]
+      this.#threads -= over.filter(({ info }) => info.isolation !== undefined).length
+      if (left.length > 0) this.#all.set(key, left)
+      else this.#all.delete(key) // N2
+    }
+    if (this.#all.size > 0) this.#look.ask()
+  }
+}
+
+class StandIn {
+  readonly entry: ActorEntry
+  readonly info: TypeInfo
+  readonly jobs: Jobs
+  readonly #services: HomeServices
+  readonly #over = new AbortController()
+  #live: LiveActor | undefined
+  /** Since when the actor is known to exist. */
+  #createdAt: number | undefined
+
+  constructor(entry: ActorEntry, info: TypeInfo, services: HomeServices) {
+    this.entry = entry
+    this.info = info
+    this.#services = services
+    this.jobs = new Jobs(services, () => this.#live !== undefined)
+    Promise.resolve()
+      .then(() => services.turns.take(() => this.#start()))
+      .catch((error: unknown) =>
+        this.end(
+          error instanceof ExecutorLost
+            ? lost(error.message)
+            : errorAnswer(explain(info, 'constructor', error)),
+        ),
+      )
+  }
+
+  get isOver(): boolean {
+    return this.#over.signal.aborted
+  }
+
+  receive(frame: CallFrame, reply: Reply): void {
+    this.jobs.touch()
+    if (this.jobs.attach(frame, reply)) return
+    if (this.#live !== undefined) return this.#live.receive(frame, reply)
+    const job = this.jobs.add(frame, reply)
+    if (job !== undefined) this.jobs.queue(job)
+  }
+
+  look(): void {
+    const { clock, mesh } = this.#services
+    const now = clock.now()
+    if (this.jobs.size === 0 && now - this.jobs.usedAt >= LOOK_MS) return this.end(lost('it has ended')) // N2
+    this.#createdAt = mesh.registry?.actors.has(this.entry.key) ? (this.#createdAt ?? now) : undefined
+    if (now - (this.#createdAt ?? now) < LAST_READS_MS) return
+    this.#createdAt = undefined
+    // N3
+    for (const stream of this.jobs.streams())
+      if (!stream.hasEnded) stream.close({ kind: 'retry', why: CREATED })
+    for (const job of this.jobs.running()) {
+      job.runsSince = undefined
+      job.cancellation.cancel()
+      this.jobs.answer(job, lost(CREATED))
+    }
+  }
+
+  end(answer: Answer): void {
+    for (const job of this.jobs.running()) job.cancellation.cancel()
+    this.#over.abort(answer)
+    this.#live?.abandon(answer)
+    this.jobs.answerAll(answer)
+  }
+
+  async #start(): Promise<void> {
+    const { entry, info, jobs } = this
+    const services = this.#services
+    const { isGone, makeRef } = services
+    const executor = await services.openExecutor({
+      info,
+      context: services.context(entry, false),
+      init: entry.init,
+      signal: this.#over.signal,
+      lost: (_executor, cause) => this.end(lost(cause)),
+      strayed: (error) => services.strayed(entry, error),
+    })
+    const log = new ActorLog({
+      life: { actor: entry.key, incarnation: entry.incarnation, epoch: entry.epoch },
+      state: decodeUser(executor.initial, makeRef) as object,
+      calls: new CallTable(),
+      sequence: 0,
+      isGone,
+      makeRef,
+      mark: NO_JOURNAL.mark,
+    })
+    await executor.begin(versionOf(log), true)
+    if (this.isOver) return executor.end()
+    const failed = (cause: string): void => this.end(lost(cause))
+    this.#live = new LiveActor({
+      entry,
+      info,
+      executor,
+      log,
+      journal: NO_JOURNAL,
+      jobs,
+      services,
+      restored: false,
+      renew: () =>
+        executor.renew(versionOf(log)).catch((error: unknown) => {
+          failed('its object could not be made again')
+          throw error
+        }),
+      lost: failed,
+    })
+    this.#live.serve()
+  }
+}
+
+const lost = (why: string): Answer => ({ kind: 'lost', why })
+
+/** A read that needs a field from `onActivate` fails in a way that does not show why. */
+function withAdvice(answer: Answer, { name, hooks }: TypeInfo): Answer {
+  if (!('error' in answer) || answer.error?.name !== 'TypeError' || !hooks.has('onActivate')) return answer
+  const advice = `This ${name} does not exist, so onActivate has not run. If the method needs that, create the actor first, or take the method out of readOnly`
+  return { ...answer, error: { ...answer.error, message: `${answer.error.message}. ${advice}` } }
+}

@@ -1,0 +1,94 @@
+// Reads of actors that do not exist, while registries lag and peers are lost.
+
+import { expect, test } from 'vitest'
+import { Actor } from '../node/api/actor.ts'
+import { code, meshOf, watch } from './actor-stage.ts'
+import { SIM_ISOLATION } from './sim-thread.ts'
+
+test('absence A2: a peer whose registry lags does not miss an actor whose first call was answered', async () => {
+  const at = await meshOf(4)
+  const [writer, reader] = at.others(at.head)
+  at.mesh.network.fate = (_from, to, { kind }) => (to === reader && kind === 'records' ? 'lost' : 0)
+  await at.call(at.head, 'warm', 'all')
+  let name = ''
+  // The reader cannot be a home now, so some attempts may hang.
+  for (let n = 0; name === ''; n++) {
+    const added = watch(at.send(writer!, `new-${n}`, 'add', ['first']))
+    await at.mesh.clock.run(100)
+    if (added.settled) name = `new-${n}`
+  }
+  expect(at.entry(name, reader)).toBeUndefined()
+  const read = at.send(reader!, name, 'all')
+  await at.mesh.clock.run(100)
+  at.mesh.network.fate = undefined
+  expect(await at.mesh.await(read)).toMatchObject({ tokens: ['first'] })
+})
+
+test('catch-ups U1: a read does not take the confirmation that was asked for an earlier one', async () => {
+  const at = await meshOf(3)
+  const [writer, reader] = at.others(at.head)
+  await at.call(writer!, 'warm', 'add', 'so that no journal has to be opened')
+  at.mesh.network.fate = (_from, to, { kind }) => (to === reader && kind === 'done' ? 300 : 0)
+  const earlier = at.send(reader!, 'other', 'all')
+  await at.mesh.clock.run(50)
+  const { driver } = at.mesh.peers.get(reader!)!
+  const later = watch(driver.catchUp())
+  await at.mesh.await(earlier)
+  expect(later.settled).toBe(false)
+  await at.mesh.until('the next round is over', () => later.settled)
+})
+
+test('head H4: a head that was replaced without knowing it confirms no absence', async () => {
+  const at = await meshOf(3)
+  const old = at.head
+  const rest = at.others(old)
+  at.split([old], rest)
+  await at.call(rest[0]!, 'new', 'add', 'first')
+  expect(at.entry('new', old)).toBeUndefined()
+  expect(await at.mesh.await(code(at.send(old, 'new', 'all', [], 3000)))).toBe('ACTOR_UNAVAILABLE')
+})
+
+test('head H4: a flood of reads writes nothing, and asks the head a few times', async () => {
+  const at = await meshOf(3)
+  const [reader] = at.others(at.head)
+  const sent: string[] = []
+  at.mesh.network.trace = (_from, _to, message) => {
+    if (message.kind === 'cmd' || (message.kind === 'append' && message.proofs.length > 0))
+      sent.push(message.kind)
+  }
+  await at.mesh.await(Promise.all(Array.from({ length: 500 }, (_, n) => at.send(reader!, `no-${n}`, 'all'))))
+  expect(sent).toEqual(['cmd', 'cmd'])
+  expect(at.registry().actors.size).toBe(0)
+})
+
+test('a peer that gets the records of the head but no answers still confirms an absence', async () => {
+  const at = await meshOf(3)
+  const [reader] = at.others(at.head)
+  at.mesh.network.fate = (_from, to, { kind }) => (to === reader && kind === 'done' ? 'lost' : 0)
+  expect(await at.tokens(reader!, 'nobody')).toEqual([])
+})
+
+test('a read of a class with isolation runs in a thread, of which there are few at a time, and none stays', async () => {
+  class Ledger extends Actor<{ name: string }> {
+    static readonly options = { isolation: SIM_ISOLATION, readOnly: ['all'] }
+    override state = { name: this.context.name }
+    all(): string {
+      return this.state.name
+    }
+  }
+  const at = await meshOf(1, { types: [Ledger] })
+  const threads = at.threads.get(at.head)!
+  const names = Array.from({ length: 50 }, (_, n) => `no-${n}`)
+  const reads = Promise.all(names.map((name) => at.send(at.head, name, 'all')))
+  await at.mesh.clock.run(50)
+  expect(threads.size).toBe(16)
+  expect(await at.mesh.await(reads)).toEqual(names)
+  await at.mesh.clock.run(300)
+  expect(threads.size).toBe(0)
+
+  threads.stillborn = 1
+  expect(await at.call(at.head, 'unlucky', 'all')).toBe('unlucky')
+  threads.stillborn = 2
+  expect(await at.mesh.await(code(at.send(at.head, 'deadly', 'all')))).toBe('ACTOR_UNAVAILABLE')
+  expect(at.registry().actors.size).toBe(0)
+})
