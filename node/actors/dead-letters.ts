@@ -15,6 +15,7 @@ import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
 import { ActorError, AgendaFullError, BadInputError, CallCancelledError, MeshError } from '../api/errors.ts'
 import { checkNames } from '../api/option-names.ts'
 import { outside } from '../api/running-call.ts'
+import { snapshot } from '../api/snapshot.ts'
 import type { ActorName } from '../api/status.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
@@ -158,7 +159,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     // This class never runs in a worker, so it has the draft itself.
     const agenda = currentScope()!.changing('send') as AgendaDraft
     const life = incarnation ?? livingIncarnation(this.#around.mesh.registry, target)
-    agenda.add({ origin, target, incarnation: life, method, args, init, ...later })
+    agenda.add({ origin: snapshot(origin), target, incarnation: life, method, args, init, ...later })
   }
 
   /** False if the agenda is full. */
