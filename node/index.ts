@@ -142,5 +142,5 @@ export type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './ap
 export { snapshot } from './api/snapshot.ts'
 export type { ActorName, ActorStatus, PeerRef, Risk } from './api/status.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
-export type { Watch, WatchState } from './api/watch.ts'
+export type { Presence, Watch, WatchState } from './api/watch.ts'
 export { createNode, restoreBackup } from './on-demand.ts'

@@ -164,7 +164,7 @@ export function nestedClasses(options: ActorOptionsInput, pause: () => Promise<v
   }
 
   class Nested extends Actor<NestedState> {
-    static readonly options: ActorOptionsInput = { ...options, readOnly: ['read', 'readSlowly'] }
+    static readonly options: ActorOptionsInput = { ...options, readOnly: ['read', 'readSlowly', 'present'] }
     override state = firstState()
 
     change(step: number, throws: boolean): Found {
@@ -180,6 +180,9 @@ export function nestedClasses(options: ActorOptionsInput, pause: () => Promise<v
     }
     read(): Found {
       return { steps: [...this.state.steps], lines: [...linesOf(this.state)] }
+    }
+    present(): string {
+      return [...this.context.present.values()].sort().join()
     }
     /** Waits for its turn, and sees the state as a write does. */
     readInTurn(): Found {

@@ -68,6 +68,7 @@ const nobody = {
   restore: never,
   fork: never,
   watch: never,
+  presence: never,
 }
 
 describe('references are values', () => {

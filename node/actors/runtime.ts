@@ -51,12 +51,12 @@ import { Inspection } from './inspection.ts'
 import { BlockCache } from './journal/block-cache.ts'
 import { JournalReader } from './journal/journal-reader.ts'
 import { KeyValue } from './kv/kv.ts'
-import { KV_TYPE, kvShardOn } from './kv/shard.ts'
-import { isWatching } from './kv/watch.ts'
+import { KV_TYPE, KvShard } from './kv/shard.ts'
 import { Refs } from './refs.ts'
 import { ActorTypes } from './type/known-types.ts'
 import { refuseReserved } from './type/reserved.ts'
 import { optionsOf } from './type/type-info.ts'
+import { beginPresence } from './watch/presence.ts'
 import { Reader } from './watch/reader.ts'
 import { Subscriptions } from './watch/subscriptions.ts'
 import { executorOpener } from './worker/open-executor.ts'
@@ -138,11 +138,7 @@ export class Runtime {
     this.#cipher = init.ciphers?.length ? new Keyring(init.ciphers, () => mesh.registry?.keyId) : undefined
     this.#pause = init.pause ?? (() => sleep(clock, 0))
     this.#harness = init.harness
-    this.#types = new ActorTypes(
-      init.types,
-      [kvShardOn(clock), deadLetterStoreOn({ mesh, clock })],
-      init.harness,
-    )
+    this.#types = new ActorTypes(init.types, [KvShard, deadLetterStoreOn({ mesh, clock })], init.harness)
     const cache = new BlockCache(RESTORE_CACHE_BYTES)
     this.#indexes = new JournalIndexes(store, (journal, index, block) => cache.set(journal, index, block))
     this.#reader = new JournalReader({ mesh, store, clock, indexes: this.#indexes, cache })
@@ -191,6 +187,7 @@ export class Runtime {
     this.kv = new KeyValue({
       call: (shard, method, args, options) =>
         this.#client.call(this.#target(KV_TYPE, shard, []), method, args, options),
+      watch: (shard, ...watched) => this.#watch(this.#target(KV_TYPE, shard, []), ...watched),
       makeRef: this.#makeRef,
       clock,
       closed: () => this.#closed,
@@ -412,7 +409,7 @@ export class Runtime {
     const deadline = this.#clock.now() + withinMs
     const until = (condition: () => boolean, mostMs = withinMs): Promise<boolean> =>
       this.#until(condition, Math.min(mostMs, deadline - this.#clock.now()))
-    const ofApp = (): readonly object[] => this.#client.ofApp().filter((call) => !isWatching(call))
+    const ofApp = (): readonly object[] => this.#client.ofApp()
     const open = (): readonly object[] => [...ofApp(), ...this.#home.host.reads()]
     const first = new Set(open())
     await until(() => !open().some((work) => first.has(work)))
@@ -464,6 +461,11 @@ export class Runtime {
         await this.#client.send(target, method, args, options)
       },
       watch: (method, args, options) => this.#watch(target, method, args, options),
+      presence: (value, options) => {
+        this.#checkOpen()
+        const follow = this.#subscriptions.announce.bind(this.#subscriptions, target)
+        return beginPresence(value, { target, options, clock: this.#clock, follow })
+      },
       status: () => this.#statusOf(target.key),
       ...this.#refs.membersOf(target),
     }

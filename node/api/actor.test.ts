@@ -27,7 +27,16 @@ describe('references', () => {
   test('have the public methods, as promises, and nothing else', () => {
     type Ref = ActorRef<Account>
     expectTypeOf<keyof Ref>().toEqualTypeOf<
-      'deposit' | 'entries' | 'watch' | 'with' | 'status' | 'history' | 'restore' | 'fork' | 'send'
+      | 'deposit'
+      | 'entries'
+      | 'watch'
+      | 'with'
+      | 'status'
+      | 'history'
+      | 'presence'
+      | 'restore'
+      | 'fork'
+      | 'send'
     >()
     expectTypeOf<Ref['deposit']>().toEqualTypeOf<(cents: number, note?: string) => Promise<number>>()
     expectTypeOf<Ref['entries']>().toEqualTypeOf<() => Promise<readonly string[]>>()
@@ -153,7 +162,17 @@ describe('this.schedule', () => {
       }
     }
     expectTypeOf<keyof ActorRef<Timed>>().toEqualTypeOf<
-      'deposit' | 'entries' | 'arm' | 'watch' | 'with' | 'status' | 'history' | 'restore' | 'fork' | 'send'
+      | 'deposit'
+      | 'entries'
+      | 'arm'
+      | 'watch'
+      | 'with'
+      | 'status'
+      | 'history'
+      | 'presence'
+      | 'restore'
+      | 'fork'
+      | 'send'
     >()
   })
 })

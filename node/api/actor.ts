@@ -13,7 +13,7 @@ import { callOfActor } from './running-call.ts'
 import { scheduleOf } from './schedule.ts'
 import type { Schedule } from './schedule-types.ts'
 import type { ActorStatus } from './status.ts'
-import type { Watch } from './watch.ts'
+import type { Presence, Watch } from './watch.ts'
 
 /** Under this key, each copy of the package in a process says where it is. The classes of two copies look the same, but are not. */
 export const COPY = Symbol.for('actor-mesh: copy')
@@ -41,13 +41,13 @@ export function construct<A>(context: ActorContext, make: () => A): A {
  *
  * Only `state` is stored: plain data (objects, arrays, Map, Set, Date, BigInt, typed arrays). A method's changes are
  * durable before its caller gets the answer, unless the type has a relaxed `checkpoint`. A method that throws changes
- * nothing.
+ * nothing. `Present` is the type of the values in `this.context.present`.
  */
 // biome-ignore lint/complexity/noBannedTypes: an actor without state has nothing in it
-export abstract class Actor<State extends object = {}> {
+export abstract class Actor<State extends object = {}, Present = unknown> {
   /** Inside a method: this call's view of the state. To keep a part of it after the call, copy it with `snapshot`. */
   declare state: State
-  readonly context: ActorContext
+  readonly context: ActorContext<Present>
 
   constructor() {
     if (constructing === undefined) {
@@ -55,7 +55,7 @@ export abstract class Actor<State extends object = {}> {
         `${new.target.name} is an actor, so new can't make one. Get it with node.actor(${new.target.name}, 'a name')`,
       )
     }
-    this.context = constructing
+    this.context = constructing as ActorContext<Present>
   }
 
   /**
@@ -100,7 +100,7 @@ Object.defineProperty(Actor, COPY, { value: fileURLToPath(PACKAGE_ROOT) })
 export type DeactivateReason = 'passivated' | 'moving' | 'stopping' | 'leaving' | 'closing'
 
 /** The facts and services that an actor has in `this.context`. */
-export interface ActorContext {
+export interface ActorContext<Present = unknown> {
   /** `<type>/<name>`. */
   readonly key: string
   readonly type: string
@@ -132,6 +132,11 @@ export interface ActorContext {
    */
   actor<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
   actor(type: string, name: string, ...init: unknown[]): AnyRef
+  /**
+   * Who is here now: the value of each `ref.presence(value)`, by an ID that it keeps until its end. It is not stored, and
+   * takes a moment to fill again after a move or a failover.
+   */
+  readonly present: ReadonlyMap<string, Present>
   /** The key-value store of the mesh, the same as `node.kv`. */
   readonly kv: KeyValueStore
 }
@@ -214,7 +219,10 @@ type Answered<Result> = [Result] extends [never]
  */
 export type ActorRef<A extends AnyActor> = {
   readonly [K in keyof A as MethodName<A, K>]: Method<A[K]>
-} & RefMembers<ActorRef<A>> &
+} & RefMembers<
+  ActorRef<A>,
+  A['context']['present'] extends ReadonlyMap<string, infer Present> ? Present : never
+> &
   WithSend<SendRef<A>> &
   WithWatch<WatchRef<A>>
 
@@ -283,9 +291,14 @@ export type AnyRef = {
   WithWatch<AnyWatchRef>
 
 /** What every reference has besides the actor's methods. `Ref` is its type. */
-export interface RefMembers<Ref> {
+export interface RefMembers<Ref, Present = unknown> {
   /** The same actor with other call options. */
   readonly with: (options: CallOptions) => Ref
+  /**
+   * Puts a value into the actor's `this.context.present`, until it is ended or this peer is gone. It does not create the
+   * actor. Throws BAD_INPUT unless the value is plain data of at most 1 KiB, and inside a method.
+   */
+  presence(value: Present): Presence<Present>
   /** The actor's status in this peer's copy of the registry, at once; undefined if it does not know the actor. */
   readonly status: () => ActorStatus | undefined
   /**

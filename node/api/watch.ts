@@ -1,4 +1,4 @@
-// A read that stays fresh, as an app sees it.
+// A read that stays fresh, and a presence, as an app sees them.
 
 /** What a watch knows at one moment. */
 export interface WatchState<T> {
@@ -39,4 +39,22 @@ export interface Watch<T> extends AsyncIterable<T>, Disposable {
   fresh(): Promise<void>
   /** Ends it for good, and all loops over it. */
   close(): void
+}
+
+/**
+ * Says that somebody is at an actor: `const me = room.presence({ name: 'Ada' })`. Its methods find the value in
+ * `this.context.present`, and its watches run again when that changes. Nothing is stored: the value goes with this peer,
+ * and follows the actor through moves and failovers.
+ */
+export interface Presence<Value = unknown> extends Disposable {
+  /**
+   * Replaces the value. The newest always arrives; those between may be skipped. Throws BAD_INPUT unless it is plain data
+   * of at most 1 KiB. Has no effect after the end.
+   */
+  set(value: Value): void
+  /** Resolves when reads see the newest value. Rejects like {@link Watch.fresh}. */
+  seen(): Promise<void>
+  end(): void
+  /** Resolves with undefined after `end`, or with the error that has ended it as it ends a watch. */
+  readonly ended: Promise<Error | undefined>
 }

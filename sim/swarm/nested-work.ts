@@ -1,10 +1,13 @@
 // Clients of an actor with a nested state (../nested.ts). Each makes a write and a read at about the same time. Every
 // answer is compared with a plain object that has made the same steps. So a wrong replay, a change that a throw has left
 // behind, and a reader that sees two states are violations. linearizability.ts checks the steps themselves.
+//
+// Each client also watches the actor, and is present there with the number of its rounds.
 
 import { actorKey } from '../../mesh/ids.ts'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
+import type { Presence, Watch } from '../../node/api/watch.ts'
 import { sleep } from '../../node/timing.ts'
 import { checkList, type ListOperation } from '../../testnet/check/linearizability.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
@@ -25,6 +28,11 @@ class Model {
   /** By the number of steps: what the last one has returned, and the state after it. */
   readonly #after = [{ returned: [] as string[], state: [...linesOf(this.#state)] }]
 
+  /** The most steps that an answer had. */
+  get steps(): number {
+    return this.#state.steps.length
+  }
+
   /** Undefined if another answer had other steps. */
   after(steps: readonly number[]): Readonly<Record<'returned' | 'state', readonly string[]>> | undefined {
     const state = this.#state
@@ -41,6 +49,15 @@ interface Client {
   readonly alive: () => boolean
 }
 
+interface Watcher extends Client {
+  readonly watch: Watch<unknown>
+  readonly presence: Presence
+  readonly name: string
+  rounds: number
+  shown: Found | undefined
+  isOver: boolean
+}
+
 export class NestedWork {
   readonly wrong: string[] = []
   readonly actor: Named
@@ -50,6 +67,7 @@ export class NestedWork {
   readonly #operations: ListOperation[] = []
   /** Peers with a running call. */
   readonly #under = new Set<SimPeer>()
+  readonly #watchers: Watcher[] = []
   #nextStep: number
   running = true
 
@@ -73,12 +91,16 @@ export class NestedWork {
 
   start(mesh: SimMesh, peer: SimPeer, runtime: Runtime): void {
     const client = clientOf(mesh, peer, runtime)
+    let watcher: Watcher | undefined
     const later = (): void =>
       void mesh.clock.set(this.#profile.paceMs * SLOWER * 2 * this.#random(), async () => {
         if (!client.alive() || !this.running) return
         this.#under.add(peer)
+        if (watcher?.isOver !== false) watcher = this.#watch(client)
+        watcher.presence.set(`${watcher.name} ${++watcher.rounds}`)
         const reading = sleep(peer.clock, this.#random() * PAUSE_MS)
         await Promise.all([this.#write(client), reading.then(() => this.#read(client, this.#pick(READS)))])
+        if (client.alive() && this.#random() < 0.3) await this.#refresh(watcher)
         this.#under.delete(peer)
         later()
       })
@@ -94,7 +116,79 @@ export class NestedWork {
       while (!(await this.#read(client, 'readInTurn'))) await sleep(peer.clock, 1000)
     }
     await mesh.await(last(), ms)
+    await this.#finishWatches(mesh, client, ms)
     for (const text of checkList(this.#operations).wrong) this.wrong.push(`${this.actor.key}: ${text}`)
+  }
+
+  #watch(client: Client): Watcher {
+    const ref = client.runtime.ref(this.actor.type, this.actor.name)
+    const name = `watcher ${this.#watchers.length}`
+    const [watch, presence] = [ref.watch['read']!(), ref.presence(`${name} 0`)]
+    const watcher: Watcher = { ...client, watch, presence, name, rounds: 0, shown: undefined, isOver: false }
+    const start = client.now()
+    const end = (error: Error | undefined): void => {
+      watcher.isOver = true
+      watch.close()
+      presence.end()
+      // Only hosts that are lost before they have answered end a watch, because it may be what ends them.
+      const isExpected =
+        error instanceof MeshError &&
+        ['SET_ASIDE', 'ACTOR_UNAVAILABLE', 'MESH_UNAVAILABLE'].includes(error.code)
+      if (error !== undefined && !isExpected && client.alive()) this.wrong.push(`${name}: ${error.stack}`)
+    }
+    void presence.ended.then(end)
+    watch.subscribe(({ value, isOver, error }) => {
+      if (isOver) return end(error)
+      if (value === watcher.shown || !client.alive()) return
+      const found = value as Found
+      if (found.steps.length < (watcher.shown?.steps.length ?? 0))
+        this.wrong.push(`the value of ${name} went back`)
+      watcher.shown = found
+      this.#compare('watch', found, 'state')
+      this.#noteRead('watch', start, client, found)
+    })
+    this.#watchers.push(watcher)
+    return watcher
+  }
+
+  async #refresh(watcher: Watcher): Promise<void> {
+    const start = watcher.now()
+    const found = await this.#answer(watcher, () => watcher.watch.fresh().then(() => watcher.shown!))
+    if (found !== undefined) this.#noteRead('fresh', start, watcher, found)
+  }
+
+  /** Every watch reaches the last state by itself, and exactly the living watchers are present, with their last values. */
+  async #finishWatches(mesh: SimMesh, client: Client, ms: number): Promise<void> {
+    const open = (): readonly Watcher[] => this.#watchers.filter(({ alive, isOver }) => alive() && !isOver)
+    const { steps } = this.#model
+    const hasAll = ({ shown, watch }: Watcher): boolean => watch.live && shown!.steps.length >= steps
+    await mesh.until('every watch has the last state', () => open().every(hasAll), ms)
+    let present: unknown
+    const stop = client.runtime.ref(this.actor.type, this.actor.name).watch['present']!().subscribe(
+      ({ value }) => {
+        present = value
+      },
+    )
+    const expected = (): string =>
+      open()
+        .map(({ name, rounds }) => `${name} ${rounds}`)
+        .sort()
+        .join()
+    await mesh.until('the living watchers are present, and no others', () => present === expected(), ms)
+    stop()
+    for (const { watch } of open()) watch.close()
+  }
+
+  #noteRead(what: string, start: number, { now }: Client, { steps }: Found): void {
+    const values = steps.map(String)
+    this.#operations.push({
+      kind: 'read',
+      what,
+      start,
+      end: now(),
+      place: { life: 0, size: values.length },
+      values,
+    })
   }
 
   async #write(client: Client): Promise<void> {
@@ -117,11 +211,9 @@ export class NestedWork {
     )
     if (found === undefined) return false
     this.#compare(what, found, 'state')
-    const values = found.steps.map(String)
-    const place = { life: 0, size: values.length }
     // A local read may show any earlier state.
     const isLocal = this.actor.type === 'LocalNested' && what !== 'readInTurn'
-    if (!isLocal) this.#operations.push({ kind: 'read', what, start, end: client.now(), place, values })
+    if (!isLocal) this.#noteRead(what, start, client, found)
     return true
   }
 

@@ -15,7 +15,7 @@ import { BaseNode } from '../../node/peer/base-node.ts'
 import { NodeEventSource } from '../../node/peer/node-events.ts'
 import type { LogLine } from '../../node/printable.ts'
 import { beginDates } from './actor-date.ts'
-import { driven, drivenWatch, type Wait } from './driven.ts'
+import { driven, drivenPresence, drivenWatch, type Wait } from './driven.ts'
 import type { SimPeer } from './mesh.ts'
 import { executorFor } from './runs.ts'
 import type { MeshTime } from './time.ts'
@@ -71,6 +71,7 @@ export class PeerNode extends BaseNode implements MeshNode {
         invoke: (invoke) => ({
           ...driven(wait, invoke),
           watch: (...watched) => drivenWatch(wait, invoke.watch(...watched)),
+          presence: (...announced) => drivenPresence(wait, invoke.presence(...announced)),
         }),
         nameOf,
         holdAlarm: (at) => time.holdAlarm(at),

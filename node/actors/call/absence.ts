@@ -9,7 +9,7 @@
 //  A4 A call that has lost two stand-ins fails. It may end their processes, and there is no actor to put that on record.
 
 import { isReadOnly, needsActor } from '../../../mesh/abilities.ts'
-import { type BootId, peerOfBoot } from '../../../mesh/ids.ts'
+import type { BootId } from '../../../mesh/ids.ts'
 import { hasKey, hasLabels } from '../../../mesh/placement/candidates.ts'
 import { hasRoom } from '../../../mesh/placement/fit.ts'
 import { rendezvousScore } from '../../../mesh/placement/hash.ts'
@@ -31,6 +31,9 @@ export const isStandIn = (life: { readonly incarnation: number } | undefined): b
 export const fits = (peer: PeerEntry, { name: type, options: { labels, placement } }: TypeInfo): boolean =>
   hasLabels(peer.labels, labels) &&
   hasRoom({ type, ...(placement && { placement }) }, peer.resources, new Occupancy())
+
+export const UNFIT =
+  'it does not exist, and no peer that was asked has the class, labels and resources to answer for it'
 
 /** A4 */
 const MOST_LOST = 2
@@ -87,7 +90,7 @@ export class Absence {
     return undefined
   }
 
-  /** The boot to ask: this peer's own if it can, otherwise the same for all callers. Undefined if there is none. */
+  /** The boot to ask: the same for all callers, because it knows who is present. Undefined if there is none. */
   choose(): BootId | undefined {
     const { mesh } = this.#services
     const { key, type, info } = this.#target
@@ -103,8 +106,7 @@ export class Absence {
     const readers = able.filter((peer) => isReadOnly(peer, type, this.#method))
     const boots = (readers.length > 0 ? readers : able).map(({ boot }) => boot)
     if (boots.every((boot) => this.#passed.has(boot))) this.#passed.clear()
-    const score = (boot: BootId): number =>
-      peerOfBoot(boot) === mesh.self ? Number.MAX_VALUE : rendezvousScore(key, boot)
+    const score = (boot: BootId): number => rendezvousScore(key, boot)
     return boots.filter((boot) => !this.#passed.has(boot)).sort((a, b) => score(b) - score(a))[0]
   }
 

@@ -90,7 +90,11 @@ export function retriesUsedUp({ key }: Target, retries: number, lost: string): A
   return new ActorUnavailableError(message, why, 0, { executed: 'unknown' })
 }
 
-export function standInsLost({ key }: Target, method: string, why: string): ActorUnavailableError {
+export function standInsLost(
+  { key }: Pick<Target, 'key'>,
+  method: string,
+  why: string,
+): ActorUnavailableError {
   const message = `${key} does not exist, and ${method} was lost twice while it ran on the first state: ${why}. If the method or the constructor ends its process, repair it. Otherwise call it again`
   return new ActorUnavailableError(message, why, 0, { executed: 'unknown' })
 }

@@ -9,7 +9,7 @@ import { BadInputError } from '../../api/errors.ts'
 import type { ActorHistory, ForkOptions, HistoryOptions, RestoreOptions } from '../../api/history.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
-import type { Watch } from '../../api/watch.ts'
+import type { Presence, Watch } from '../../api/watch.ts'
 
 /** The operations behind a reference. */
 export interface Invoke {
@@ -17,6 +17,7 @@ export interface Invoke {
   call(method: string, args: readonly unknown[], options: CallOptions): unknown
   send(method: string, args: readonly unknown[], options: CallOptions): Promise<void>
   watch(method: string, args: readonly unknown[], options: CallOptions): Watch<unknown>
+  presence(value: unknown, options: CallOptions): Presence
   status(): ActorStatus | undefined
   history(options?: HistoryOptions): Promise<ActorHistory>
   restore(from: RestoreOptions, options: CallOptions): Promise<number>
@@ -53,6 +54,7 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
   const key = actorKey(referent.type, referent.name)
   const methods = new Map<string, unknown>([
     ['with', (more?: CallOptions) => makeRef(referent, invoke, { ...options, ...checkedOptions(more) })],
+    ['presence', (value: unknown) => invoke.presence(value, options)],
     ['status', () => invoke.status()],
     ['history', (more?: HistoryOptions) => invoke.history(more ?? {})],
     ['restore', (from: RestoreOptions) => invoke.restore({ ...from }, options)],

@@ -21,6 +21,11 @@ export interface ContextData {
   readonly epoch: number
 }
 
+/** What the contexts of one host share. */
+interface Reachable extends Pick<ActorContext, 'actor' | 'kv'> {
+  readonly present: (actor: ActorKey) => ActorContext['present']
+}
+
 /** A class with a fixed shape, because a host may have very many of them. */
 export class Context implements ActorContext, ContextData {
   readonly meshId: string
@@ -33,9 +38,9 @@ export class Context implements ActorContext, ContextData {
   readonly restored: boolean
   readonly epoch: number
   readonly kv: KeyValueStore
-  readonly #actor: ActorContext['actor']
+  readonly #reachable: Reachable
 
-  constructor(data: ContextData, { actor, kv }: Pick<ActorContext, 'actor' | 'kv'>) {
+  constructor(data: ContextData, reachable: Reachable) {
     this.meshId = data.meshId
     this.key = data.key
     this.type = typeOfActor(data.key)
@@ -45,14 +50,14 @@ export class Context implements ActorContext, ContextData {
     this.restarts = data.restarts
     this.restored = data.restored
     this.epoch = data.epoch
-    this.#actor = actor
-    this.kv = kv
+    this.#reachable = reachable
+    this.kv = reachable.kv
     Object.freeze(this)
   }
 
   get actor(): ActorContext['actor'] {
     return ((type: string, name: string, ...init: unknown[]): AnyRef => {
-      const ref = this.#actor(type, name, ...init)
+      const ref = this.#reachable.actor(type, name, ...init)
       if (namedCall(this) !== undefined) return ref
       return madeThrough(ref, (work, awaited) => this.#fromCallback(work, awaited))
     }) as ActorContext['actor']
@@ -70,11 +75,15 @@ export class Context implements ActorContext, ContextData {
 
   /** For another object of the same life, which is made from the log. */
   static restored(context: Context): Context {
-    return new Context({ ...context, restored: true }, { actor: context.#actor, kv: context.kv })
+    return new Context({ ...context, restored: true }, context.#reachable)
   }
 
   [OWN_CALL](): CallScope | undefined {
     return callOf(this)
+  }
+
+  get present(): ActorContext['present'] {
+    return this.#reachable.present(this.key)
   }
 
   get signal(): AbortSignal {

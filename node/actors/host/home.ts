@@ -83,7 +83,7 @@ export function makeHome(init: HomeInit): Home {
       host.stop(cause)
     },
   })
-  const reachable = { actor, kv: init.kv }
+  const reachable = { actor, kv: init.kv, present: (key: ActorKey) => watches.presentAt(key) }
   let runs = 0
   const context = ({ key, restarts, epoch }: ActorEntry, restored: boolean): Context =>
     new Context(
@@ -94,12 +94,13 @@ export function makeHome(init: HomeInit): Home {
   const warn = ({ key }: ActorEntry, text: string, error: unknown): void =>
     logger.warn({ actor: key, err: plainError(toFrame(error)) }, text)
   const turns = new ActorTurns(clock, init.pause)
-  const watches = new HostedWatches({
+  const watches: HostedWatches = new HostedWatches({
     ...init.limits,
     clock,
     makeRef: init.makeRef,
     admit: (frame) => host.admitWatch(frame),
     watchable: (entry) => host.watchable(entry),
+    isDead: (watcher) => mesh.registry?.boots.get(watcher)?.status === 'dead',
   })
   const host: Host = new Host({
     watches,

@@ -25,7 +25,7 @@ import type { Passive } from '../journal/passive.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
-import type { WatchFrame } from '../messages/watch-frames.ts'
+import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { isReserved } from '../type/reserved.ts'
 import { checkMethod } from '../type/type-info.ts'
@@ -243,7 +243,9 @@ export class Host {
   /** Returns the actor's entry, or why the watcher has to try again. Throws if the method cannot be watched. */
   admitWatch(frame: WatchFrame): ActorEntry | string {
     const entry = this.#init.mesh.registry?.actors.get(frame.actor)
-    if (entry === undefined || !this.#serves(frame.actor, frame) || this.#isQuiet) return NOT_HERE
+    if (!this.#serves(frame.actor, frame) || this.#isQuiet) return NOT_HERE
+    if (entry === undefined) return this.#standIns.admitWatch(frame)
+    if (isPresence(frame)) return entry
     if (isHalted(entry)) return whyHalted(entry)
     const info = this.#init.types.find(typeOfActor(entry.key))
     if (info === undefined) throw new UnknownTypeError(lacksClass(entry.key))
@@ -254,8 +256,19 @@ export class Host {
 
   watchable(entry: ActorEntry): Watchable {
     const { mesh, journals } = this.#init
+    const isServed = (): boolean => this.#serves(entry.key, entry)
+    if (isStandIn(entry))
+      return {
+        isServed,
+        read: (work) => this.#standIns.forWatches(entry, work),
+        confirm: async () => {
+          await mesh.catchUp() // absence A2
+          if (!isServed()) throw new MeshUnavailableError(NOT_HERE)
+        },
+        losses: () => 0,
+      }
     return {
-      isServed: () => this.#serves(entry.key, entry),
+      isServed,
       read: (work) => this.#activationFor(entry).forWatches(work),
       confirm: () => journals.confirm(entry.options.class),
       losses: () =>
@@ -266,8 +279,9 @@ export class Host {
   /** Whether that life of the actor is here, and has not begun its release. */
   #serves(actor: ActorKey, life: LifeNumbers): boolean {
     const entry = this.#init.mesh.registry?.actors.get(actor)
-    if (this.#over || this.#isClosing || !entry || !this.#isHere(entry) || !isSameLife(entry, life))
-      return false
+    if (this.#over || this.#isClosing) return false
+    if (entry === undefined) return isStandIn(life)
+    if (!this.#isHere(entry) || !isSameLife(entry, life)) return false
     const activation = this.#activations.get(actor)
     if (activation !== undefined && isSameLife(activation.entry, life) && !activation.isStaying) return false
     return entry.status.kind === 'running' || this.#isOpen(entry)

@@ -1,7 +1,7 @@
 // A stand-in answers the reads of an actor that does not exist (call/absence.ts). It is an object of the class with the
 // state from its constructor, served like any other, but in no registry and on no journal.
 //
-//  N1 A stand-in runs only reads and generators, and no hook. So it has nothing to store.
+//  N1 A stand-in runs only reads, watches and generators, and no hook. So it has nothing to store.
 //  N2 It ends a moment after its last call.
 //  N3 Once the actor exists, what still runs here has a moment to end. Then it starts again at the actor, because it may
 //     be waiting for a change, which never comes here.
@@ -15,14 +15,19 @@ import { Debounce } from '../../timing.ts'
 import { Jobs } from '../activation/jobs.ts'
 import { LAST_READS_MS, LiveActor } from '../activation/live-actor.ts'
 import type { HomeServices } from '../activation/services.ts'
-import { fits, STAND_IN } from '../call/absence.ts'
+import { fits, STAND_IN, UNFIT } from '../call/absence.ts'
+import { standInsLost } from '../call/call-errors.ts'
 import { ExecutorLost, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
+import { toFrame } from '../messages/remote-error.ts'
+import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { isReserved } from '../type/reserved.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
+import type { Feed } from '../watch/feed.ts'
+import type { WatchWork } from '../watch/watched-actor.ts'
 
 /** The interval of the checks for N2 and N3. A generator in a thread needs a moment for its `finally`. */
 const LOOK_MS = 100
@@ -45,6 +50,8 @@ export interface StandInsInit extends HomeServices {
   readonly boot: BootId
   readonly types: ActorTypes
 }
+
+type Wanted = Pick<WatchFrame, 'actor' | 'init'>
 
 export class StandIns {
   readonly #init: StandInsInit
@@ -75,15 +82,9 @@ export class StandIns {
   }
 
   receive(frame: CallFrame, reply: Reply): void {
-    const { types, mesh } = this.#init
     const { actor, method, stream } = frame
-    const info = types.find(typeOfActor(actor))
-    const self = mesh.registry?.peers.get(mesh.self)
-    if (info === undefined || self === undefined || !fits(self, info))
-      return reply({
-        kind: 'retry',
-        why: 'it does not exist, and no peer that was asked has the class, labels and resources to answer for it',
-      })
+    const info = this.#classOf(actor)
+    if (info === undefined) return reply({ kind: 'retry', why: UNFIT })
     try {
       checkMethod(info, method, stream ? 'stream' : 'call')
     } catch (error) {
@@ -101,25 +102,54 @@ export class StandIns {
     standIn.receive({ ...frame, durability: undefined }, (answer) => reply(withAdvice(answer, info)))
   }
 
+  /** Returns the entry of a stand-in, or why the watcher has to ask another peer. Throws if the method cannot be watched. */
+  admitWatch(frame: WatchFrame): ActorEntry | string {
+    const info = this.#classOf(frame.actor)
+    if (info === undefined) return UNFIT
+    if (!isPresence(frame)) checkMethod(info, frame.method, 'watch')
+    return this.#entryOf(frame, info)
+  }
+
+  /** Leaves the work undone if no thread is free. It is then tried again. */
+  async forWatches({ key: actor, init }: ActorEntry, work: WatchWork): Promise<void> {
+    const standIn = this.#find({ actor, init }) ?? this.#make({ actor, init }, this.#classOf(actor)!)
+    await standIn?.forWatches(work)
+  }
+
   stop(answer: Answer): void {
     this.#look.stop()
     for (const standIn of [...this.#all.values()].flat()) standIn.end(answer)
     this.#all.clear()
   }
 
-  #find({ actor, init = NO_ARGUMENTS }: CallFrame): StandIn | undefined {
+  /** Undefined if this peer cannot run the actor. */
+  #classOf(actor: ActorKey): TypeInfo | undefined {
+    const { types, mesh } = this.#init
+    const info = types.find(typeOfActor(actor))
+    const self = mesh.registry?.peers.get(mesh.self)
+    return info && self && fits(self, info) ? info : undefined
+  }
+
+  #find({ actor, init = NO_ARGUMENTS }: Wanted): StandIn | undefined {
     return this.#all
       .get(actor)
       ?.find(({ entry, isOver }) => !isOver && Buffer.compare(entry.init, init) === 0)
   }
 
-  #make({ actor: key, init = NO_ARGUMENTS }: CallFrame, info: TypeInfo): StandIn | undefined {
+  #make(wanted: Wanted, info: TypeInfo): StandIn | undefined {
     if (info.isolation !== undefined) {
       if (this.#threads >= MAX_THREADS) return undefined
       this.#threads++
     }
+    const standIn = new StandIn(this.#entryOf(wanted, info), info, this.#init)
+    this.#all.set(wanted.actor, [...(this.#all.get(wanted.actor) ?? []), standIn])
+    this.#look.ask()
+    return standIn
+  }
+
+  #entryOf({ actor: key, init = NO_ARGUMENTS }: Wanted, info: TypeInfo): ActorEntry {
     const keyId = this.#init.mesh.registry?.keyId
-    const entry: ActorEntry = {
+    return {
       ...STAND_IN,
       key,
       init,
@@ -129,10 +159,6 @@ export class StandIns {
       base: 0,
       status: { kind: 'running' },
     }
-    const standIn = new StandIn(entry, info, this.#init)
-    this.#all.set(key, [...(this.#all.get(key) ?? []), standIn])
-    this.#look.ask()
-    return standIn
   }
 
   #lookAtAll(): void {
@@ -153,6 +179,9 @@ class StandIn {
   readonly jobs: Jobs
   readonly #services: HomeServices
   readonly #over = new AbortController()
+  /** Resolves when it serves, or has failed. */
+  readonly #started: Promise<void>
+  #isWatched = false
   #live: LiveActor | undefined
   /** Since when the actor is known to exist. */
   #createdAt: number | undefined
@@ -162,7 +191,7 @@ class StandIn {
     this.info = info
     this.#services = services
     this.jobs = new Jobs(services, () => this.#live !== undefined)
-    Promise.resolve()
+    this.#started = Promise.resolve()
       .then(() => services.turns.take(() => this.#start()))
       .catch((error: unknown) =>
         this.end(
@@ -185,10 +214,31 @@ class StandIn {
     if (job !== undefined) this.jobs.queue(job)
   }
 
+  /** A watch ends with a stand-in that fails, because the next one would fail, too. */
+  async forWatches(work: WatchWork): Promise<void> {
+    const fail = async (feed: Feed): Promise<boolean> => {
+      const end: Answer | undefined = this.#over.signal.reason
+      if (end?.kind === 'error') feed.threw(end.error, 0)
+      if (end?.kind === 'lost') feed.threw(toFrame(standInsLost(this.entry, feed.method, end.why)), 0)
+      return feed.hasFailed
+    }
+    this.#isWatched = true
+    try {
+      await this.#started
+      await (this.#live?.forWatches((run, whenDurable) =>
+        work(async (feed) => (await run(feed)) || fail(feed), whenDurable),
+      ) ?? work(fail, async () => {}))
+    } finally {
+      this.#isWatched = false
+      this.jobs.touch()
+    }
+  }
+
   look(): void {
     const { clock, mesh } = this.#services
     const now = clock.now()
-    if (this.jobs.size === 0 && now - this.jobs.usedAt >= LOOK_MS) return this.end(lost('it has ended')) // N2
+    if (this.jobs.size === 0 && !this.#isWatched && now - this.jobs.usedAt >= LOOK_MS)
+      return this.end(lost('it has ended')) // N2
     this.#createdAt = mesh.registry?.actors.has(this.entry.key) ? (this.#createdAt ?? now) : undefined
     if (now - (this.#createdAt ?? now) < LAST_READS_MS) return
     this.#createdAt = undefined

@@ -278,17 +278,17 @@ test('a value that a method puts is put once, even if the method runs again else
   expect(brief(seen.seen)).toEqual(['tally=1', 'tally=2'])
 })
 
-test('a waiting watch can be ended at once, and leaves no call behind', async () => {
+test('a waiting watch can be ended at once, and leaves nothing behind', async () => {
   const mesh = await peers('ab')
   const { runtime } = mesh.node('a')
   const changes = runtime.kv.watch({ prefix: '' })[Symbol.asyncIterator]()
   const waiting = changes.next()
   await mesh.clock.run(500)
-  expect(runtime.pending).toBeGreaterThan(0)
+  expect(runtime.watches.begun).toBeGreaterThan(0)
   await changes.return?.()
   expect(await mesh.await(waiting)).toEqual({ done: true, value: undefined })
   await mesh.clock.run(100)
-  expect(runtime.pending).toBe(0)
+  expect(runtime.watches.begun).toBe(0)
 })
 
 test('a watch ends with its signal, and with its node', async () => {

@@ -5,14 +5,11 @@
 //  K2 A watcher asks again from the last revision that it got, and learns of every key that has changed since.
 //     Deletions are remembered for a while. A watcher that asks from an earlier revision gets the names of all keys,
 //     and finds by itself which are gone.
-//  K3 A waiting watcher is only told to ask again, because the change that woke it may not be durable yet.
 
-import type { ActorClass } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
 import type { ActorOptionsInput } from '../../api/actor-options.ts'
 import { TooLargeError } from '../../api/errors.ts'
-import type { Clock } from '../../ports.ts'
-import { BUILT_IN, type BuiltInActor, CHANGED } from '../type/reserved.ts'
+import { BUILT_IN } from '../type/reserved.ts'
 import { checkKey, KV_SHARD_BYTES, KV_SHARD_KEYS, KV_VALUE_BYTES, sizeOf } from './limits.ts'
 
 export const KV_TYPE = 'mesh:kv'
@@ -21,8 +18,6 @@ export const KV_TYPE = 'mesh:kv'
 const MAX_GONE = 1024
 /** Size of the encoded values in one answer to a watcher, which asks again for the others. */
 const ANSWER_BYTES = 1024 * 1024
-/** A watcher that died does not say so, so no question waits for longer than this. */
-const WAIT_MS = 15_000
 
 /** The value is the user's encoded value in base64. Drafts and snapshots need not look into it. */
 export interface ShardEntry {
@@ -62,15 +57,7 @@ export interface ShardNews {
   readonly revision: number
 }
 
-interface Waiter {
-  readonly query: ShardQuery
-  readonly wake: () => void
-}
-
-const matches = (query: ShardQuery, key: string): boolean =>
-  'key' in query ? query.key === key : key.startsWith(query.prefix)
-
-class KvShard extends Actor<ShardState> implements BuiltInActor {
+export class KvShard extends Actor<ShardState> {
   static readonly actorName = KV_TYPE
   static readonly [BUILT_IN] = true
   static readonly options: ActorOptionsInput = { readOnly: ['get', 'keys', 'news'] }
@@ -80,15 +67,6 @@ class KvShard extends Actor<ShardState> implements BuiltInActor {
     entries: new Map(),
     gone: new Map(),
     forgotten: 0,
-  }
-  readonly #clock: Clock
-  readonly #waiting = new Set<Waiter>()
-  /** Keys that methods changed since the last record. */
-  readonly #touched = new Set<string>()
-
-  constructor(clock: Clock) {
-    super()
-    this.#clock = clock
   }
 
   get(key: string): ShardEntry | undefined {
@@ -114,7 +92,6 @@ class KvShard extends Actor<ShardState> implements BuiltInActor {
     state.bytes = bytes
     state.entries.set(key, { value, version })
     state.gone.delete(key)
-    this.#touched.add(key)
     return { version }
   }
 
@@ -131,7 +108,6 @@ class KvShard extends Actor<ShardState> implements BuiltInActor {
       state.forgotten = oldest![1]
       state.gone.delete(oldest![0])
     }
-    this.#touched.add(key)
     return true
   }
 
@@ -139,34 +115,9 @@ class KvShard extends Actor<ShardState> implements BuiltInActor {
     return [...this.state.entries.keys()].filter((key) => key.startsWith(prefix))
   }
 
-  /** The changes after that revision. If there are none, waits for a while, and returns undefined: the watcher asks again. */
-  async news(query: ShardQuery, after: number): Promise<ShardNews | undefined> {
-    const { signal } = this.context
-    const news = newsIn(this.state, query, after)
-    if (news === undefined) await this.#change(query, signal)
-    return news // K3
-  }
-
-  /** Called outside of calls, after each record, and when this object ends. */
-  [CHANGED](isEnding: boolean): void {
-    for (const waiter of [...this.#waiting])
-      if (isEnding || [...this.#touched].some((key) => matches(waiter.query, key))) waiter.wake()
-    this.#touched.clear()
-  }
-
-  #change(query: ShardQuery, signal: AbortSignal): Promise<void> {
-    return new Promise((resolve) => {
-      const wake = (): void => {
-        timer.cancel()
-        signal.removeEventListener('abort', wake)
-        this.#waiting.delete(waiter)
-        resolve()
-      }
-      const waiter = { query, wake }
-      const timer = this.#clock.setTimer(WAIT_MS, wake)
-      signal.addEventListener('abort', wake)
-      this.#waiting.add(waiter)
-    })
+  /** For watches: the changes after that revision, or undefined while there are none. */
+  news(query: ShardQuery, after: number): ShardNews | undefined {
+    return newsIn(this.state, query, after)
   }
 }
 
@@ -216,12 +167,3 @@ function page(changed: readonly (readonly [string, ShardEntry])[]) {
 
 const copyOf = (entry: ShardEntry | undefined): ShardEntry | undefined =>
   entry && { value: entry.value, version: entry.version }
-
-/** The class, for a runtime with that clock. */
-export function kvShardOn(clock: Clock): ActorClass {
-  return class extends KvShard {
-    constructor() {
-      super(clock)
-    }
-  }
-}

@@ -1,4 +1,4 @@
-// Follows keys of the key-value store, at whichever homes its shards are.
+// Follows keys of the key-value store, by watching what its shards have after the last revision that it got.
 //
 //  W1 The last reported value of a key is always the shard's newest. The watch asks each shard again from the last
 //     reported revision, and retries failed questions until one works or the watch ends.
@@ -6,19 +6,15 @@
 //     always gets the newest values.
 //  W3 A deletion is reported only for a key that was reported before, or that the app knows.
 
+import { setMaxListeners } from 'node:events'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { CallCancelledError, MeshError, MeshUnavailableError } from '../../api/errors.ts'
 import type { KvChange, KvEntry, KvWatchOptions } from '../../api/kv.ts'
 import type { Clock } from '../../ports.ts'
 import { Backoff, Signal, sleep } from '../../timing.ts'
 import type { ShardEntry, ShardNews, ShardQuery } from './shard.ts'
-import { KV_TYPE } from './shard.ts'
 
-/** Longer than a shard waits, so only lost questions reach this limit. Moves and recoveries are noticed at once. */
-const ASK_TIMEOUT_MS = 30_000
-const NEWS = 'news'
 const PAUSE_FIRST_MS = 20
 const PAUSE_MOST_MS = 1000
 /** With this many unread keys, no further changes are fetched. */
@@ -27,7 +23,13 @@ const MAX_PENDING = 1024
 const LONG_MS = 60_000
 
 /** Errors after which another attempt would also fail. */
-const FINAL: ReadonlySet<string> = new Set(['ACTOR_DIED', 'UNKNOWN_TYPE', 'UNKNOWN_METHOD', 'BAD_INPUT'])
+const FINAL: ReadonlySet<string> = new Set([
+  'ACTOR_DIED',
+  'UNKNOWN_TYPE',
+  'UNKNOWN_METHOD',
+  'BAD_INPUT',
+  'OVERLOADED',
+])
 
 interface Parts extends KeyValueParts {
   readonly decode: (key: string, entry: ShardEntry) => KvEntry
@@ -81,6 +83,7 @@ class Watch {
     this.#taken = new Signal(parts.clock)
     this.#given?.addEventListener('abort', this.#abort, { once: true })
     if (this.#given?.aborted) this.#abort()
+    setMaxListeners(shards.length, this.#over.signal)
     for (const shard of shards) void this.#follow(shard, options.after ?? 0)
   }
 
@@ -128,10 +131,7 @@ class Watch {
       try {
         const news = await this.#ask(shard, after)
         pause.reset()
-        if (news === undefined) {
-          await sleep(this.#parts.clock, pause.next()) // a shard that is about to move says so at once
-          continue
-        }
+        if (news === undefined) return
         after = news.after
         this.#take(known, news)
       } catch (error) {
@@ -145,9 +145,12 @@ class Watch {
     }
   }
 
-  #ask(shard: string, after: number): Promise<ShardNews | undefined> {
-    const options = { timeoutMs: ASK_TIMEOUT_MS, signal: this.#over.signal }
-    return this.#parts.call(shard, NEWS, [this.#query, after], options) as Promise<ShardNews | undefined>
+  /** Waits until there are news. Undefined if the watch was closed. */
+  async #ask(shard: string, after: number): Promise<ShardNews | undefined> {
+    const options = { signal: this.#over.signal }
+    for await (const news of this.#parts.watch(shard, 'news', [this.#query, after], options))
+      if (news !== undefined) return news as ShardNews
+    return undefined
   }
 
   #take(known: Map<string, number>, { entries, gone, keys, revision }: ShardNews): void {
@@ -181,11 +184,8 @@ export interface KeyValueParts {
     args: readonly unknown[],
     options: CallOptions,
   ) => Promise<unknown>
+  readonly watch: (...watched: Parameters<KeyValueParts['call']>) => AsyncIterable<unknown>
   readonly makeRef: MakeRef
   readonly clock: Clock
   readonly closed: () => boolean
 }
-
-/** A watch always has such a call open, so waiting for its end is of no use. */
-export const isWatching = ({ to, method }: { readonly to: ActorKey; readonly method: string }): boolean =>
-  method === NEWS && typeOfActor(to) === KV_TYPE

@@ -1,7 +1,17 @@
 // The messages between a peer that watches an actor and its host. A stream is one watch between two peers, for one life
 // of the actor. Decoding never throws, and returns undefined for any other frame.
 
-import { bytes, count, oneOf, optional, record, text, tryRead, variants } from '../../../checkpoint/shapes.ts'
+import {
+  bytes,
+  count,
+  object,
+  oneOf,
+  optional,
+  record,
+  text,
+  tryRead,
+  variants,
+} from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { TraceHeaders } from '../../tracing.ts'
 import { type ActorVersion, errorFrame, MAX_HEADER } from './frames.ts'
@@ -15,6 +25,16 @@ export interface Query {
   readonly args: Uint8Array
 }
 
+/** The query of a stream that carries a presence. No method runs for it. */
+export const PRESENCE: Query = { method: '#presence', args: new Uint8Array() }
+export const isPresence = ({ method }: Query): boolean => method === PRESENCE.method
+
+/** A presence with its encoded value. */
+export interface Announcement {
+  readonly id: string
+  readonly value: Uint8Array
+}
+
 /** The same text for equal queries. */
 export const keyOfQuery = ({ method, args }: Query): string =>
   `${method.length}:${method}${Buffer.from(args).toString('latin1')}`
@@ -26,12 +46,16 @@ interface Asking {
   readonly ask: number
   /** The watcher has heard nothing for a while, so the last news may be lost. */
   readonly again?: true | undefined
+  /** In a stream of {@link PRESENCE}, until the ask is answered. */
+  readonly present?: Announcement | undefined
 }
 
 /** Begins a stream. It is repeated until the first news arrive. */
 export interface WatchFrame extends Asking, Query, ActorVersion {
   readonly kind: 'watch'
   readonly actor: ActorKey
+  /** For a stand-in: the encoded arguments of the constructor. */
+  readonly init?: Uint8Array | undefined
   /** Of the value that the watcher has from an earlier stream. */
   readonly digest?: string | undefined
   /** A host was lost before it answered this watch, which may be the reason. */
@@ -80,7 +104,12 @@ export type ToWatcher = NewsFrame | OverFrame
 
 const token = text()
 const yes = optional(oneOf(true))
-const asking = { token, ask: count, again: yes }
+const asking = {
+  token,
+  ask: count,
+  again: yes,
+  present: optional(object<Announcement>({ id: text(), value: bytes })),
+}
 
 const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
   watch: {
@@ -90,6 +119,7 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
     epoch: count,
     method: text(),
     args: bytes,
+    init: optional(bytes),
     digest: optional(text()),
     isSuspect: yes,
     trace: optional(record(text(MAX_HEADER), text(MAX_HEADER))),

@@ -53,7 +53,7 @@ export interface TypeInfo {
 /** Methods that only the runtime calls. */
 const HOOKS: ReadonlySet<string> = new Set(['onActivate', 'onDeactivate'])
 /** Members that references have in addition to the methods of their actors. */
-const REF_MEMBERS: readonly string[] = ['with', 'status', 'history', 'restore', 'fork']
+const REF_MEMBERS: readonly string[] = ['with', 'status', 'presence', 'history', 'restore', 'fork']
 /** A class must have both or neither. */
 const OWN_STATE: readonly string[] = ['getState', 'loadState']
 const DEFAULT_KEEPERS = 3
@@ -69,7 +69,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
       `an actor type can't be named ${JSON.stringify(name)}. Set static actorName to a name without slashes and spaces`,
     )
   }
-  if (isReserved(name) && !Object.hasOwn(Object.getPrototypeOf(type) as object, BUILT_IN))
+  if (isReserved(name) && !(BUILT_IN in type))
     throw new BadInputError(`${name} is a name of the mesh's own. Set static actorName to another one`)
   const input = type.options ?? {}
   checkNames(input, OPTIONS, `${name}.options`)

@@ -1,14 +1,21 @@
 // The watches of all actors of one host: which stream a frame belongs to, who may begin one, and when it is forgotten.
 // watched-actor.ts has the rules for what is sent.
 
-import type { ActorKey } from '../../../mesh/ids.ts'
+import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { OverloadedError } from '../../api/errors.ts'
 import type { Clock } from '../../ports.ts'
 import { Debounce } from '../../timing.ts'
 import { toFrame } from '../messages/remote-error.ts'
-import type { GotFrame, ToHost, ToWatcher, WatchFrame } from '../messages/watch-frames.ts'
+import {
+  type GotFrame,
+  isPresence,
+  type ToHost,
+  type ToWatcher,
+  type WatchFrame,
+} from '../messages/watch-frames.ts'
 import type { FeedLimits } from './feed.ts'
+import { NOBODY } from './presence.ts'
 import { type Stream, type Watchable, WatchedActor } from './watched-actor.ts'
 
 /** One confirmation of a journal serves all watches. A watcher can miss one beat before it stops being `live`. */
@@ -20,6 +27,7 @@ const LARGE_BYTES = 64 * 1024
 
 /** The way back to a watching peer. */
 export interface Back {
+  readonly watcher: BootId
   readonly send: (frame: ToWatcher) => void
   /** Bytes that wait for its link. */
   readonly queued: () => number
@@ -27,11 +35,12 @@ export interface Back {
 
 export interface HostedWatchesInit extends FeedLimits {
   readonly clock: Clock
-  /** Of one actor. */
+  /** Of one actor, and as many presences. */
   readonly watchLimit: number
   /** Returns the actor's entry, or why the watcher has to try again. Throws if the method cannot be watched. */
   readonly admit: (frame: WatchFrame) => ActorEntry | string
   readonly watchable: (entry: ActorEntry) => Watchable
+  readonly isDead: (watcher: BootId) => boolean
 }
 
 export class HostedWatches {
@@ -56,6 +65,10 @@ export class HostedWatches {
     return this.#actors.get(actor)
   }
 
+  presentAt(actor: ActorKey): ReadonlyMap<string, unknown> {
+    return this.#actors.get(actor)?.attendance.present ?? NOBODY
+  }
+
   receive(frame: ToHost, back: Back): void {
     const stream = this.#streams.get(frame.token)
     if (frame.kind === 'unwatch') return stream?.actor.remove(stream)
@@ -64,23 +77,27 @@ export class HostedWatches {
     back.send({ kind: 'over', token: frame.token, why: 'its host has forgotten this watch' })
   }
 
-  /** Ends the streams of actors that are not served here any more. */
+  /** Ends the streams of actors that are not served here any more, and those of lost peers. */
   check(): void {
+    for (const stream of [...this.#streams.values()])
+      if (this.#init.isDead(stream.watcher)) stream.actor.remove(stream)
     for (const actor of [...this.#actors.values()]) actor.check()
   }
 
-  #begin(frame: WatchFrame, { send }: Back): void {
+  #begin(frame: WatchFrame, { send, watcher }: Back): void {
     const { token } = frame
     try {
       const entry = this.#init.admit(frame)
       if (typeof entry === 'string') return send({ kind: 'over', token, why: entry })
       const actor = this.#watched(entry)
       if (actor.size >= this.#init.watchLimit && !actor.has(frame)) throw tooMany(entry.key, actor.size)
-      const stream = actor.add(frame, send)
+      if (isPresence(frame) && actor.attendance.size >= this.#init.watchLimit)
+        throw crowded(entry.key, actor.attendance.size)
+      const stream = actor.add(frame, { send, watcher })
       this.#actors.set(entry.key, actor)
       this.#streams.set(token, stream)
       this.#beats.ask()
-      actor.ask(stream, frame.ask)
+      actor.ask(stream, frame)
     } catch (error) {
       send({ kind: 'over', token, why: '', error: toFrame(error) })
     }
@@ -109,7 +126,7 @@ export class HostedWatches {
       return send({ kind: 'over', token: stream.token, why: 'its host has forgotten this watch' })
     } else if (frame.again && ((underWay.patch?.length ?? 0) < LARGE_BYTES || queued() === 0)) send(underWay)
     stream.silentBeats = 0
-    actor.ask(stream, frame.ask)
+    actor.ask(stream, frame)
     actor.tell(stream)
   }
 
@@ -130,4 +147,9 @@ export class HostedWatches {
 const tooMany = (actor: ActorKey, watches: number): OverloadedError =>
   new OverloadedError(
     `${actor} has ${watches} different watches, which is its limit. Close those that nobody needs, or let watchers share one: equal method and arguments count once`,
+  )
+
+const crowded = (actor: ActorKey, presences: number): OverloadedError =>
+  new OverloadedError(
+    `${actor} has ${presences} presences, which is its limit. Spread them over several actors`,
   )

@@ -6,7 +6,7 @@
 //  S2 A follower gets nothing before the host has answered an ask that left after it came. So its first value is as
 //     fresh as a read, even if others have watched for long.
 //  S3 It is live only while the host proves again and again that it has the newest value (watched-actor W5).
-//  S4 With its first value, it belongs to one incarnation of the actor.
+//  S4 With its first value, it belongs to one incarnation of the actor. Until the actor exists, a stand-in has the stream.
 
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
@@ -14,13 +14,14 @@ import { ActorDiedError } from '../../api/errors.ts'
 import type { WatchState } from '../../api/watch.ts'
 import { Backoff, Debounce } from '../../timing.ts'
 import type { TraceHeaders } from '../../tracing.ts'
+import { Absence, isStandIn, STAND_IN, UNFIT } from '../call/absence.ts'
 import { about } from '../call/call-errors.ts'
 import type { CallServices } from '../call/call-services.ts'
 import { type Absent, createOrConfirm, locate, notConnected } from '../call/locate.ts'
 import { PAUSE_MOST_MS } from '../call/outage.ts'
 import type { Target } from '../call/target.ts'
 import { fromFrame } from '../messages/remote-error.ts'
-import type { NewsFrame, Query, ToHost, ToWatcher } from '../messages/watch-frames.ts'
+import type { Announcement, NewsFrame, Query, ToHost, ToWatcher } from '../messages/watch-frames.ts'
 import { digestOfValue, nextValue } from './values.ts'
 
 /** Silence is counted in ticks, because a pause of this process is not the host's fault. */
@@ -51,6 +52,8 @@ export interface SubscriptionInit {
   readonly services: CallServices
   readonly target: Target
   readonly query: Query
+  /** For a presence: its newest value. */
+  readonly present: (() => Announcement) | undefined
   readonly trace: TraceHeaders | undefined
   /** False if the peer cannot be reached. `isLate`: it was sent before. */
   readonly send: (to: PeerId, frame: ToHost, isLate: boolean) => boolean
@@ -62,7 +65,7 @@ export interface SubscriptionInit {
 interface Stream {
   readonly token: string
   readonly home: BootId
-  readonly entry: ActorEntry
+  readonly entry: Pick<ActorEntry, keyof typeof STAND_IN>
   /** The number of the last news; 0 before the first. */
   got: number
 }
@@ -75,6 +78,7 @@ export class Subscription {
   readonly #asks = new Map<number, PromiseWithResolvers<void>>()
   readonly #pause = new Backoff(PAUSE_FIRST_MS, PAUSE_MOST_MS)
   readonly #retry: Debounce
+  readonly #absence: Absence
   #state: WatchState<unknown> = NOT_BEGUN
   #stream: Stream | undefined
   /** Where the value comes from. */
@@ -94,6 +98,7 @@ export class Subscription {
 
   constructor(init: SubscriptionInit) {
     this.#init = init
+    this.#absence = new Absence(init.services, init.target, init.query.method, true)
     this.#retry = new Debounce(init.services.clock, 0, () => this.#look())
   }
 
@@ -128,6 +133,7 @@ export class Subscription {
   }
 
   tick(): void {
+    if (isStandIn(this.#stream?.entry)) this.#look() // Its peer can be lost without a change of the registry.
     if (++this.#ticksSinceNews % AGAIN_TICKS === 0) this.#send(true)
     if (++this.#ticksSinceProof >= LIVE_TICKS && this.#state.live) this.#publish({ live: false }) // S3
   }
@@ -136,6 +142,7 @@ export class Subscription {
     const stream = this.#stream!
     if (frame.kind === 'over') {
       if (frame.error !== undefined) return this.end(fromFrame(frame.error, this.#init.services.makeRef))
+      if (frame.why === UNFIT) this.#absence.pass(stream.home)
       this.#leave()
       this.#wait(frame.why)
     } else if (frame.after === stream.got) this.#take(frame, stream) // S1
@@ -171,19 +178,39 @@ export class Subscription {
     const meant = this.#origin?.incarnation
     if (meant !== undefined && (located.kind === 'missing' || (entry?.incarnation ?? 0) > meant))
       return this.end(wasDeleted(target)) // S4
+    if (located.kind === 'missing' && !this.#absence.creates) return this.#askStandIn()
     if (located.kind === 'missing' || located.kind === 'over') return void this.#lookUp(located)
     if (located.kind === 'nowhere') return this.#wait(located.why)
+    this.#open(located.home, located.entry)
+  }
+
+  #askStandIn(): void {
     const last = this.#stream
-    if (last?.home === located.home && last.entry.epoch === located.entry.epoch) return
-    this.#isSuspect ||= last?.got === 0 && last.entry.restarts !== located.entry.restarts
+    try {
+      if (last !== undefined && !this.#absence.isThere(last.home)) {
+        this.#leave()
+        if (!this.#state.hasValue) this.#absence.noteLoss('its peer was lost')
+      }
+      const home = this.#absence.choose()
+      if (home === undefined) this.#wait(this.#absence.whyNobody())
+      else this.#open(home, STAND_IN)
+    } catch (error) {
+      this.end(error)
+    }
+  }
+
+  #open(home: BootId, entry: Stream['entry']): void {
+    const last = this.#stream
+    if (last?.home === home && last.entry.epoch === entry.epoch) return
+    this.#isSuspect ||= last?.got === 0 && last.entry.restarts !== entry.restarts
     this.#leave()
-    this.#stream = { token: services.exchange.token(), home: located.home, entry: located.entry, got: 0 }
+    this.#stream = { token: this.#init.services.exchange.token(), home, entry, got: 0 }
     this.#init.streams.set(this.#stream.token, this)
     this.#ticksSinceNews = 0
     this.#send(false)
   }
 
-  /** Creates the actor, or makes sure that it has ended. */
+  /** Waits for an actor that is being created anyway, or makes sure that it has ended. */
   async #lookUp(located: Absent): Promise<void> {
     if (this.#isLookingUp) return
     this.#isLookingUp = true
@@ -215,10 +242,15 @@ export class Subscription {
   /** Says what it has, and what it wants. At most one ask is open, so that a crowd of them costs the host little. */
   #send(isAgain: boolean): void {
     if (this.#stream === undefined) return
-    const { services, target, query, trace, send } = this.#init
+    const { services, target, query, trace, send, present } = this.#init
     const { token, home, entry, got } = this.#stream
     if (this.#answered === this.#asked && this.#asks.has(this.#asked + 1)) this.#asked++
-    const asking = { token, ask: this.#asked, ...(isAgain && { again: true as const }) }
+    const asking = {
+      token,
+      ask: this.#asked,
+      ...(isAgain && { again: true as const }),
+      ...(present && (got === 0 || this.#answered < this.#asked) && { present: present() }),
+    }
     if (got === 0 && this.#state.hasValue) this.#digest ??= digestOfValue(this.#state.value)
     const frame: ToHost =
       got > 0
@@ -230,8 +262,9 @@ export class Subscription {
             actor: target.key,
             incarnation: entry.incarnation,
             epoch: entry.epoch,
+            ...(isStandIn(entry) && { init: target.init }),
             ...(this.#digest && { digest: this.#digest }),
-            ...(this.#isSuspect && { isSuspect: true as const }),
+            ...(this.#isSuspect && !isStandIn(entry) && { isSuspect: true as const }),
             ...(trace && !this.#state.hasValue && { trace }),
           }
     const isSent = send(peerOfBoot(home), frame, isAgain)
@@ -252,7 +285,8 @@ export class Subscription {
     const { incarnation, epoch } = stream.entry
     const isRestart = stream.got === 0 && this.#hasLost(news)
     const isNew = !before.hasValue || isRestart || !Object.is(value, before.value)
-    if (isNew || stream.got === 0) this.#origin = { incarnation, record, losses }
+    if ((isNew || stream.got === 0) && !isStandIn(stream.entry))
+      this.#origin = { incarnation, record, losses }
     stream.got = news.n
     this.#digest = undefined
     this.#isSuspect = false

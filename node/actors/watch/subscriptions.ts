@@ -1,17 +1,18 @@
 // The watches that this peer has begun, one subscription for equal actor, method and arguments. Also delivers the frames
 // of watches, to these subscriptions and to the host.
 
-import type { PeerId } from '../../../mesh/ids.ts'
+import type { BootId, PeerId } from '../../../mesh/ids.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
-import type { WatchState } from '../../api/watch.ts'
 import { Debounce, Sweep } from '../../timing.ts'
-import { type TraceHeaders, tracing } from '../../tracing.ts'
+import { tracing } from '../../tracing.ts'
 import type { CallServices } from '../call/call-services.ts'
+import { hashOf } from '../call/keys.ts'
 import type { Target } from '../call/target.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import {
   keyOfQuery,
+  PRESENCE,
   type Query,
   readWatchFrame,
   type ToHost,
@@ -20,7 +21,7 @@ import {
 } from '../messages/watch-frames.ts'
 import type { HostedWatches } from './hosted-watches.ts'
 import type { Following } from './reader.ts'
-import { type Follower, NOT_BEGUN, Subscription, TICK_MS } from './subscription.ts'
+import { type Follower, NOT_BEGUN, Subscription, type SubscriptionInit, TICK_MS } from './subscription.ts'
 
 export class Subscriptions {
   readonly #services: CallServices
@@ -42,9 +43,9 @@ export class Subscriptions {
     this.#sweep = new Sweep(clock, 0, () => {
       for (const subscription of [...this.#all.values()]) subscription.registryChanged()
     })
-    mesh.onService(WATCH_SERVICE, (from, _boot, body) => {
+    mesh.onService(WATCH_SERVICE, (from, boot, body) => {
       const frame = readWatchFrame(body)
-      if (frame !== undefined) this.#receive(from, frame)
+      if (frame !== undefined) this.#receive(from, boot, frame)
     })
     mesh.onRegistry(() => {
       if (this.#all.size > 0) this.#sweep.ask()
@@ -58,8 +59,19 @@ export class Subscriptions {
     return this.#all.size
   }
 
+  /** A subscription that nobody shares, because it tells the host a value. */
+  announce(target: Target, hear: Follower['hear'], value: () => Uint8Array): Following {
+    const id = hashOf(this.#services.exchange.token()) // Views may show it, so it names no peer.
+    return this.follow(target, PRESENCE, hear, () => ({ id, value: value() }))
+  }
+
   /** Calls `hear` with a value that is as fresh as a read, and with each state after that. Never at once. */
-  follow(target: Target, query: Query, hear: (state: WatchState<unknown>) => void): Following {
+  follow(
+    target: Target,
+    query: Query,
+    hear: Follower['hear'],
+    present?: SubscriptionInit['present'],
+  ): Following {
     // The span lasts until the first value.
     let span = tracing.tracer?.call({ type: target.type, method: query.method })
     const endSpan = (error: unknown): void => {
@@ -68,7 +80,9 @@ export class Subscriptions {
     }
     let subscription: Subscription | undefined
     const join = (): void => {
-      subscription = this.#services.closed() ? undefined : this.#subscription(target, query, span?.headers)
+      subscription = this.#services.closed()
+        ? undefined
+        : this.#subscription({ target, query, present, trace: span?.headers })
       subscription?.add(follower)
       if (subscription === undefined)
         queueMicrotask(() => follower.hear({ ...NOT_BEGUN, isOver: true, error: closed() }))
@@ -82,7 +96,7 @@ export class Subscriptions {
     }
     outside(join)
     return {
-      fresh: async () => outside(() => subscription?.fresh()),
+      fresh: () => outside(() => subscription?.fresh() ?? Promise.resolve()),
       why: () => subscription?.why ?? '',
       stop: () => {
         endSpan(undefined)
@@ -96,15 +110,14 @@ export class Subscriptions {
     for (const subscription of [...this.#all.values()]) subscription.end(closed())
   }
 
-  #subscription(target: Target, query: Query, trace: TraceHeaders | undefined): Subscription {
-    const key = `${target.key.length}:${target.key}${keyOfQuery(query)}`
+  #subscription(wanted: Pick<SubscriptionInit, 'target' | 'query' | 'present' | 'trace'>): Subscription {
+    const { target, query, present } = wanted
+    const key = present?.().id ?? `${target.key.length}:${target.key}${keyOfQuery(query)}`
     const known = this.#all.get(key)
     if (known !== undefined) return known
     const subscription = new Subscription({
       services: this.#services,
-      target,
-      query,
-      trace,
+      ...wanted,
       send: (to, frame, isLate) => this.#send(to, frame, isLate),
       streams: this.#streams,
       ended: () => {
@@ -123,15 +136,16 @@ export class Subscriptions {
   #send(to: PeerId, frame: ToHost | ToWatcher, isLate = false): boolean {
     const { mesh } = this.#services
     if (to !== mesh.self) return mesh.sendService(to, { service: WATCH_SERVICE, body: frame }, isLate)
-    queueMicrotask(() => this.#receive(to, frame))
+    queueMicrotask(() => this.#receive(to, mesh.boot, frame))
     return true
   }
 
-  #receive(from: PeerId, frame: ToHost | ToWatcher): void {
+  #receive(from: PeerId, boot: BootId, frame: ToHost | ToWatcher): void {
     const { mesh, closed: isClosed } = this.#services
     if (isClosed()) return
     if (frame.kind === 'news' || frame.kind === 'over') return this.#streams.get(frame.token)?.hear(frame)
     this.#hosted().receive(frame, {
+      watcher: boot,
       send: (answer) => void this.#send(from, answer),
       queued: () => (from === mesh.self ? 0 : mesh.queued(from)),
     })

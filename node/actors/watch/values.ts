@@ -22,7 +22,7 @@ export function nextValue(before: unknown, bytes: Uint8Array, makeRef: MakeRef):
 }
 
 /** A reader that sorted a list would change it for all others, and the next patch would be applied to the wrong items. */
-function frozen(value: unknown): unknown {
+export function frozen(value: unknown): unknown {
   if (!isObject(value) || Object.isFrozen(value) || ArrayBuffer.isView(value)) return value
   const isListed = Array.isArray(value) || value instanceof Map || value instanceof Set
   for (const member of isListed ? value.values() : Object.values(value)) frozen(member)

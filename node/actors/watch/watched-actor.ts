@@ -11,14 +11,23 @@
 //  W6 A watch is no use of the actor, and holds nothing of it once it is passivated. Only a change, or a watcher that
 //     lacks the value, wakes it.
 
+import type { BootId } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Clock } from '../../ports.ts'
 import { sleep } from '../../timing.ts'
 import { tooLarge } from '../execute/method-errors.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
-import { keyOfQuery, type NewsFrame, type ToWatcher, type WatchFrame } from '../messages/watch-frames.ts'
+import {
+  type GotFrame,
+  isPresence,
+  keyOfQuery,
+  type NewsFrame,
+  type ToWatcher,
+  type WatchFrame,
+} from '../messages/watch-frames.ts'
 import { Edition, Feed, type FeedLimits } from './feed.ts'
+import { Attendance } from './presence.ts'
 
 /** Faster than a person can see, and slow enough that a busy actor spends its time on calls. */
 const PASS_MS = 20
@@ -35,7 +44,10 @@ export interface Watchable {
   isServed(): boolean
   /** Starts the actor if necessary, and does the work when reads may run. Rejects if the actor ends here first. */
   read(work: WatchWork): Promise<void>
-  /** Resolves when keepers have said, after this call, that this boot's journal is not sealed. */
+  /**
+   * Resolves when keepers have said, after this call, that this boot's journal is not sealed. For a stand-in: when the
+   * head has said that the actor does not exist.
+   */
   confirm(): Promise<void>
   /** See {@link NewsFrame.losses}. */
   losses(): number
@@ -44,6 +56,7 @@ export interface Watchable {
 /** One peer's watch. */
 export interface Stream {
   readonly token: string
+  readonly watcher: BootId
   readonly send: (frame: ToWatcher) => void
   readonly actor: WatchedActor
   readonly feed: Feed
@@ -72,8 +85,12 @@ export interface WatchedActorInit extends FeedLimits {
 
 export const NOT_HERE = 'it is not served by that peer at the moment'
 
+/** What the stream of a presence shows. */
+const NO_VALUE = new Edition('')
+
 export class WatchedActor {
   readonly entry: ActorEntry
+  readonly attendance: Attendance
   readonly #init: WatchedActorInit
   /** Those that new watchers join, by their queries. */
   readonly #feeds = new Map<string, Feed>()
@@ -91,6 +108,7 @@ export class WatchedActor {
 
   constructor(init: WatchedActorInit) {
     this.entry = init.entry
+    this.attendance = new Attendance(init.makeRef)
     this.#init = init
   }
 
@@ -109,7 +127,7 @@ export class WatchedActor {
   }
 
   /** The caller has to {@link ask} for its first news. */
-  add(frame: WatchFrame, send: Stream['send']): Stream {
+  add(frame: WatchFrame, { watcher, send }: Pick<Stream, 'watcher' | 'send'>): Stream {
     const key = keyOfQuery(frame)
     let feed = this.#feeds.get(key)
     if (feed === undefined || feed.hasFailed) {
@@ -118,14 +136,16 @@ export class WatchedActor {
       feed.trace = frame.trace
       this.#feeds.set(key, feed)
       this.#streams.set(feed, new Set())
-      this.#rerun(feed)
+      if (isPresence(feed)) feed.shown = { edition: NO_VALUE, record: 0 }
+      else this.#rerun(feed)
     }
     const stream: Stream = {
       token: frame.token,
+      watcher,
       send,
       actor: this,
       feed,
-      base: frame.digest === undefined ? undefined : new Edition(frame.digest),
+      base: isPresence(feed) ? NO_VALUE : frame.digest === undefined ? undefined : new Edition(frame.digest),
       sent: 0,
       underWay: undefined,
       asked: -1,
@@ -147,6 +167,7 @@ export class WatchedActor {
       this.#stale.delete(feed)
       feed.release()
     }
+    if (this.attendance.delete(stream)) this.changed()
     this.#init.ended(stream)
   }
 
@@ -156,9 +177,17 @@ export class WatchedActor {
     this.#fallBehind()
   }
 
-  ask(stream: Stream, ask: number): void {
+  ask(stream: Stream, { ask, present }: WatchFrame | GotFrame): void {
     if (ask <= stream.asked) return
     stream.asked = ask
+    if (present !== undefined) {
+      try {
+        this.attendance.set(stream, ask, present)
+      } catch (error) {
+        return this.#end(stream, toFrame(error))
+      }
+      this.changed()
+    }
     void this.#prove([stream])
   }
 
@@ -232,7 +261,7 @@ export class WatchedActor {
     try {
       await Promise.all([this.#init.actor.confirm(), this.catchingUp])
     } catch {
-      return // This boot is over, and its end ends the streams.
+      return // The next beat tries again, if the actor is still served here.
     }
     for (const [at, stream] of streams.entries()) {
       stream.proven = Math.max(stream.proven ?? 0, asks[at]!)
@@ -279,7 +308,9 @@ export class WatchedActor {
   /** Resolves with the time for which methods ran, or with undefined if the object was lost. */
   async #pass(): Promise<number | undefined> {
     const { actor, clock } = this.#init
-    const feeds = [...(this.#hasChanged ? this.#streams.keys() : this.#stale)]
+    const feeds = [...(this.#hasChanged ? this.#streams.keys() : this.#stale)].filter(
+      (feed) => !isPresence(feed),
+    )
     this.#hasChanged = false
     this.#stale.clear()
     if (feeds.length === 0) return 0

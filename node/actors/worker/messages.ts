@@ -100,6 +100,8 @@ export type Question =
   | { readonly t: 'unset'; readonly run: number; readonly id: string }
   | { readonly t: 'list'; readonly run: number }
   | { readonly t: 'status'; readonly target: Referent }
+  /** Answered with undefined if nothing has changed since the last time. */
+  | { readonly t: 'present' }
 
 /** Their answers. */
 export type AnswerTo =

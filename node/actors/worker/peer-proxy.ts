@@ -23,6 +23,7 @@ import { fromFrame } from '../messages/remote-error.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { refuseReserved } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
+import { NOBODY, refusePresence } from '../watch/presence.ts'
 import { Reader, type ReaderInit } from '../watch/reader.ts'
 import type { AnswerTo } from './messages.ts'
 import {
@@ -68,12 +69,14 @@ export class PeerProxy {
   readonly #runs = new WeakMap<readonly ActorKey[], number>()
   readonly kv: KeyValueStore
   #next = 1
+  #present: ReadonlyMap<string, unknown> = NOBODY
 
   constructor(init: PeerProxyInit) {
     this.#init = init
     this.kv = new KeyValue({
       call: (name, method, args, options) =>
         this.#call({ type: KV_TYPE, name, init: NONE }, method, args, options),
+      watch: (name, ...watched) => this.#watch({ type: KV_TYPE, name, init: NONE }, ...watched),
       makeRef: this.makeRef,
       clock: init.clock,
       closed: () => false,
@@ -100,6 +103,13 @@ export class PeerProxy {
   }
 
   readonly makeRef: MakeRef = (referent) => this.#refTo(referent, undefined)
+
+  readonly present = (): ReadonlyMap<string, unknown> => {
+    const changed = this.#ask({ t: 'present' }) as Uint8Array | undefined
+    if (changed !== undefined)
+      this.#present = decodeUser(changed, this.makeRef) as ReadonlyMap<string, unknown>
+    return this.#present
+  }
 
   /** Resolves when everything before that run is durable. */
   async pass(run: number): Promise<void> {
@@ -138,6 +148,7 @@ export class PeerProxy {
         await this.#await('send', target, method, args, options)
       },
       watch: (method, args, options) => this.#watch(target, method, args, options),
+      presence: refusePresence,
       history: async (options) => (await this.#member(target, 'history', [options])) as ActorHistory,
       restore: async (from, options) => (await this.#member(target, 'restore', [from], options)) as number,
       fork: async (copy, from, options) => {

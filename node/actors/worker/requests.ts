@@ -40,6 +40,7 @@ export interface PeerCalls {
 
 export interface WorkerRequestsInit {
   readonly calls: PeerCalls
+  readonly present: () => ReadonlyMap<string, unknown>
   /** Undefined if the run is over. */
   readonly scope: (run: number) => CallScope | undefined
   readonly post: (message: ToWorker, buffers?: ArrayBuffer[]) => void
@@ -60,6 +61,8 @@ export class WorkerRequests {
   readonly #aborts = new Map<number, AbortController>()
   readonly #items = new Map<number, AsyncGenerator<Uint8Array, void, undefined>>()
   readonly #watches = new Map<number, RelayedWatch>()
+  /** What the worker has. */
+  #present: ReadonlyMap<string, unknown> | undefined
 
   constructor(init: WorkerRequestsInit) {
     this.#init = init
@@ -227,6 +230,11 @@ export class WorkerRequests {
 
   #valueOf(question: Question): string | boolean | Uint8Array | ActorStatus | undefined {
     if (question.t === 'status') return this.#init.calls.status(question.target)
+    if (question.t === 'present') {
+      const known = this.#present
+      this.#present = this.#init.present()
+      return known === this.#present ? undefined : own(encodeUser(this.#present, 'present'))
+    }
     const agenda = this.#agenda(question.run)
     if (question.t === 'unset') return agenda.cancel(question.id)
     if (question.t === 'list') return own(encodeUser(agenda.list(), 'list'))

@@ -83,6 +83,7 @@ class WorkerExecutor implements Executor {
     this.ready.catch(() => {}) // whoever opens the executor handles the error
     this.#requests = new WorkerRequests({
       calls,
+      present: () => context.present,
       scope: (run) => this.#runs.get(run)?.scope ?? this.#streams.get(run)?.scope,
       post: (message, buffers) => this.#post(message, buffers),
     })

@@ -57,8 +57,8 @@ export class WorkerSide {
     this.#hasLocalReads = info.localReads
     this.#info = info
     this.#peer = new PeerProxy({ generators: start.generators, types, info, post, ask, clock })
-    const { actor, kv, makeRef } = this.#peer
-    const context = new Context(start.context, { actor: actor as ActorContext['actor'], kv })
+    const { actor, kv, makeRef, present } = this.#peer
+    const context = new Context(start.context, { actor: actor as ActorContext['actor'], kv, present })
     const { maxBytes, init } = start
     const strayed = (error: unknown): void => post({ t: 'strayed', error: toFrame(error) }, [])
     this.#executor = new LocalExecutor({ info, context, init, strayed, limits: { maxBytes, makeRef } })
