@@ -11,7 +11,7 @@ const items = Array.from({ length: 40 }, (_, n) => `item-${n}`)
 /** A customer adds one item after the other, and does not wait for the fault in the middle. */
 async function shop(basket: TestnetRef<Basket>, fault: () => Promise<void>): Promise<void> {
   let failing: Promise<void> | undefined
-  for (const item of items) {
+  for (const item of items.slice(1)) {
     await basket.add(item)
     if (item === 'item-19') failing = fault()
   }
@@ -22,7 +22,7 @@ test('the host is killed while a customer shops: nothing is lost or doubled', as
   const actors = new URL('./basket.ts', import.meta.url).href
   const net = await createTestnet(3, { actors, teardown: onTestFinished })
   const hostOf = async () => net.hostOf(await net.views(), 'Basket', 'b1')
-  await net.actor(0, Basket, 'b1').items() // the first call creates it
+  await net.actor(0, Basket, 'b1').add(items[0]!) // the first change creates it
   const host = await hostOf()
   const basket = net.actor((host + 1) % 3, Basket, 'b1')
   await shop(basket, () => net.kill(host))
@@ -39,7 +39,7 @@ test('the host is killed while a customer shops: nothing is lost or doubled', as
 test('the host is unplugged: the others continue, and it catches up later', async () => {
   await using mesh = await createTestMesh({ actors: { Basket } })
   const basket = mesh.actor(Basket, 'b1')
-  await basket.items()
+  await basket.add(items[0]!)
   const host = mesh.hostOf(basket)
   await shop(basket, () => mesh.partition(host))
   // The old host may still consider the basket its own, but cannot get a call acknowledged.

@@ -97,9 +97,9 @@ describe.each([
       restored: false,
       callId: expect.stringMatching(/^[0-9a-f]{32}$/),
     })
+    expect([await actor.scribble(), await actor.scribble()]).toEqual([1, 2])
     for (const [call, text] of [
       [() => actor.sneak(), 'readOnly'],
-      [() => actor.scribble(), 'changed in place'],
       [() => actor.putFunction(), "can't be stored"],
     ] as const) {
       const refused = await failure(call())

@@ -343,7 +343,7 @@ describe('actor-log A9: a record lies in a journal that no keeper answers, and t
 
   test('a new actor gets its first record at once', async () => {
     const { at, zero } = await withSilentJournal({ describe: (id) => ({ canHost: id === nameOf(1) }) })
-    const seen = watch(at.send(zero, 'new', 'all'))
+    const seen = watch(at.send(zero, 'new', 'size'))
     await expectAfterRoll(at, () => seen.settled)
   })
 

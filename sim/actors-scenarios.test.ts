@@ -478,7 +478,7 @@ test('guarantees G5: a new actor answers nothing before its first record is ackn
   const reads: { name: string; seen: { settled: boolean } }[] = []
   const isHere = ({ name }: { name: string }) => at.entry(name, one)?.home === at.boot(one)
   for (let n = 0; n < 30 && !reads.some(isHere); n++) {
-    reads.push({ name: `f${n}`, seen: watch(at.send(far, `f${n}`, 'all')) })
+    reads.push({ name: `f${n}`, seen: watch(at.send(far, `f${n}`, 'size')) })
     await at.mesh.clock.run(200, () => reads.some(isHere))
   }
   at.split([one], keepers)
@@ -647,6 +647,7 @@ test('activation H2: the first state of a new actor survives the loss of its hos
   const at = await meshOf(5)
   const [zero] = at.ids as [PeerId]
   for (const name of ['a', 'b', 'c']) {
+    await at.call(zero, name, 'size') // creates it, and changes nothing
     const { life } = await at.call<Listed>(zero, name, 'all')
     const home = at.home(name)
     if (home === zero) continue

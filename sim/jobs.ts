@@ -61,6 +61,7 @@ export async function meshWithJobs(peers: number, own: ActorOptionsInput = {}, m
   const done = (from: PeerId, name: string) => at.call<string[]>(from, name, 'done')
   /** Creates the actor with that home. */
   const place = async (name: string, home: PeerId): Promise<void> => {
+    await at.mesh.await(at.runtimes.get(home)!.create(Jobs, name))
     await done(home, name)
     if (at.home(name) !== home) await at.move(name, home)
     await done(home, name)

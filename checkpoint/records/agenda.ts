@@ -119,7 +119,8 @@ export type AgendaChange =
   | readonly ['gone', id: string]
   /** Adds a call with a key, and replaces any other with its ID. */
   | readonly ['entered', ...entry: CallLine]
-  | readonly ['interrupted' | 'ended', id: string]
+  | readonly ['interrupted', id: string]
+  | readonly ['ended', id: string]
 
 type CallLine = readonly [
   id: string,

@@ -16,6 +16,7 @@ function tries(hasStoppedHead: boolean): boolean {
       doubt: 1,
       get: () => ({ boot: pointer.writer, liveness: 'alive' }),
       hasEnded: () => false,
+      isGone: () => false,
       live: () => [],
       reach: () => ({ isCutOff: () => false }),
     },

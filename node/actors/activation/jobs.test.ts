@@ -2,11 +2,12 @@ import { expect, test } from 'vitest'
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { actorCaller, actorKey, type CallerId, parseBootId } from '../../../mesh/ids.ts'
 import { realClock } from '../../real-world.ts'
-import { defaultLimits as limits } from '../../runtime-limits.ts'
+import { defaultLimits } from '../../runtime-limits.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { Backlog } from './backlog.ts'
 import { Jobs } from './jobs.ts'
 
+const limits = { ...defaultLimits, mailboxLimit: 10 }
 const backlog = new Backlog(realClock, { waitedMs: 0 }, limits)
 const newJobs = (): Jobs => new Jobs({ clock: realClock, limits, backlog, isGone: () => false }, () => true)
 const frameOf = (id: CallId): CallFrame =>

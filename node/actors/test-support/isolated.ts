@@ -69,8 +69,8 @@ export class Isolated extends Actor<Kept> {
   sneak(): void {
     this.state.count++
   }
-  scribble(): void {
-    this.state.bytes[0] = 1
+  scribble(): number {
+    return ++this.state.bytes[0]!
   }
   putFunction(): void {
     Object.assign(this.state, { friend: () => {} })
