@@ -5,6 +5,7 @@ import { IN_A_BUNDLE } from './platform/system.ts'
 /** The modules that are loaded by name: by an app, or as the program of a process or a thread. */
 export const ENTRIES = {
   index: 'node/index.ts',
+  http: 'node/http/index.ts',
   otel: 'node/otel/index.ts',
   test: 'testnet/in-process/index.ts',
   testnet: 'testnet/index.ts',

@@ -46,6 +46,7 @@ export type {
   BlockAppended,
   CallEnded,
   ChannelMessages,
+  GatewayAnswered,
   MethodRan,
   PeerRecovered,
 } from './api/channels.ts'
@@ -70,6 +71,7 @@ export {
   NotNeededError,
   OverloadedError,
   PortInUseError,
+  PublicError,
   ReentrantCallError,
   SetAsideError,
   StateError,

@@ -30,6 +30,8 @@ export interface Tracer {
   /** For a call that is made later: its run only refers to the code that runs now. */
   later(): TraceHeaders | undefined
   run(called: TracedMethod, caller: TraceHeaders | undefined): RunSpan
+  /** A request to a gateway. `client`: undefined on a WebSocket, where each message begins a trace. */
+  request(called: TracedMethod, client: TraceHeaders | undefined): RunSpan
 }
 
 /** The tracer of all nodes of this process. */

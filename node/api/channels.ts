@@ -55,6 +55,17 @@ export interface PeerRecovered {
   readonly actors: Readonly<Record<'recovered' | 'waiting' | 'stopped' | 'dead', number>>
 }
 
+/** A gateway on this peer has answered a client. The answer to a watch is its first value. */
+export interface GatewayAnswered extends Measured {
+  readonly transport: 'http' | 'websocket'
+  /** `other`: it is about a connection, or was refused before it named something that is exposed. */
+  readonly kind: 'call' | 'watch' | 'presence' | 'other'
+  readonly type: string | undefined
+  readonly method: string | undefined
+  /** As in HTTP: 200, or that of the problem. */
+  readonly status: number
+}
+
 /** The channels with their messages. */
 export interface ChannelMessages {
   readonly 'actor-mesh:call': CallEnded
@@ -62,6 +73,7 @@ export interface ChannelMessages {
   readonly 'actor-mesh:append': BlockAppended
   readonly 'actor-mesh:activation': ActorActivated
   readonly 'actor-mesh:recovery': PeerRecovered
+  readonly 'actor-mesh:gateway': GatewayAnswered
 }
 
 /** The publishing side of a channel. Ask `hasSubscribers` before anything is measured for a message. */
@@ -78,3 +90,4 @@ export const methodRan = publisher('actor-mesh:execute')
 export const blockAppended = publisher('actor-mesh:append')
 export const actorActivated = publisher('actor-mesh:activation')
 export const peerRecovered = publisher('actor-mesh:recovery')
+export const gatewayAnswered = publisher('actor-mesh:gateway')

@@ -200,6 +200,28 @@ export class ActorError extends MeshError {
   }
 }
 
+/**
+ * An error that the clients of a gateway may see, with its code, message and data. `status`: for HTTP, from 400 (the
+ * default) to 599. It keeps its class between peers.
+ */
+export class PublicError extends ActorError {
+  readonly status: number
+  constructor(
+    code: string,
+    message: string = code,
+    options: { readonly status?: number; readonly data?: Readonly<Record<string, unknown>> } = {},
+  ) {
+    const { status = 400, data = {} } = options
+    super({ name: 'PublicError', message, code, stack: '', data: { ...data } })
+    if (!isErrorStatus(status))
+      throw new BadInputError(`the status of a PublicError is ${status}: give a whole number from 400 to 599`)
+    this.status = status
+  }
+}
+
+export const isErrorStatus = (status: unknown): status is number =>
+  typeof status === 'number' && Number.isInteger(status) && status >= 400 && status <= 599
+
 /** The head, the registry or this node cannot be reached, or the node was closed. */
 export class MeshUnavailableError extends MeshError {
   override name = 'MeshUnavailableError'

@@ -99,7 +99,14 @@ export type GatewayMessage =
   | { readonly kind: 'closing' }
 
 /** Throws if the value is no plain data. Shared parts stay shared. */
-export const encodeBody = (value: unknown): string => stringify(value)
+export const encodeBody = (value: unknown): string =>
+  stringify(value, undefined, { operations: { viewInfo } })
+
+/** devalue would write the whole buffer behind a typed array, with whatever else is in it. */
+function viewInfo({ buffer, byteOffset, byteLength }: ArrayBufferView) {
+  const own = buffer.slice(byteOffset, byteOffset + byteLength)
+  return { buffer: own, byteOffset: 0, byteLength, bufferByteLength: byteLength }
+}
 
 export const decodeBody = (text: string): unknown => parse(text)
 

@@ -203,6 +203,10 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
     description:
       'From the moment when the peer missed another one until the mesh had decided about its actors.',
   })
+  const answered = meter.createHistogram('actor_mesh.gateway.request.duration', {
+    ...TIMES,
+    description: "Requests of a gateway's clients until their answer, or the first value of a watch.",
+  })
   const attributesOf = (call: Called) => ({
     call: attributesOfCall(call),
     type: { 'actor_mesh.actor.type': call.type },
@@ -218,7 +222,7 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
     for (const node of nodes()) if (node.peer === peer) lastMeasured = peer
     return peer === lastMeasured
   }
-  // Each listener checks the peer itself: V8 cannot optimise a wrapper that all five share.
+  // Each listener checks the peer itself: V8 cannot optimise a wrapper that all of them share.
   const listeners: Listeners = {
     'actor-mesh:call': (call) => {
       if (isMeasured(call.peer)) called.record(call.durationMs / 1000, attributes(call).call)
@@ -230,6 +234,15 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
       if (run.by === 'watch') return watched.record(run.durationMs / 1000, call)
       served.record(run.durationMs / 1000, call)
       waited.record(run.waitedMs / 1000, type)
+    },
+    'actor-mesh:gateway': ({ peer, durationMs, transport, kind, type, method = kind, status }) => {
+      if (!isMeasured(peer)) return
+      answered.record(durationMs / 1000, {
+        'network.protocol.name': transport,
+        'actor_mesh.gateway.kind': kind,
+        'rpc.method': type === undefined ? '_OTHER' : `${type}/${method}`,
+        'http.response.status_code': String(status),
+      })
     },
     'actor-mesh:append': ({ peer, durationMs }) => {
       if (isMeasured(peer)) appended.record(durationMs / 1000)

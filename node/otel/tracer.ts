@@ -35,6 +35,15 @@ export function tracerWith(tracer: OtelTracer): Tracer {
       const span = begin(called, SpanKind.CLIENT)
       return { headers: headersOf(trace.setSpan(context.active(), span)), end: (error) => end(span, error) }
     },
+    request(called, client) {
+      const around = client === undefined ? ROOT_CONTEXT : context.active()
+      // If the app traces its HTTP server, that span has the client as its parent already.
+      const parent = trace.getSpan(around) ? around : propagation.extract(around, client ?? {})
+      const options = { kind: SpanKind.SERVER, attributes: attributesOfCall(called) }
+      const span = tracer.startSpan(`gateway ${called.type}/${called.method}`, options, parent)
+      const active = trace.setSpan(parent, span)
+      return { within: (work) => context.with(active, work), end: (error) => end(span, error) }
+    },
     later() {
       const headers = headersOf(context.active())
       return headers && { ...headers, [IS_LATER]: 'true' }

@@ -81,7 +81,8 @@ test('sends and generators take no durability, and other values are refused', as
 test('an unknown option is refused, however the call is made', async () => {
   const { runtime } = (await peers('a')).node('a')
   const options = { durable: true } as object
-  const refusal = 'options.durable does not exist. The options are durability, idempotencyKey, retries, session, signal, timeoutMs'
+  const refusal =
+    'options.durable does not exist. The options are durability, idempotencyKey, retries, session, signal, timeoutMs'
   expect(() => runtime.ref(Counter, 'x').with(options)).toThrow(refusal)
   expect(() => runtime.iterate('Loose', 'x', 'items', [], options)).toThrow(refusal)
   await expect(runtime.call('Counter', 'x', 'get', [], options)).rejects.toThrow(refusal)

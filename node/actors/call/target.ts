@@ -17,7 +17,7 @@ export interface Target {
   readonly init: Uint8Array
 }
 
-const MAX_NAME = 512
+export const MAX_NAME = 512
 const NO_ARGUMENTS = new Uint8Array()
 
 /** Throws BadInputError. */

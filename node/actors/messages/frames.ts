@@ -145,6 +145,7 @@ function errorAt(depth: number): Reader<ErrorFrame> {
     cause: optional(inner),
     errors: optional(list(inner)),
     isValue: yes,
+    status: optional(count),
   })
 }
 const executed = oneOf('no', 'unknown')

@@ -14,11 +14,13 @@ import {
   CallExpiredError,
   CallTimeoutError,
   type Executed,
+  isErrorStatus,
   KeyReusedError,
   MailboxFullError,
   MeshError,
   MeshUnavailableError,
   OverloadedError,
+  PublicError,
   ReentrantCallError,
   SetAsideError,
   StateError,
@@ -47,6 +49,8 @@ export interface ErrorFrame {
   readonly errors?: readonly ErrorFrame[] | undefined
   /** The method threw a value that is no Error. It is in the data, as `thrown`. */
   readonly isValue?: true | undefined
+  /** Only a PublicError has one. Its name would not do: any library may have a class of that name. */
+  readonly status?: number | undefined
 }
 
 /** Limits of the depth, and of the total number, of causes and inner errors. */
@@ -77,18 +81,20 @@ class Framing {
 
   #error(thrown: Error, depth: number): ErrorFrame {
     const isMesh = thrown instanceof MeshError
+    const isPublic = thrown instanceof PublicError
     const code = property(thrown, 'code')
     // Callers react to a code of the mesh by what it says about the actor that they called, so a method must not fake one.
-    const isKnown = typeof code === 'string' && (isMesh || !CATALOGUE.has(code))
+    const isKnown = typeof code === 'string' && ((isMesh && !isPublic) || !CATALOGUE.has(code))
     const about = {
       message: this.#copies.text(textIn(thrown, 'message')),
       code: isKnown ? code : undefined,
       ...(isMesh && { actor: thrown.actor }),
+      ...(isPublic && isErrorStatus(thrown.status) && { status: thrown.status }),
       ...this.#behind(thrown, depth),
     }
     if (thrown instanceof ActorError) {
       const { name, remoteStack, data } = thrown
-      const stack = this.#copies.text(remoteStack)
+      const stack = this.#copies.text(isPublic && remoteStack === '' ? textIn(thrown, 'stack') : remoteStack)
       const bytes = this.#copies.properties(data, Object.keys(data))
       return { ...about, kind: 'user', name, stack, data: bytes, executed: undefined }
     }
@@ -201,6 +207,9 @@ export function fromFrame(frame: ErrorFrame, makeRef: MakeRef): MeshError {
 
 function alone(frame: ErrorFrame, makeRef: MakeRef): MeshError {
   const data = dataOf(frame, makeRef)
+  const { code = 'ACTOR_ERROR', message, status, stack } = frame
+  if (isErrorStatus(status))
+    return Object.assign(new PublicError(code, message, { status, data }), { remoteStack: stack })
   if (frame.kind === 'user') return new ActorError({ ...frame, data })
   const rebuild = CATALOGUE.get(frame.code)
   const error = rebuild?.(frame, data) ?? new MeshError(frame.code ?? 'UNKNOWN', frame.message)

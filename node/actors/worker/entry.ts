@@ -25,6 +25,7 @@ export {
   NotNeededError,
   OverloadedError,
   PortInUseError,
+  PublicError,
   ReentrantCallError,
   SetAsideError,
   StateError,

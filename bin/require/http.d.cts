@@ -1,0 +1,1 @@
+export * from '../../dist/node/http/index.js'

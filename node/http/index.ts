@@ -1,0 +1,17 @@
+// actor-mesh/http: lets browsers and programs in any language call and watch actors.
+//
+//   import { createGateway, expose, USER } from 'actor-mesh/http'
+//
+//   const gateway = createGateway(node, {
+//     user: (request) => userOfCookie(request.headers.get('cookie')),
+//     actors: { Room: expose(Room, { allow: () => true, methods: { say: [USER, z.string()], view: [] } }) },
+//   })
+//   gateway.attach(server)   // POST /mesh/Room/lobby/say ["hello"]
+
+/** @internal Left out of the declarations. */
+import '#node-version'
+
+export { type Access, type Exposed, type ExposeOptions, expose, type GatewayUser, USER } from './expose.ts'
+export { createGateway, defineGateway, type Gateway } from './gateway.ts'
+export type { GatewayLimits, GatewayOptions } from './options.ts'
+export type { Problem } from './protocol.ts'

@@ -1,0 +1,99 @@
+// A WebSocket that holds little memory whatever its client does. It hands on one message at a time, and none while the
+// client does not read the answers. What it does not take waits in the network.
+
+import type { Duplex } from 'node:stream'
+import type { WebSocket } from 'ws'
+import { MAX_LINE } from './decode.ts'
+import type { GatewayLimits } from './options.ts'
+import { BEAT_MS, encodeMessage, type GatewayMessage } from './protocol.ts'
+
+export interface SocketListener {
+  /** The next message waits for this one. Never rejects. */
+  message(text: string): Promise<void>
+  /** The socket is no longer full. */
+  drained(): void
+}
+
+/** Time for a client to read why its connection ends. */
+const CLOSE_MS = 1000
+
+export class PacedSocket {
+  readonly closed: Promise<void>
+  readonly #socket: WebSocket
+  readonly #raw: Duplex
+  readonly #listener: SocketListener
+  readonly #timers: NodeJS.Timeout[]
+  #room = Promise.withResolvers<void>()
+  #last: Promise<void> | undefined
+  #waiting = 0
+
+  /** `raw`: the connection below the socket, which alone tells when it is full. */
+  constructor(socket: WebSocket, raw: Duplex, { readTimeoutMs }: GatewayLimits, listener: SocketListener) {
+    this.#socket = socket
+    this.#raw = raw
+    this.#listener = listener
+    const silence = setTimeout(() => socket.terminate(), readTimeoutMs)
+    this.#timers = [
+      silence,
+      setInterval(() => this.isFull || socket.ping(), readTimeoutMs / 3),
+      setInterval(() => this.isFull || this.send({ kind: 'beat' }), BEAT_MS), // pages cannot see pings
+    ]
+    socket.on('pong', () => silence.refresh())
+    socket.on('ping', (data) => this.isFull || socket.pong(data))
+    socket.on('message', (data) => this.#receive(String(data)))
+    socket.on('error', () => this.close()) // a broken or large frame; ws tells the client
+    raw.on('drain', () => {
+      silence.refresh()
+      listener.drained()
+      this.#room.resolve()
+      this.#room = Promise.withResolvers()
+    })
+    this.#limitFirstMessage()
+    this.closed = new Promise((resolve) => socket.once('close', resolve)).then(() => {
+      for (const timer of this.#timers) clearTimeout(timer)
+      this.#room.resolve()
+    })
+  }
+
+  get isOpen(): boolean {
+    return this.#socket.readyState === this.#socket.OPEN
+  }
+
+  get isFull(): boolean {
+    return this.isOpen && this.#raw.writableNeedDrain
+  }
+
+  async room(): Promise<void> {
+    while (this.isFull) await this.#room.promise
+  }
+
+  send(message: GatewayMessage, body?: string): void {
+    if (this.isOpen) this.#socket.send(encodeMessage(message, body))
+  }
+
+  close(): void {
+    this.#socket.close()
+    this.#timers.push(setTimeout(() => this.#socket.terminate(), CLOSE_MS).unref())
+  }
+
+  #receive(text: string): void {
+    if (!this.isOpen) return
+    if (++this.#waiting > 1) this.#socket.pause()
+    this.#last = Promise.resolve(this.#last).then(async () => {
+      await this.room()
+      if (this.isOpen) await this.#listener.message(text)
+      if (--this.#waiting === 0) this.#socket.resume()
+    })
+  }
+
+  /** It says who the client is. Until then, strangers could fill the memory with halves of large messages. */
+  #limitFirstMessage(): void {
+    let bytes = 0
+    const count = (chunk: Buffer): void => {
+      bytes += chunk.length
+      if (this.#last !== undefined) this.#raw.off('data', count)
+      else if (bytes > 2 * MAX_LINE) this.#socket.terminate()
+    }
+    this.#raw.on('data', count)
+  }
+}

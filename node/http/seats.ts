@@ -1,0 +1,63 @@
+// Counts what clients hold open: each WebSocket, event stream and unanswered request has a seat.
+
+import type { GatewayLimits } from './options.ts'
+import { RequestRefused } from './problems.ts'
+
+export interface Seat {
+  /** Undefined until the app has said who it is. */
+  user: string | undefined
+  /** Ends a connection that would not end by itself. */
+  end: ((why: RequestRefused) => void | Promise<void>) | undefined
+}
+
+const closed = (): RequestRefused =>
+  new RequestRefused('UNAVAILABLE', 'This gateway is closed. Try another one.')
+
+export class Seats {
+  readonly #limits: GatewayLimits
+  readonly #taken = new Set<Seat>()
+  readonly #ofUsers = new Map<string, number>()
+  #isClosed = false
+
+  constructor(limits: GatewayLimits) {
+    this.#limits = limits
+  }
+
+  checkOpen(): void {
+    if (this.#isClosed) throw closed()
+  }
+
+  take(): Seat {
+    this.checkOpen()
+    if (this.#taken.size >= this.#limits.maxConnections)
+      throw new RequestRefused('UNAVAILABLE', 'This gateway is full. Try another one.')
+    const seat: Seat = { user: undefined, end: undefined }
+    this.#taken.add(seat)
+    return seat
+  }
+
+  assign(seat: Seat, user: string): void {
+    if (!this.#taken.has(seat)) return // the client left while the app was asked
+    const held = this.#ofUsers.get(user) ?? 0
+    if (held >= this.#limits.maxConnectionsPerUser)
+      throw new RequestRefused(
+        'TOO_MANY_REQUESTS',
+        `A user may have ${held} connections and requests at once.`,
+      )
+    this.#ofUsers.set(user, held + 1)
+    seat.user = user
+  }
+
+  free(seat: Seat): void {
+    if (!this.#taken.delete(seat) || seat.user === undefined) return
+    const held = this.#ofUsers.get(seat.user)! - 1
+    if (held === 0) this.#ofUsers.delete(seat.user)
+    else this.#ofUsers.set(seat.user, held)
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true
+    const why = closed()
+    await Promise.all([...this.#taken].map((seat) => seat.end?.(why)))
+  }
+}
