@@ -22,11 +22,10 @@ describe('a WebSocket of a gateway', () => {
     expect(await ada.next()).toEqual({ kind: 'result', n: 0, body: 2 })
   })
 
-  it('begins calls in order, however long each takes to be allowed', async () => {
+  it('begins calls to a new actor in order, however long each takes to be allowed', async () => {
     let turns = 0
     const { signIn, lobby } = await served({ allow: () => turns++ % 2 === 1 || realPause().then(() => true) })
     const ada = await signIn()
-    await lobby.clear()
     const numbers = [...Array(20).keys()]
     for (const n of numbers) ada.call(n, 'say', String(n))
     for (const _ of numbers) await ada.next()

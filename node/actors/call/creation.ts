@@ -42,6 +42,7 @@ export class Creation {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
   readonly #running = new Map<ActorKey, Promise<string>>()
+  readonly #waiting = new Map<ActorKey, Set<() => void>>()
   readonly #cipher: Keyring | undefined
   readonly #startedAt: number
 
@@ -63,6 +64,24 @@ export class Creation {
       this.#running.set(target.key, running)
     }
     return running
+  }
+
+  /** Puts a call in line for its actor (outgoing-call C13). Returns the function that takes it out. */
+  wait(actor: ActorKey, send: () => void): () => void {
+    const line = this.#waiting.get(actor) ?? new Set()
+    this.#waiting.set(actor, line.add(send))
+    return () => {
+      line.delete(send)
+      if (this.#waiting.get(actor)?.size === 0) this.#waiting.delete(actor)
+    }
+  }
+
+  /** Sends the calls in line, if the actor has a home by now. */
+  sendWaiting(actor: ActorKey): void {
+    const line = this.#waiting.get(actor)
+    if (line === undefined || !this.#mesh.registry?.actors.get(actor)?.home) return
+    this.#waiting.delete(actor)
+    for (const send of line) send()
   }
 
   isRunning(actor: ActorKey): boolean {

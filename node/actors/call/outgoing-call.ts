@@ -24,6 +24,8 @@
 //     (jobs J3). If there were more, an overloaded host may have forgotten its refusal when the next one arrives.
 //  C12 A call that was sent to a stand-in (absence.ts) stays there until that answers or is lost, even if the actor is
 //     created meanwhile. After that it belongs to no incarnation.
+//  C13 An actor is in the registry a moment before its creation ends. A call that begins then first sends the calls that
+//     wait for the creation, or it would overtake them.
 
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import { type ActorKey, type BootId, type CallerId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
@@ -141,6 +143,8 @@ export class OutgoingCall implements Waiting, Listener {
   #knownOutage: Outage | undefined
   /** Undefined unless the actor was missing. */
   #absence: Absence | undefined
+  /** Defined while it waits for the creation of its actor (C13). */
+  #leaveLine: (() => void) | undefined
   #identity: CallIdentity | undefined
   /** The first host that got frames with this ID, and whether there were others. */
   #firstHost: BootId | undefined
@@ -215,6 +219,7 @@ export class OutgoingCall implements Waiting, Listener {
     const { signal } = this.#init
     if (signal?.aborted) return this.handleEvent()
     signal?.addEventListener('abort', this)
+    this.#services.creation.sendWaiting(this.to) // C13
     if (this.#sendAtOnce()) watch(this.dueAt)
     else this.look()
   }
@@ -265,6 +270,7 @@ export class OutgoingCall implements Waiting, Listener {
   #end(result: Result | undefined, error?: unknown): void {
     if (this.#isOver) return
     this.#isOver = true
+    this.#leaveLine?.()
     this.#forget()
     this.#init.signal?.removeEventListener('abort', this)
     this.#signal?.raise()
@@ -300,6 +306,8 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   async #step(): Promise<void> {
+    this.#leaveLine?.()
+    this.#leaveLine = undefined
     const answer = this.#answer
     this.#answer = undefined
     this.#seen = undefined
@@ -606,7 +614,10 @@ export class OutgoingCall implements Waiting, Listener {
       this.#absence ??= new Absence(this.#services, target, method, false)
       if (!this.#absence.creates) return this.#askStandIn(this.#absence, leftMs)
     }
+    if (located.kind === 'missing')
+      this.#leaveLine = this.#services.creation.wait(target.key, () => this.#sendAtOnce())
     const found = await createOrConfirm(this.#services, target, located, leftMs, this.#executed)
+    if (located.kind === 'missing' && this.#sent !== undefined) return // C13
     if (typeof found === 'string') return this.#unavailable(found)
     if (found === undefined) return
     this.#isFinal = true
