@@ -32,7 +32,7 @@ const LONG_SIDE_BY_SIDE = [
 
 /** Small meshes that start many processes or threads. Each start takes a second or two. */
 const LONG_MESHES = [
-  'cli/{membership,process,rescue,testnet,testnet-background}.test.ts',
+  'cli/{membership,node-http,process,rescue,testnet,testnet-background}.test.ts',
   'examples/{basket,examples}.test.ts',
   'node/{backup,hostile-workers,isolation,type-names}.test.ts',
   'node/trust/trust.test.ts',

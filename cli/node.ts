@@ -8,6 +8,7 @@ import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import type { Io } from './helpers/io.ts'
 import { loadActors } from './helpers/load-actors.ts'
+import { loadGateway } from './helpers/load-gateway.ts'
 import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
 import { startingText, startText } from './helpers/node-text.ts'
@@ -37,6 +38,7 @@ interface Options extends CommonOptions {
   readonly host: boolean
   readonly keep: boolean
   readonly metrics?: string
+  readonly http?: string
 }
 
 /** Process managers kill a process after 10 s to 90 s, and a node takes up to 4 s more to close. */
@@ -106,6 +108,10 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       .option('--no-host', 'run no actors here')
       .option('--no-keep', "keep no copies of other peers' actors here")
       .option(
+        '--http <host:port>',
+        'serve the gateway that the --actors module exports; a port alone is for this machine only',
+      )
+      .option(
         '--metrics <host:port>',
         'serve /metrics for Prometheus, /livez and /readyz there; a port alone is for this machine only',
       )
@@ -117,10 +123,17 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
     const wanted = { ...nodeOptions(options, log, run.io.cwd), ...(invite !== undefined && { invite }) }
     if (!options.json) run.io.out(startingText(wanted))
     const types = options.actors === undefined ? {} : await loadActors(options.actors, run.io.cwd)
+    const serve =
+      options.http === undefined ? undefined : await loadGateway(options.http, options.actors, run.io.cwd)
     // Joining can take long, and the first process of a container ignores signals for which it has no listener.
     const unlisten = run.io.onSignal(() => run.io.exit(EXIT.interrupted))
     const node = await run.services.createNode({ ...wanted, actors: types }).finally(unlisten)
+    const gateway = await serve?.(node, log.command).catch(async (error: unknown) => {
+      await node.close()
+      throw error
+    })
     reportStart(run, options, node, Object.keys(types), log)
+    if (gateway !== undefined) log.command.info(`the gateway is at ${gateway.url}`)
     if (options.invite !== undefined)
       log.command.warn(
         '--invite shows the invite to other users of this machine. Use MESH_INVITE or --invite-file',
@@ -130,6 +143,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       return await untilStopped(node, run.io, log.command)
     } finally {
       stopLogging()
+      await gateway?.close()
     }
   },
 }

@@ -25,6 +25,7 @@ function resolvePackageTo(main: Entry): void {
   modules.registerHooks({
     resolve(specifier, context, next) {
       if (specifier === PACKAGE) return { url: entryUrl(main), shortCircuit: true }
+      if (specifier === `${PACKAGE}/http`) return { url: entryUrl('http'), shortCircuit: true }
       const resolved = next(specifier, context)
       const url = running.get(resolved.url)
       return url === undefined ? resolved : { url }

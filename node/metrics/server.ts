@@ -1,9 +1,8 @@
 // The HTTP server for those who watch a peer: Prometheus, and whatever starts and ends containers. It listens while the
 // peer is still joining, because that can take long.
 
-import { createServer, type Server, type ServerResponse } from 'node:http'
-import type { AddressInfo } from 'node:net'
-import { BadInputError, PortInUseError } from '../api/errors.ts'
+import { createServer, type ServerResponse } from 'node:http'
+import { listenAt, placeOf } from '../http-listening.ts'
 import { report } from './instruments.ts'
 import type { MeasuredNode } from './peer-state.ts'
 import { reportProcess } from './process.ts'
@@ -20,7 +19,7 @@ const METRICS = 'text/plain; version=0.0.4; charset=utf-8'
 
 /** `listen`: `host:port`, or only a port of the loopback address. Rejects with PORT_IN_USE or BAD_INPUT if it cannot listen. */
 export async function serveMetrics(listen: string, node: MeasuredNode): Promise<MetricsServer> {
-  const { host, port } = placeOf(listen)
+  const place = placeOf('metrics', listen)
   const meter = new PrometheusMeter()
   const answer = (response: ServerResponse, status: number, text: string, type = TEXT): void => {
     response.writeHead(status, { 'content-type': type, 'cache-control': 'no-store' }).end(text)
@@ -45,42 +44,14 @@ export async function serveMetrics(listen: string, node: MeasuredNode): Promise<
       answer(response, 500, `the peer cannot be measured: ${(error as Error).message}\n`)
     }
   })
-  await listening(server, host, port)
+  const url = await listenAt(server, place)
   const stops = [report(meter, () => [node]), reportProcess(meter)]
-  const { port: actual } = server.address() as AddressInfo
   return {
-    url: `http://${host.includes(':') ? `[${host}]` : host}:${actual}`,
+    url,
     close() {
       for (const stop of stops.splice(0)) stop()
       server.close()
       server.closeAllConnections()
     },
   }
-}
-
-function placeOf(listen: string): { readonly host: string; readonly port: number } {
-  const match = /^(?:(?:\[([0-9a-f:.]+)\]|([^\s:/[\]]+)):)?(\d{1,5})$/i.exec(listen.trim())
-  const port = Number(match?.[3])
-  if (match === null || port > 65_535)
-    throw new BadInputError(
-      `cannot serve metrics on "${listen}": write host:port, such as 127.0.0.1:9464, or only a port`,
-    )
-  return { host: match[1] ?? match[2] ?? '127.0.0.1', port }
-}
-
-function listening(server: Server, host: string, port: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    server.on('error', (cause: NodeJS.ErrnoException) => {
-      const where = `cannot serve metrics on ${host}:${port}`
-      reject(
-        cause.code === 'EADDRINUSE'
-          ? new PortInUseError(
-              `${where}: the port is in use; stop the other process or choose another port`,
-              { cause },
-            )
-          : new BadInputError(`${where}: ${cause.message}`, { cause }),
-      )
-    })
-    server.listen(port, host, resolve)
-  })
 }

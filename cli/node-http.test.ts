@@ -1,0 +1,60 @@
+// `mesh node --http` as a real process.
+
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import { expect, onTestFinished, test } from 'vitest'
+import { cli, tempDir } from './test-support/run-cli.ts'
+
+const ACTORS = `import { Actor, PublicError } from 'actor-mesh'
+import { defineGateway, expose } from 'actor-mesh/http'
+export class Door extends Actor {
+  static options = { isolation: 'worker', readOnly: ['look'] }
+  look() { return 'shut' }
+  open() { throw new PublicError('LOCKED', 'Knock first.', { status: 423, data: { knocks: 3 } }) }
+}
+`
+const GATEWAY = `export const gateway = defineGateway({
+  user: () => ({ id: 'guest' }),
+  actors: { doors: expose(Door, { allow: () => true, methods: { look: [], open: [] } }) },
+})`
+
+function start(module: string) {
+  const cwd = tempDir()
+  writeFileSync(join(cwd, 'actors.mjs'), module)
+  const flags = ['--data-dir', 'data', '--actors', 'actors.mjs', '--http', '0']
+  const child = spawn(process.execPath, [join(import.meta.dirname, '../bin/mesh.mjs'), 'node', ...flags], {
+    cwd,
+  })
+  const closed = once(child, 'close')
+  onTestFinished(async () => {
+    child.kill('SIGKILL')
+    await closed
+  })
+  let printed = ''
+  const url = new Promise<string>((resolve) => {
+    for (const stream of [child.stdout, child.stderr])
+      stream.on('data', (text) => {
+        printed += text
+        const found = /the gateway is at (\S+)\s/.exec(printed)
+        if (found) resolve(found[1]!)
+      })
+  })
+  return { child, url, ended: closed.then(([code]) => ({ code, printed })) }
+}
+
+test('it serves the gateway of its module, with a PublicError from a worker, and stops with an open stream', async () => {
+  const { child, url, ended } = start(ACTORS + GATEWAY)
+  const refused = await fetch(`${await url}/doors/front/open`, { method: 'POST' })
+  expect(await refused.json()).toMatchObject({ status: 423, code: 'LOCKED', data: { knocks: 3 } })
+  const events = await fetch(`${await url}/doors/front/look`, { headers: { accept: 'text/event-stream' } })
+  child.kill('SIGTERM')
+  expect(await events.text()).toMatch(/"shut".*UNAVAILABLE/s)
+  expect((await ended).code).toBe(0)
+})
+
+test('it says what is missing', async () => {
+  expect((await start(ACTORS).ended).printed).toContain('describes no gateway')
+  expect((await cli(['node', '--http', '0'])).err).toContain('--http needs --actors')
+})
