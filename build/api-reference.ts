@@ -1,4 +1,4 @@
-// Makes the API reference from the declarations that the compiler emits: every export of two entries with its docstring
+// Makes the API reference from the declarations that the compiler emits: every export of some entries with its docstring
 // and type, and the types that these use.
 
 import { readFileSync } from 'node:fs'
@@ -11,6 +11,7 @@ export const API_PATH = 'docs/reference/api.md'
 const GROUPS: readonly (readonly [title: string, modules: RegExp])[] = [
   ['Node', /^node\/(on-demand|api\/(node|logger))$/],
   ['Actors', /^node\/api\/(?!errors$|node$|logger$)/],
+  ['Gateway', /^node\/http\//],
   ['Errors', /^node\/api\/errors$/],
   ['Mesh', /^mesh\//],
   ['Tests', /^testnet\//],

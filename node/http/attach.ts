@@ -29,17 +29,32 @@ export function attach(guard: Guard, server: Server): void {
   const events: EventEmitter = server
   const emit = events.emit.bind(server)
   const isFirst = !server.listeners('upgrade').includes(wantUpgrades)
-  if (isFirst) server.on('upgrade', wantUpgrades)
+  if (isFirst) listenForSockets(server)
   events.emit = (event, ...args) => {
     if (event !== 'request' && event !== 'upgrade') return emit(event, ...args)
     const [incoming, to, head] = args
     // What nobody else will answer gets our 404.
-    const isWanted = !isFirst || server.listeners(event).some((listener) => listener !== wantUpgrades)
+    const isWanted = !isFirst || appListens(server, event)
     if (isWanted && !guard.owns(pathOf(incoming))) return emit(event, ...args)
     if (event === 'request') void respond(guard, incoming, to)
     else upgrade(guard, sockets, incoming, to, head)
     return true
   }
+}
+
+const appListens = (server: Server, event: string): boolean =>
+  server.listeners(event).some((listener) => listener !== wantUpgrades)
+
+/** Java's client offers an upgrade to HTTP/2 with each request. Since Node.js 22.21, that can stay an ordinary request. */
+function listenForSockets(
+  server: Server & { shouldUpgradeCallback?: (incoming: IncomingMessage) => boolean },
+): void {
+  server.on('upgrade', wantUpgrades)
+  const isUpgrade = server.shouldUpgradeCallback?.bind(server)
+  if (isUpgrade === undefined) return
+  server.shouldUpgradeCallback = (incoming) =>
+    isUpgrade(incoming) &&
+    (incoming.headers.upgrade?.toLowerCase() === 'websocket' || appListens(server, 'upgrade'))
 }
 
 const pathOf = ({ url = '' }: IncomingMessage): string => url.split('?', 1)[0]!

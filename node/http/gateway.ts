@@ -23,7 +23,7 @@ export interface Gateway<Actors extends ExposedActors = ExposedActors> extends H
   close(): Promise<void>
 }
 
-/** Makes a gateway. The node needs the exposed classes. Throws BadInputError. */
+/** Makes a gateway (docs/guide/gateway.md). The node needs the exposed classes. Throws BadInputError. */
 export function createGateway<Actors extends ExposedActors>(
   node: MeshNode,
   options: GatewayOptions<Actors>,

@@ -20,6 +20,7 @@ import { afterAll, afterEach, beforeEach, expect, test } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Counter } from '../actors/test-support/types.ts'
 import { Actor } from '../api/actor.ts'
+import { served } from '../http/test-support/served.ts'
 import { offerMetrics } from '../metrics/offer.ts'
 import type { PeerState } from '../metrics/peer-state.ts'
 import { sleep } from '../timing.ts'
@@ -207,4 +208,13 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
   await call()
   expect((await read()).get('rpc.server.call.duration')?.dataPoints).toMatchObject([{ value: { count: 1 } }])
   endOffer()
+})
+
+test("a gateway continues its client's trace", async () => {
+  const { gateway, request } = await served()
+  const id = 'a'.repeat(32)
+  await gateway.fetch(request('Room/lobby/say', '["hi"]', { traceparent: `00-${id}-${'b'.repeat(16)}-01` }))
+  await tracers.forceFlush()
+  const found = spans.getFinishedSpans().filter((span) => span.spanContext().traceId === id)
+  expect(found.map(({ name }) => name).sort()).toEqual(['Room/say', 'Room/say', 'gateway Room/say'])
 })
