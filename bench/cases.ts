@@ -3,6 +3,7 @@
 
 import { calls } from './cases/calls.ts'
 import { durable } from './cases/durable.ts'
+import { gateway } from './cases/gateway.ts'
 import { idle, memory } from './cases/idle.ts'
 import { largeCalls } from './cases/large-calls.ts'
 import { reads } from './cases/reads.ts'
@@ -11,6 +12,7 @@ import { shapes } from './cases/shapes.ts'
 import { activation, spawn } from './cases/spawn.ts'
 import { start } from './cases/start.ts'
 import { strangers } from './cases/strangers.ts'
+import { watchers } from './cases/watchers.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
 import { peersCalls } from './peers/calls.ts'
@@ -22,6 +24,8 @@ export const CASES: readonly Case[] = [
   durable,
   reads,
   shapes,
+  gateway,
+  watchers,
   spawn,
   activation,
   recovery,

@@ -61,3 +61,24 @@ export class ReadCart extends Cart {
 export class Sleeper extends Cell {
   static readonly options: ActorOptionsInput = { idleMs: 1000 }
 }
+
+export class SyncedCounter extends Actor<{ count: number }> {
+  static readonly options: ActorOptionsInput = { durability: 'synced' }
+  override state = { count: 0 }
+  increment(): number {
+    return ++this.state.count
+  }
+}
+
+/** Shows its last 50 posts. */
+export class Wall extends Actor {
+  static readonly options: ActorOptionsInput = { readOnly: ['view'] }
+  override state = { count: 0, posts: [] as { text: string }[] }
+  post(bytes: number): void {
+    const text = ''.padEnd(bytes, `${++this.state.count} `)
+    if (this.state.posts.push({ text }) > 50) this.state.posts.shift()
+  }
+  view() {
+    return this.state.posts
+  }
+}

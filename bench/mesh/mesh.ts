@@ -66,3 +66,11 @@ export async function startMesh(
 
 export const named = (prefix: string, count: number): readonly string[] =>
   Array.from({ length: count }, (_, n) => `${prefix}-${n}`)
+
+export type WebClient = Worker<typeof import('./web-client.ts')>
+
+export async function startWebClient(bench: Bench): Promise<WebClient> {
+  const client: WebClient = await Worker.start(new URL('./web-client.ts', import.meta.url))
+  bench.teardown(() => client.kill())
+  return client
+}

@@ -44,6 +44,35 @@ export async function start(options: Omit<NodeOptions, 'actors' | 'logger'>): Pr
   return node.peerId
 }
 
+/** Resolves with the port. Loaded only here, because other cases measure the memory of a peer. */
+export const serveGateway = async (): Promise<number> => (await import('./gateway.ts')).serve(running())
+
+/** Posts to a wall at a fixed rate, whatever the answers take. */
+export async function post(plan: {
+  readonly name: string
+  readonly perSecond: number
+  readonly seconds: number
+  readonly bytes: number
+}): Promise<void> {
+  const wall = running().actor(actors.Wall, plan.name)
+  const start = performance.now()
+  const posts: Promise<void>[] = []
+  for (let n = 0; n < plan.perSecond * plan.seconds; n++) {
+    const earlyMs = start + (n * 1000) / plan.perSecond - performance.now()
+    if (earlyMs > 0) await new Promise((resolve) => setTimeout(resolve, earlyMs))
+    posts.push(wall.post(plan.bytes))
+  }
+  await Promise.all(posts)
+}
+
+/** What remains after a collection. Needs `--expose-gc`. */
+export function heldBytes(): number {
+  gc!()
+  gc!() // the first one frees buffers only in the background
+  const { heapUsed, external } = process.memoryUsage()
+  return heapUsed + external
+}
+
 export const invite = (): Promise<string> => running().invite({ uses: 1000 })
 export const leave = (): Promise<void> => running().leave()
 

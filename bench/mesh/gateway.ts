@@ -1,0 +1,29 @@
+// A gateway for the measured actors. All other paths get a bare handler, which is its floor.
+
+import { once } from 'node:events'
+import { createServer } from 'node:http'
+import type { AddressInfo } from 'node:net'
+import type { MeshNode } from '../../node/api/node.ts'
+import { createGateway, expose } from '../../node/http/index.ts'
+import { SyncedCounter, Wall } from './actors.ts'
+
+/** Resolves with the port. `/direct/<name>` makes the same call as the gateway, without any check. */
+export async function serve(node: MeshNode): Promise<number> {
+  const server = createServer(async ({ url = '' }, response) => {
+    const [, way, name = ''] = url.split('/')
+    response.end(String(way === 'direct' ? await node.call('SyncedCounter', name, 'increment', []) : 0))
+  })
+  const allow = () => true
+  createGateway(node, {
+    user: () => ({ id: 'bench' }),
+    actors: {
+      Counter: expose(SyncedCounter, { allow, methods: { increment: [] } }),
+      Wall: expose(Wall, { allow, methods: { view: [] } }),
+    },
+    // One user stands for all, and a reader that stalls must stay to be measured.
+    limits: { maxConnectionsPerUser: 10_000, readTimeoutMs: 600_000 },
+  }).attach(server)
+  server.keepAliveTimeout = 0 // connections rest while other subjects are measured
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  return (server.address() as AddressInfo).port
+}
