@@ -100,6 +100,7 @@ describe('a WebSocket of a gateway', () => {
       ],
       [() => ada.watch(0, 'say', 'hi'), problem('ended', 'METHOD_NOT_ALLOWED')],
       [() => ada.send({ kind: 'present', ...LOBBY, name: 'bob', id: 1 }, ''), problem('ended', 'FORBIDDEN')],
+      [() => ada.watch(9, 'echo', 'x'.repeat(70_000)), problem('ended', 'TOO_LARGE')],
       [() => ada.watch(2, 'view'), { kind: 'value' }],
       [() => ada.watch(3, 'view'), problem('ended', 'TOO_MANY_REQUESTS')],
       [() => [4, 5].map((n) => ada.call(n, 'say', 'hi')), problem('failed', 'TOO_MANY_REQUESTS')],
@@ -108,6 +109,21 @@ describe('a WebSocket of a gateway', () => {
       step()
       expect(await ada.next()).toMatchObject(answer)
     }
+  })
+
+  it("shares a limit with its user's others, so that one user cannot fill an actor", async () => {
+    const { signIn } = await served({ limits: { maxConnectionsPerUser: 2, maxWatches: 4 } })
+    const [ada, again, bob] = [await signIn(), await signIn(), await signIn('bob')]
+    const watched = async (client: typeof ada, id: number) => {
+      client.watch(id, 'echo', id)
+      return (await client.next()).body
+    }
+    for (const id of [0, 1, 2]) ada.send({ kind: 'present', ...LOBBY, id }, '')
+    expect(await watched(ada, 3)).toBe(3)
+    expect(await watched(again, 4)).toMatchObject({ code: 'TOO_MANY_REQUESTS' })
+    expect(await watched(bob, 5)).toBe(5)
+    ada.send({ kind: 'end', id: 0 })
+    expect(await watched(ada, 6)).toBe(6)
   })
 
   it('is asked for its token again, and loses what is no longer allowed', async () => {

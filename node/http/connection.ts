@@ -26,6 +26,7 @@ interface Held {
   readonly id: number
   readonly visit: Visit
   readonly wish: Wish
+  readonly leave: () => void
   watch?: Watch<unknown>
   /** What the client has of the watch. */
   sent?: WatchState<unknown>
@@ -128,7 +129,8 @@ export class ClientConnection {
     visit: Visit,
   ): Promise<void> {
     const guard = this.#guard
-    const { n, floor } = message
+    const { n, floor, key } = message
+    const keys = key === undefined ? { session: { id: session, n, floor } } : { idempotencyKey: key }
     const failed = (error: unknown): void =>
       this.#socket.send({ kind: 'failed', n }, visit.failed(error, encodeBody))
     try {
@@ -139,7 +141,7 @@ export class ClientConnection {
       const args = await guard.argumentsOf(user, wish, body, 'devalue')
       if (!this.#socket.isOpen) return visit.answered()
       const call: Promise<void> = visit
-        .reach(() => guard.call(user, wish, args, { session: { id: session, n, floor } }))
+        .reach(() => guard.call(user, wish, args, keys))
         .then(async (result) => {
           if (!wish.isRead) await this.#showChanges(wish)
           this.#socket.send({ kind: 'result', n }, encodeBody(result))
@@ -186,7 +188,7 @@ export class ClientConnection {
       }
       const args = await guard.argumentsOf(user, wish, body, 'devalue')
       if (!this.#socket.isOpen || this.#failed.includes(id)) return visit.answered()
-      const held = known ?? { id, visit, wish }
+      const held = known ?? { id, visit, wish, leave: guard.seats.attend(user.id, wish) }
       this.#held.set(id, held)
       if (kind === 'watch') visit.reach(() => this.#watch(held, args))
       else this.#present(held, { user, value: args[0] })
@@ -249,6 +251,7 @@ export class ClientConnection {
     const held = this.#held.get(id)
     if (held === undefined) return
     this.#held.delete(id)
+    held.leave()
     this.#unsent.delete(held)
     held.visit.answered()
     held.watch?.close()

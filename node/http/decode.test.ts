@@ -20,6 +20,8 @@ test.each([
   ['more levels than the stack has', JSON.stringify(Array.from({ length: 50_000 }, (_, n) => [n + 1]))],
   ['a length in place of a buffer', '[["Uint8Array",1],2000000000]'],
   ['a long BigInt', encodeBody(10n ** 2000n)],
+  ['a bare buffer', encodeBody(new ArrayBuffer(1))],
+  ['a typed array that the mesh cannot store', '[["Float16Array",1],["ArrayBuffer","AAA="]]'],
   ['a RegExp', encodeBody(/(a+)+$/)],
   ['__proto__', '[{"__proto__":1},{}]'],
 ])('%s is refused', (_, text) => {

@@ -15,7 +15,7 @@ const VALUES_PER_CHARACTER = 32
 /** The most BigInts, and digits of each. Long ones are slow to read, and many with one hash make a Set slow. */
 const MAX_BIG = 1000
 /** What devalue may build: only what the mesh can store. */
-const TAGS = /^(Date|Map|Set|BigInt|null|ArrayBuffer|\w+Array)$/
+const TAGS = /^(Date|Map|Set|BigInt|null|ArrayBuffer|(?!Float16)\w+Array)$/
 
 const bad = (detail: string): RequestRefused => new RequestRefused('BAD_REQUEST', detail)
 
@@ -61,6 +61,7 @@ function checkPlain(root: unknown, maxValues: number, maxBytes: number): void {
     if (bytes > maxBytes) throw tooLarge(maxBytes)
     if (++values > maxValues) throw new RequestRefused('TOO_LARGE', 'A value repeats its parts too often.')
     if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) return
+    if (value instanceof ArrayBuffer) throw bad('Send a Uint8Array in place of an ArrayBuffer.')
     if (Object.hasOwn(value, '__proto__')) throw bad('No key may be __proto__.')
     if (Array.isArray(value)) {
       for (let at = 0; at < value.length; at++) {
@@ -78,7 +79,7 @@ function checkPlain(root: unknown, maxValues: number, maxBytes: number): void {
 function sizeOf(value: unknown): number {
   if (typeof value === 'string') return 1 + value.length
   if (typeof value === 'bigint') return value.toString(16).length
-  return ArrayBuffer.isView(value) || value instanceof ArrayBuffer ? 1 + value.byteLength : 1
+  return ArrayBuffer.isView(value) ? 1 + value.byteLength : 1
 }
 
 /** The first line of a message has room for a token as long as Node.js allows all headers to be. */
@@ -90,7 +91,7 @@ const ofActor = { type: text(), name: text() }
 
 const readMessage = variants<ClientMessage, 'kind'>('kind', {
   hello: { session: matching(SESSION_ID), token: optional(matching(/^[ -~\xa0-\xff]*$/)) },
-  call: { ...ofActor, n: count, floor: count, method: text() },
+  call: { ...ofActor, n: count, floor: count, method: text(), key: optional(matching(/^.{1,255}$/)) },
   watch: { ...ofActor, id: count, method: text() },
   present: { ...ofActor, id: count },
   end: { id: count },

@@ -7,7 +7,7 @@ import { REFERENT } from '../../checkpoint/records/reference.ts'
 import { MAX_NAME } from '../actors/call/target.ts'
 import { describeType, type TypeInfo } from '../actors/type/type-info.ts'
 import type { CallOptions } from '../api/call-options.ts'
-import { BadInputError } from '../api/errors.ts'
+import { BadInputError, TooLargeError } from '../api/errors.ts'
 import type { MeshNode } from '../api/node.ts'
 import type { Watch } from '../api/watch.ts'
 import { decodeValue, type Encoding } from './decode.ts'
@@ -123,7 +123,12 @@ export class Guard {
   }
 
   watch({ type, name, method }: Wish, args: unknown[]): Watch<unknown> {
-    return this.node.actor(type, name).watch[method!]!(...args)
+    try {
+      return this.node.actor(type, name).watch[method!]!(...args)
+    } catch (error) {
+      if (!(error instanceof TooLargeError)) throw error
+      throw new RequestRefused('TOO_LARGE', 'The arguments of a watch may take 64 KiB.')
+    }
   }
 }
 

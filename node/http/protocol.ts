@@ -66,8 +66,15 @@ export type ClientMessage =
   /**
    * Body: the arguments. Calls begin in the order of their messages. The same `n` takes effect once, through whichever
    * gateway. `floor`: the client has its answers to all calls below this number, or has given up on them.
+   * With `key`, an idempotency key, that says which calls are the same, and `n` only names the answer.
    */
-  | (OfActor & { readonly kind: 'call'; readonly n: number; readonly floor: number; readonly method: string })
+  | (OfActor & {
+      readonly kind: 'call'
+      readonly n: number
+      readonly floor: number
+      readonly method: string
+      readonly key?: string | undefined
+    })
   /** Body: the arguments. */
   | (OfActor & { readonly kind: 'watch'; readonly id: number; readonly method: string })
   /** Body: the value. The first one with its ID begins a presence, and later ones change it. */

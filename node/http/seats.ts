@@ -13,10 +13,17 @@ export interface Seat {
 const closed = (): RequestRefused =>
   new RequestRefused('UNAVAILABLE', 'This gateway is closed. Try another one.')
 
+function countDown(counts: Map<string, number>, key: string): void {
+  const left = counts.get(key)! - 1
+  if (left === 0) counts.delete(key)
+  else counts.set(key, left)
+}
+
 export class Seats {
   readonly #limits: GatewayLimits
   readonly #taken = new Set<Seat>()
   readonly #ofUsers = new Map<string, number>()
+  readonly #atActors = new Map<string, number>()
   #isClosed = false
 
   constructor(limits: GatewayLimits) {
@@ -49,10 +56,24 @@ export class Seats {
   }
 
   free(seat: Seat): void {
-    if (!this.#taken.delete(seat) || seat.user === undefined) return
-    const held = this.#ofUsers.get(seat.user)! - 1
-    if (held === 0) this.#ofUsers.delete(seat.user)
-    else this.#ofUsers.set(seat.user, held)
+    if (this.#taken.delete(seat) && seat.user !== undefined) countDown(this.#ofUsers, seat.user)
+  }
+
+  /**
+   * Counts a watch or presence of a WebSocket, until the returned function is called. An actor takes only so many, and
+   * one user could take them all. A user's share is two for each connection, or all that a single one may have.
+   */
+  attend(user: string, { type, name }: { readonly type: string; readonly name: string }): () => void {
+    const key = JSON.stringify([user, type, name])
+    const most = Math.max(2 * this.#limits.maxConnectionsPerUser, this.#limits.maxWatches)
+    const held = this.#atActors.get(key) ?? 0
+    if (held >= most)
+      throw new RequestRefused(
+        'TOO_MANY_REQUESTS',
+        `A user may have ${most} watches and presences of one actor.`,
+      )
+    this.#atActors.set(key, held + 1)
+    return () => countDown(this.#atActors, key)
   }
 
   async close(): Promise<void> {
