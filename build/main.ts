@@ -18,4 +18,7 @@ execFileSync(process.execPath, [compiler, '-p', join(ROOT, 'tsconfig.build.json'
 
 const reference = join(target, API_PATH)
 mkdirSync(dirname(reference), { recursive: true })
-writeFileSync(reference, apiText(readApi(dist, ['node', 'node/http', 'testnet/in-process'])))
+writeFileSync(
+  reference,
+  apiText(readApi(dist, ['node', 'node/http', 'node/client', 'node/react', 'testnet/in-process'])),
+)

@@ -6,6 +6,8 @@ import { IN_A_BUNDLE } from './platform/system.ts'
 export const ENTRIES = {
   index: 'node/index.ts',
   http: 'node/http/index.ts',
+  client: 'node/client/index.ts',
+  react: 'node/react/index.ts',
   otel: 'node/otel/index.ts',
   test: 'testnet/in-process/index.ts',
   testnet: 'testnet/index.ts',

@@ -43,6 +43,7 @@ const PACKAGES: Readonly<Record<string, string>> = {
   'actor-mesh/test': 'testnet/in-process/index.ts',
   'actor-mesh/testnet': 'testnet/index.ts',
   'actor-mesh/http': 'node/http/index.ts',
+  'actor-mesh/client': 'node/client/index.ts',
   'actor-mesh/otel': 'node/otel/index.ts',
 }
 

@@ -24,7 +24,7 @@ import {
 } from './structure.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
-const NOT_OURS = new Set(['node_modules', 'dist', 'coverage', '.git', 'package-lock.json'])
+const NOT_OURS = new Set(['node_modules', 'dist', 'coverage', 'mesh-testnet', '.git', 'package-lock.json'])
 const READ = /\.(ts|mts|js|mjs|json|md|sh|txt|ya?ml)$|^\.ci\/|^(LICENSE|\.npmrc|\.gitignore)$/
 
 function readProject(): readonly SourceFile[] {

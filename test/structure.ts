@@ -44,6 +44,8 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     observe: ['actors', 'transport'],
     metrics: ['observe'],
     otel: ['metrics'],
+    client: ['http'],
+    react: ['client'],
     http: ['actors'],
     peer: ['metrics', 'directory', 'dash', 'platform'],
   },

@@ -24,7 +24,7 @@ export const TYPESCRIPT = [IMPORT, TYPED, COUNT].join('\n')
 
 /** Uses the types of every entry. The last line is an error only if references have types. */
 export const ALL_TYPES = `${TYPESCRIPT}
-export type Entries = [typeof import('actor-mesh/test'), typeof import('actor-mesh/testnet'), typeof import('actor-mesh/http'), typeof import('actor-mesh/otel')]
+export type Entries = [typeof import('actor-mesh/test'), typeof import('actor-mesh/testnet'), typeof import('actor-mesh/http'), typeof import('actor-mesh/client'), typeof import('actor-mesh/react'), typeof import('actor-mesh/otel')]
 // @ts-expect-error
 export const wrong = (node: import('actor-mesh').MeshNode) => node.actor(Counter, 'a').increment('one')`
 

@@ -1,0 +1,91 @@
+// A client and its references, which turn what an app writes into the calls, watches and presences of a session.
+
+import type { HasApi } from '../http/api.ts'
+import { encodeBody } from '../http/protocol.ts'
+import { ClientError } from './error.ts'
+import { overHttp } from './over-http.ts'
+import { overSocket } from './over-socket.ts'
+import { ClientSession } from './session.ts'
+import type { Client, ClientCallOptions, ClientOptions, ClientPresence } from './types.ts'
+import { ClientWatches } from './watches.ts'
+
+/**
+ * `Gateway` is `typeof gateway`; import it with `import type`. Nothing is connected before the first use.
+ *
+ *     const room = createClient<Api>({ url: '/mesh', token }).actor('Room', 'lobby')
+ *     await room.say('hello')
+ */
+export function createClient<Gateway extends HasApi = HasApi>(options: ClientOptions): Client<Gateway> {
+  const { url, token, transport } = options
+  const urls = [url].flat()
+  if (urls.length === 0 || !urls.every((each) => typeof each === 'string'))
+    throw badInput("createClient needs the gateway's url, or a list of them")
+  const session = new ClientSession(urls, transport === 'http' ? overHttp : overSocket, async () =>
+    typeof token === 'function' ? token() : token,
+  )
+  const watches = new ClientWatches(session)
+
+  const refOf = (type: string, name: string, options: ClientCallOptions): unknown =>
+    withMethods(async (method, args) => session.call({ type, name, method }, encoded(args), options), {
+      '~key': `${session.id} ${type}/${name}`,
+      watch: withMethods((method, args) => watches.watch({ type, name, method }, encoded(args)), {}),
+      presence: (value: unknown) => presenceOf(session, type, name, value),
+      with(more: ClientCallOptions) {
+        // It must fit into a header.
+        if (!/^[!-~]{1,255}$/.test(more.idempotencyKey ?? 'none'))
+          throw badInput('an idempotency key is 1 to 255 ASCII characters without spaces')
+        return refOf(type, name, { ...options, ...more })
+      },
+    })
+
+  return {
+    actor(type, name) {
+      // No path of a URL can have these names, nor half of a surrogate pair.
+      if (typeof name !== 'string' || /^\.{0,2}$|\p{Cs}/u.test(name))
+        throw badInput(`${JSON.stringify(name)} cannot be the name of an actor`)
+      return refOf(type, name, {}) as never
+    },
+    close: () => session.close(),
+  }
+}
+
+/** Each name is a method, except those that JavaScript looks up when it awaits or prints an object. */
+const withMethods = (invoke: (method: string, args: unknown[]) => unknown, members: object): unknown =>
+  new Proxy(members, {
+    get: (_, name) =>
+      typeof name === 'symbol' || name in members || name === 'then' || name === 'toJSON'
+        ? Reflect.get(members, name)
+        : (...args: unknown[]) => invoke(name, args),
+  })
+
+function presenceOf(
+  session: ClientSession,
+  type: string,
+  name: string,
+  first: unknown,
+): ClientPresence<unknown> {
+  const { promise: ended, resolve: end } = Promise.withResolvers<ClientError | undefined>()
+  const presence = { request: { kind: 'present' as const, type, name }, body: encoded(first), end }
+  const id = session.begin(presence)
+  return {
+    set(value) {
+      const body = encoded(value)
+      if (body === presence.body) return
+      presence.body = body
+      session.announce(id)
+    },
+    end: () => session.end(id),
+    ended,
+  }
+}
+
+/** At once, so that each attempt sends the same, whatever the app does to the value later. */
+function encoded(value: unknown): string {
+  try {
+    return encodeBody(value)
+  } catch (cause) {
+    throw badInput(`only plain data can be sent: ${cause}`)
+  }
+}
+
+const badInput = (detail: string): ClientError => new ClientError({ code: 'BAD_INPUT', detail })

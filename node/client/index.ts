@@ -1,0 +1,17 @@
+// `actor-mesh/client`: calls and watches actors through a gateway. Browsers load it, so it uses nothing of Node.js.
+//
+//     const room = createClient<Api>({ url: '/mesh', token }).actor('Room', 'lobby')
+//     await room.say('hello')
+//     for await (const view of room.watch.view()) show(view)
+
+export { createClient } from './client.ts'
+export { ClientError } from './error.ts'
+export type {
+  Client,
+  ClientCallOptions,
+  ClientOptions,
+  ClientPresence,
+  ClientRef,
+  ClientWatch,
+  ClientWatchState,
+} from './types.ts'

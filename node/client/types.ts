@@ -1,0 +1,81 @@
+// The client, as an app sees it.
+
+import type { ActorApi, ApiOf, HasApi } from '../http/api.ts'
+import type { ClientError } from './error.ts'
+
+export interface ClientOptions {
+  /** The gateway, such as `https://example.com/mesh`, or `/mesh` in a page. Several are tried in their order. */
+  readonly url: string | readonly string[]
+  /** The gateway's `user` sees it as `Authorization: Bearer <token>`. A function is asked whenever a token is sent. */
+  readonly token?: string | (() => string | undefined | Promise<string | undefined>) | undefined
+  /** Default `websocket`. With `http` there is no presence, and a call does not wait for the watches. */
+  readonly transport?: 'websocket' | 'http'
+}
+
+/** One user's way to the actors. It is connected only while it has something to do. */
+export interface Client<Gateway extends HasApi> {
+  actor<Type extends keyof ApiOf<Gateway> & string>(type: Type, name: string): ClientRef<ApiOf<Gateway>[Type]>
+  /** Ends all watches and presences, and rejects open and later calls with CLIENT_CLOSED. */
+  close(): void
+}
+
+export interface ClientCallOptions {
+  /** This user's calls of an actor with the same key take effect once within 24 hours, also from other clients. */
+  readonly idempotencyKey?: string
+  /** How long the client tries. Default and most: five minutes. */
+  readonly timeoutMs?: number
+  /** Ends the waiting. A call that was sent may still take effect. */
+  readonly signal?: AbortSignal
+}
+
+/** The exposed methods of one actor. */
+export type ClientRef<Api extends ActorApi> = {
+  readonly [K in keyof Api['methods']]: (
+    ...args: Api['methods'][K]['args']
+  ) => Promise<Awaited<Api['methods'][K]['returns']>>
+} & {
+  /** For synchronous methods in `readOnly`. */
+  readonly watch: {
+    readonly [K in keyof Api['methods']]: (
+      ...args: Api['methods'][K]['args']
+    ) => ClientWatch<Api['methods'][K]['returns']>
+  }
+  /** Shows the user to the actor's reads, with this value. */
+  presence(value: Api['presence']): ClientPresence<Api['presence']>
+  /** The same actor with other options for its calls. */
+  with(options: ClientCallOptions): ClientRef<Api>
+  /** Equal for references of one client to one actor. No method has such a name. */
+  readonly '~key': string
+}
+
+/** What a client's watch knows at one moment. */
+export interface ClientWatchState<T> {
+  /** Undefined until `hasValue`. Do not change it: the next value is made of its parts. */
+  readonly value: T | undefined
+  readonly hasValue: boolean
+  /** False before the first value, and while the value may be old. The watch keeps trying. */
+  readonly live: boolean
+  /** The client was closed, or the watch has failed with `error`. */
+  readonly isOver: boolean
+  readonly error: ClientError | undefined
+  /** How often a gateway has said that records of the actor were lost. */
+  readonly restarts: number
+}
+
+/** A read that stays fresh. Making one costs nothing: it runs while a loop or a listener uses it, or an equal one. */
+export interface ClientWatch<T> extends AsyncIterable<T> {
+  /** Equal for watches with the same client, actor, method and arguments. */
+  readonly key: string
+  /** The same object until something changes. */
+  readonly state: ClientWatchState<T>
+  /** `listener` is called at once, and at each change of `state`. Returns the function that unsubscribes. */
+  subscribe(listener: (state: ClientWatchState<T>) => void): () => void
+}
+
+/** It lasts until `end()`: each new connection announces it again. */
+export interface ClientPresence<Value> {
+  set(value: Value): void
+  end(): void
+  /** Resolves at its end, with the error if it was refused. */
+  readonly ended: Promise<ClientError | undefined>
+}

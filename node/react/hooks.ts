@@ -1,0 +1,44 @@
+// Each render makes new references and watches. So the hooks go by their keys, and not by the objects.
+
+// biome-ignore-all lint/correctness/useExhaustiveDependencies: a key stands for its object
+
+import { useCallback, useEffect, useRef, useState, useSyncExternalStore } from 'react'
+import type { ClientError } from '../client/error.ts'
+import type { ClientPresence, ClientWatch, ClientWatchState } from '../client/types.ts'
+import { NOTHING_YET } from '../client/watches.ts'
+
+/**
+ * Renders again whenever the watch changes. Write it inline: `useWatch(room.watch.view())`. With another actor or other
+ * arguments it begins anew, without a value. On a server, and for `undefined`, it has no value and connects to nothing.
+ */
+export function useWatch<T>(watch: ClientWatch<T> | undefined): ClientWatchState<T> {
+  const subscribe = useCallback(
+    (onChange: () => void) => watch?.subscribe(onChange) ?? (() => {}),
+    [watch?.key],
+  )
+  return useSyncExternalStore(
+    subscribe,
+    () => watch?.state ?? NOTHING_YET,
+    () => NOTHING_YET,
+  )
+}
+
+/** The user is present at the actor, with `value`, while the component is shown. Returns the error if that was refused. */
+export function usePresence<Value>(
+  actor: { readonly '~key': string; presence(value: Value): ClientPresence<Value> } | undefined,
+  value: NoInfer<Value>,
+): ClientError | undefined {
+  const current = useRef<ClientPresence<Value>>(undefined)
+  const [error, setError] = useState<ClientError>()
+  useEffect(() => {
+    const presence = actor?.presence(value)
+    current.current = presence
+    void presence?.ended.then(setError)
+    return () => {
+      presence?.end()
+      setError(undefined)
+    }
+  }, [actor?.['~key']])
+  useEffect(() => current.current?.set(value)) // An equal value is not sent again.
+  return error
+}
