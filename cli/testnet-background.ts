@@ -1,5 +1,6 @@
 // `mesh testnet up`, `ls`, `down`: a mesh on this machine that stays in the background.
 
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
@@ -8,8 +9,10 @@ import { BackgroundTestnet, upInBackground } from '../testnet/background/client.
 import type { BackgroundPeer, BackgroundStatus } from '../testnet/background/wire.ts'
 import { DEMO_ACTORS } from '../testnet/testnet.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
+import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { loadActors } from './helpers/load-actors.ts'
+import { loadGateway } from './helpers/load-gateway.ts'
 import { count, table } from './helpers/output.ts'
 import { parseCount } from './helpers/parse.ts'
 import { withoutDump } from './helpers/testnet-errors.ts'
@@ -19,6 +22,13 @@ const DEFAULT_DIR = './mesh-testnet'
 
 interface Options extends CommonOptions {
   readonly dir?: string
+}
+
+interface UpOptions extends Options {
+  readonly peers: number
+  readonly actors?: string
+  readonly http?: number
+  readonly page?: string
 }
 
 export const dirOption = (command: Command): Command =>
@@ -40,11 +50,21 @@ export const upCommand: CommandSpec = {
         '--actors <module>',
         'a .js or .ts module with actors (default: Ledger and Counter of the demo)',
       )
+      .option(
+        '--http <port>',
+        'serve the gateway of --actors at /mesh there, through all peers in turn',
+        (text: string) => parseCount(text, '--http', 0, 65_535),
+      )
+      .option('--page <folder>', 'serve these files there, too')
   },
   async run(run) {
-    const { peers, actors } = run.options<Options & { readonly peers: number; readonly actors?: string }>()
+    const { peers, actors, http, page } = run.options<UpOptions>()
+    if (page !== undefined && http === undefined) throw new UsageError('--page needs --http')
+    if (page !== undefined && !existsSync(resolve(run.io.cwd, page)))
+      throw new UsageError(`--page: there is no folder ${page}`)
     const dir = testnetDir(run)
     if (actors !== undefined) await loadActors(actors, run.io.cwd) // reports errors in the module here
+    if (http !== undefined) await loadGateway(String(http), actors, run.io.cwd) // and those of its gateway
     const ends: (() => Promise<void>)[] = []
     const stopListening = run.io.onSignal(() => {
       void Promise.all(ends.map((end) => end())).finally(() => run.io.exit(EXIT.interrupted))
@@ -54,6 +74,9 @@ export const upCommand: CommandSpec = {
         dir,
         peers,
         actors: actors === undefined ? DEMO_ACTORS : pathToFileURL(resolve(run.io.cwd, actors)).href,
+        ...(http !== undefined && {
+          http: { port: http, ...(page !== undefined && { page: resolve(run.io.cwd, page) }) },
+        }),
         teardown: (end) => void ends.push(end),
       })
       run.print(status, () => `${textOf(status)}\nTry: mesh status --data-dir ${status.peers[0]?.dataDir}\n`)
@@ -91,7 +114,7 @@ export const downCommand: CommandSpec = {
   },
 }
 
-function textOf({ dir, peers, cuts }: BackgroundStatus): string {
+function textOf({ dir, url, peers, cuts }: BackgroundStatus): string {
   const peersText = table(peers, [
     { title: 'peer', value: ({ name }) => name },
     { title: 'process', value: ({ pid }) => pid ?? '', align: 'right' },
@@ -101,7 +124,8 @@ function textOf({ dir, peers, cuts }: BackgroundStatus): string {
     { title: 'data directory', value: ({ dataDir }) => dataDir },
   ])
   const cut = cuts.map(({ from, to }) => `${from} → ${to}`)
-  return `${printable(dir)}\n${peersText}${cut.length > 0 ? `cut: ${cut.join(', ')}\n` : ''}`
+  const open = url === undefined ? '' : `Open ${url}\n`
+  return `${printable(dir)}\n${peersText}${cut.length > 0 ? `cut: ${cut.join(', ')}\n` : ''}${open}`
 }
 
 function stateOf({ process, isHead, sees }: BackgroundPeer): string {

@@ -55,6 +55,8 @@ export interface PeerSnapshot {
 export interface PeerRequests {
   start: { readonly request: PeerOptions; readonly response: PeerSnapshot }
   snapshot: { readonly request: undefined; readonly response: PeerSnapshot }
+  /** Serves the gateway that the module of the actors describes. Answers with its port. */
+  serve: { readonly request: { readonly actors: string }; readonly response: number }
   invite: { readonly request: undefined; readonly response: string }
   rotate: { readonly request: undefined; readonly response: undefined }
   expel: { readonly request: { readonly peer: string }; readonly response: undefined }

@@ -2,12 +2,14 @@
 // ends when the channel closes, so that no peer outlives its testnet.
 
 import { writeSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { flushCompileCache } from 'node:module'
 import { pino } from 'pino'
 import { importActors } from '../node/actors-module.ts'
 import { allActors } from '../node/api/actor-list.ts'
 import type { MeshNode, NodeEvents } from '../node/api/node.ts'
 import { errorToWire } from '../node/control/wire.ts'
+import { listenAt, placeOf } from '../node/http-listening.ts'
 import { exitNow } from '../node/platform/exit.ts'
 import { importNative } from '../node/platform/native.ts'
 import { Clients } from './chaos/clients.ts'
@@ -87,6 +89,13 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
   return snapshot()
 }
 
+async function serve({ actors }: { readonly actors: string }): Promise<number> {
+  const { createGateway } = await import('../node/http/gateway.ts')
+  const server = createServer()
+  createGateway(running(), (await import(actors)).gateway).attach(server)
+  return Number(new URL(await listenAt(server, placeOf('the gateway', '0'))).port)
+}
+
 async function snapshot(): Promise<PeerSnapshot> {
   const it = running()
   const actors = await allActors(it)
@@ -112,6 +121,7 @@ const handlers: {
 } = {
   start,
   snapshot,
+  serve,
   invite: () => running().invite(),
   rotate: async () => void (await running().rotateSecret()),
   expel: async ({ peer }) => void (await running().expel(peer, { force: true })),

@@ -51,6 +51,7 @@ export class Peer {
   #state: PeerState = { kind: 'stopped', why: 'never started' }
   #peerId: string | undefined
   #addresses: readonly string[] = []
+  #httpPort: number | undefined
   #starts = 0
   #requests = 0
   readonly #waiting = new Map<number, Waiting>()
@@ -70,6 +71,10 @@ export class Peer {
   /** Its addresses, which stay the same through restarts. */
   get addresses(): readonly string[] {
     return this.#addresses
+  }
+  /** The port of its gateway, while it serves one. */
+  get httpPort(): number | undefined {
+    return this.#httpPort
   }
   /** How often it was started. */
   get starts(): number {
@@ -119,6 +124,10 @@ export class Peer {
       await this.kill()
       throw error
     }
+  }
+
+  async serve(actors: string): Promise<void> {
+    this.#httpPort = await this.request('serve', { actors })
   }
 
   /** `leave` hands actors over first; `close` keeps everything for the next start. */
@@ -234,6 +243,7 @@ export class Peer {
   #gone(child: ChildProcess, why: string): void {
     if (this.#state.kind === 'stopped' || this.#state.child !== child) return
     this.#state = { kind: 'stopped', why }
+    this.#httpPort = undefined
     for (const id of [...this.#waiting.keys()]) {
       this.#settle(id)?.reject(new Error(`peer ${this.index} ended (${why})\n${this.logTail()}`))
     }

@@ -18,6 +18,7 @@ import type { CallOptions } from '../node/api/call-options.ts'
 import { entryUrl } from '../node/entries.ts'
 import type { OperationEvent } from './chaos/workload.ts'
 import { fillDisk } from './disk/full.ts'
+import { Front, type FrontOptions } from './front.ts'
 import { chooseIdentity } from './identity.ts'
 import type { LoadPlan, LoadReport, PeerEvent, PeerOptions, PeerSnapshot } from './ipc.ts'
 import type { TestnetLinks } from './links/links.ts'
@@ -66,6 +67,8 @@ export interface TestnetOptions {
    * `'published'` does the same, and also puts each peer behind address translation, like a container with a published port.
    */
   readonly links?: boolean | 'packets' | 'published'
+  /** Each peer serves the gateway that the module of its actors describes, behind {@link Testnet.front}. */
+  readonly http?: FrontOptions | undefined
   readonly onEvent?: (index: number, event: PeerEvent) => void
   readonly onOperation?: (index: number, event: OperationEvent) => void
   readonly onLoad?: (index: number, report: LoadReport) => void
@@ -83,6 +86,7 @@ export async function createTestnet(size: number, options: TestnetOptions = {}):
   const net = new Testnet(size, options, await linksFor(size, options))
   options.teardown?.(() => net.end())
   try {
+    await net.front?.listen()
     await net.startAll()
     await net.settled(60_000)
     return net
@@ -102,6 +106,8 @@ async function linksFor(size: number, { links }: TestnetOptions): Promise<Testne
 export class Testnet {
   readonly dir: string
   readonly peers: readonly Peer[]
+  /** The one address of the page and the gateways; only with the option `http`. */
+  readonly front: Front | undefined
   readonly #options: TestnetOptions
   readonly #links: TestnetLinks | undefined
   /** The newest secret of the mesh; undefined until it is founded. */
@@ -119,6 +125,7 @@ export class Testnet {
       peer.onOperation = (event) => options.onOperation?.(index, event)
       return peer
     })
+    this.front = options.http && new Front(this.peers, options.http)
     if (links !== undefined)
       links.onRoutes = (index, routes) => {
         // A peer that is starting or gone gets its routes at its next start.
@@ -171,12 +178,13 @@ export class Testnet {
     this.#readSecret()
     if (wipe) peer.wipe()
     if (isLowest) await this.#giveLowestId(peer)
+    const { actors = this.#options.actors ?? DEMO_ACTORS, ...own } = this.#options.peer?.(index) ?? {}
     const getOptions = async () => {
       await after
       return {
-        actors: this.#options.actors ?? DEMO_ACTORS,
+        actors,
         name: `peer-${index}`,
-        ...this.#options.peer?.(index),
+        ...own,
         ...this.#links?.options(index),
         // A peer with a disk needs neither, because it knows its mesh.
         ...(fresh && this.#secret && { secret: this.#secret.text, join: this.#otherAddresses(index) }),
@@ -184,6 +192,7 @@ export class Testnet {
     }
     const snapshot = await peer.start(getOptions, this.#links?.command(index))
     this.#readSecret()
+    if (this.front !== undefined) await peer.serve(actors)
     return snapshot
   }
 
@@ -360,6 +369,7 @@ export class Testnet {
     this.#ended = true
     await Promise.all(this.peers.map((peer) => peer.kill()))
     this.#links?.end()
+    this.front?.close()
     this.#keepLogs()
     const own = this.peers.flatMap(({ dir, logFile }) => [dir, logFile])
     for (const path of this.#options.dir === undefined ? [this.dir] : own)

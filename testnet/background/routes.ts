@@ -77,6 +77,7 @@ async function statusOf(net: Testnet): Promise<BackgroundStatus> {
   return {
     dir: net.dir,
     pid: process.pid,
+    ...(net.front !== undefined && { url: net.front.url }),
     peers: (await net.views()).map((view) => peerOf(net, view)),
     cuts: pairs.filter(({ from, to }) => from !== to && net.links.condition(from, to).cut),
   }

@@ -30,7 +30,7 @@ function started(): Testnet {
 const inUse = (dir: string): RequestError =>
   new RequestError(409, 'DATA_DIR_IN_USE', `a testnet is being started in ${dir} by somebody else`)
 
-async function up({ dir, peers, actors }: UpRequest): Promise<void> {
+async function up({ dir, peers, actors, http }: UpRequest): Promise<void> {
   if (!claim(dir, { pid: process.pid, peers, actors })) throw inUse(dir)
   const end = (): Promise<void> => {
     ending ??= (async () => {
@@ -52,6 +52,7 @@ async function up({ dir, peers, actors }: UpRequest): Promise<void> {
     net = await createTestnet(peers, {
       dir,
       actors,
+      http,
       links: true,
       peer: () => ({ control: true }),
       teardown: (each) => void ends.push(each),

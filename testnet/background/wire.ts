@@ -1,5 +1,7 @@
 // The requests to a testnet in the background, and their answers: routes on a local socket.
 
+import type { FrontOptions } from '../front.ts'
+
 export interface BackgroundPeer {
   readonly index: number
   readonly name: string
@@ -20,6 +22,8 @@ export interface BackgroundStatus {
   readonly dir: string
   /** Of the supervisor. */
   readonly pid: number
+  /** Of the page and the gateways, if it has them. */
+  readonly url?: string
   readonly peers: readonly BackgroundPeer[]
   /** Directions in which nothing gets through. */
   readonly cuts: readonly { readonly from: number; readonly to: number }[]
@@ -53,6 +57,7 @@ export interface UpRequest {
   readonly peers: number
   /** URL of the module with the actors. */
   readonly actors: string
+  readonly http?: FrontOptions
 }
 /** The supervisor's answer: the last message is one of these. */
 export type UpAnswer =

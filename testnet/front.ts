@@ -1,0 +1,115 @@
+// One address in front of a testnet, as a load balancer is in front of real peers. It passes what is below /mesh to
+// the gateways of the running peers in turn, and serves the files of a page.
+
+import { readFile } from 'node:fs/promises'
+import { createServer, request as httpRequest, type IncomingMessage, type ServerResponse } from 'node:http'
+import { type AddressInfo, connect } from 'node:net'
+import { extname } from 'node:path'
+import { type Duplex, pipeline } from 'node:stream'
+import { pathToFileURL } from 'node:url'
+import { listenAt } from '../node/http-listening.ts'
+import type { Peer } from './peer.ts'
+
+export interface FrontOptions {
+  /** On 127.0.0.1. Default: any free port. */
+  readonly port?: number
+  /** A folder with index.html and whatever that loads. */
+  readonly page?: string
+}
+
+const HOST = '127.0.0.1'
+
+/** Browsers find out the others by themselves. */
+const TYPES: Readonly<Record<string, string>> = {
+  '.html': 'text/html; charset=utf-8',
+  '.css': 'text/css',
+  '.js': 'text/javascript',
+  '.mjs': 'text/javascript',
+  '.svg': 'image/svg+xml',
+  '.wasm': 'application/wasm',
+}
+
+export class Front {
+  readonly #peers: readonly Peer[]
+  readonly #options: FrontOptions
+  readonly #server = createServer()
+  readonly #sockets = new Map<Duplex, number>()
+  #turn = 0
+
+  constructor(peers: readonly Peer[], options: FrontOptions) {
+    this.#peers = peers
+    this.#options = options
+    this.#server.on('upgrade', (request, socket, head) => this.#passSocket(request, socket, head))
+    this.#server.on('request', (request, response) => {
+      if (/^\/mesh([/?]|$)/.test(request.url!)) this.#pass(request, response)
+      else void this.#serveFile(request, response)
+    })
+  }
+
+  /** Of the page. The gateway is at `<url>/mesh`. */
+  get url(): string {
+    return `http://${HOST}:${(this.#server.address() as AddressInfo).port}`
+  }
+
+  /** The index of the peer that serves each open WebSocket, the oldest first. */
+  get sockets(): readonly number[] {
+    return [...this.#sockets.values()]
+  }
+
+  async listen(): Promise<void> {
+    await listenAt(this.#server, { what: 'the testnet', host: HOST, port: this.#options.port ?? 0 })
+  }
+
+  close(): void {
+    this.#server.close()
+    this.#server.closeAllConnections()
+    for (const socket of this.#sockets.keys()) socket.destroy()
+  }
+
+  #next(): Peer | undefined {
+    const serving = this.#peers.filter(
+      ({ state, httpPort }) => state.kind === 'running' && httpPort !== undefined,
+    )
+    return serving[this.#turn++ % serving.length]
+  }
+
+  #pass(request: IncomingMessage, response: ServerResponse): void {
+    const fail = (): void => void (response.headersSent ? response.destroy() : response.writeHead(502).end())
+    const port = this.#next()?.httpPort
+    if (port === undefined) return fail()
+    const { method, url: path, headers } = request
+    const passed = httpRequest({ host: HOST, port, method, path, headers }, (answer) => {
+      response.writeHead(answer.statusCode!, answer.headers).flushHeaders()
+      pipeline(answer, response, () => {})
+    })
+    request.pipe(passed).on('error', fail)
+    response.on('close', () => passed.destroy())
+  }
+
+  #passSocket({ url, headers }: IncomingMessage, socket: Duplex, head: Buffer): void {
+    const peer = this.#next()
+    if (peer === undefined) return void socket.destroy()
+    const passed = connect({ host: HOST, port: peer.httpPort!, noDelay: true })
+    const lines = Object.entries(headers).map(([name, value]) => `${name}: ${value}\r\n`)
+    passed.write(`GET ${url} HTTP/1.1\r\n${lines.join('')}\r\n`, 'latin1')
+    passed.write(head)
+    this.#sockets.set(socket, peer.index)
+    pipeline(socket, passed, socket, () => this.#sockets.delete(socket))
+  }
+
+  async #serveFile(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { page } = this.#options
+    if (page === undefined) return void response.writeHead(404).end()
+    try {
+      // No path leads out of the folder: parsing removes each `..`, and `readFile` refuses an encoded slash.
+      const path = new URL(`http://${HOST}/${request.url!.slice(1)}`).pathname.replace(/\/$/, '/index.html')
+      const content = await readFile(new URL(`.${path}`, pathToFileURL(`${page}/`)))
+      const type = TYPES[extname(path)]
+      response
+        .writeHead(200, { 'cache-control': 'no-store', ...(type && { 'content-type': type }) })
+        .end(content)
+    } catch {
+      response.writeHead(404).end()
+    }
+  }
+}
