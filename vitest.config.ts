@@ -33,7 +33,7 @@ const LONG_SIDE_BY_SIDE = [
 /** Small meshes that start many processes or threads. Each start takes a second or two. */
 const LONG_MESHES = [
   'cli/{membership,node-http,process,rescue,testnet,testnet-background}.test.ts',
-  'examples/{basket,examples}.test.ts',
+  'examples/{basket,chat,examples}.test.ts',
   'node/{backup,hostile-workers,isolation,type-names}.test.ts',
   'node/trust/trust.test.ts',
   'testnet/{agenda,backup,faults,history,isolation,kv,missing-links,testnet,upgrade}.test.ts',
@@ -85,7 +85,7 @@ const projects: ProjectConfig[] = [
   {
     name: 'small meshes',
     include: ['{node,cli,testnet,examples,bench}/**/*.test.ts'],
-    exclude: [...SIDE_BY_SIDE, ...LONG_MESHES, ...ALONE, ...IN_CONTEXT],
+    exclude: [...SIDE_BY_SIDE, ...LONG_MESHES, ...ALONE, ...IN_CONTEXT, '**/node_modules/**'],
     ...smallMeshes,
   },
   {

@@ -1,7 +1,9 @@
 // Uses a background testnet like a person would, with the real program and real peers.
 
 import { execFile } from 'node:child_process'
+import { once } from 'node:events'
 import { chownSync, existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs'
+import { get } from 'node:http'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, onTestFinished, test } from 'vitest'
@@ -113,6 +115,23 @@ test('a whole testnet: up, calls, faults, logs, down', async () => {
     err: `mesh: no testnet is up in ${dir}: start one with "mesh testnet up", or name another with --dir\n`,
   })
 }, 120_000)
+
+test('with --http, one address has the gateway and a page, and no other files', async () => {
+  const dir = newDir()
+  const chat = join(import.meta.dirname, '../examples/chat')
+  const app = ['--actors', join(chat, 'server.ts'), '--http', '0', '--page', join(chat, 'page')]
+  const { url } = JSON.parse((await program(dir, 'up', '--peers', '1', '--json', ...app)).out)
+  const view = () => fetch(`${url}/mesh/Room/a/view`, { headers: { authorization: 'Bearer ada' } })
+  expect(await (await view()).json()).toEqual({ messages: [], here: [] })
+  expect(await (await fetch(url)).text()).toContain('<title>Chat</title>')
+  for (const path of ['/../server.ts', '/%2e%2e/server.ts', '/..%2fserver.ts', `/${chat}/server.ts`]) {
+    const [response] = await once(get(url, { path }), 'response') // `fetch` would tidy the path
+    expect(response.resume().statusCode, path).toBe(404)
+  }
+  await testnet(dir, 'kill', '0')
+  expect((await view()).status).toBe(502)
+  expect(await testnet(dir, 'down')).toMatchObject({ code: 0 })
+})
 
 test('the rest of a killed testnet, with its frozen peers, is removed on request, and nothing else', async () => {
   const dir = newDir()

@@ -1,12 +1,13 @@
 // The page in a real browser, against a real node. Skipped where there is no Chromium.
 
-import { accessSync, constants, mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { delimiter, join } from 'node:path'
+import { join } from 'node:path'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { MeshNode } from '../api/node.ts'
 import { Actor, createNode } from '../index.ts'
+import { CHROMIUM } from '../test-support/chromium.ts'
 
 /** For a browser on a busy machine. */
 const PATIENCE = { timeout: 60_000 }
@@ -66,26 +67,14 @@ test('serve-dash D2: secrets and files cannot be asked for', async () => {
     expect((await answer(path)).status, path).not.toBe(200)
 })
 
-const executable = (process.env['PATH'] ?? '')
-  .split(delimiter)
-  .flatMap((folder) => ['chromium', 'chromium-browser', 'google-chrome'].map((name) => join(folder, name)))
-  .find((file) => {
-    try {
-      accessSync(file, constants.X_OK)
-      return true
-    } catch {
-      return false
-    }
-  })
-
-describe.skipIf(executable === undefined)('in a browser', () => {
+describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   let browser: Browser
   let page: Page
   /** What went wrong on the page, and what it asked of other hosts. */
   const wrong: string[] = []
 
   beforeAll(async () => {
-    browser = await chromium.launch({ executablePath: executable!, args: ['--no-sandbox'], ...PATIENCE })
+    browser = await chromium.launch({ executablePath: CHROMIUM!, args: ['--no-sandbox'], ...PATIENCE })
     page = await browser.newPage()
     page.setDefaultTimeout(PATIENCE.timeout)
     page.on('pageerror', (error) => wrong.push(error.message))
