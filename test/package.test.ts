@@ -127,8 +127,8 @@ test('it declares the packages that it imports, and no others, each with an exac
     .flatMap((file) => [...readFileSync(join(installed, file), 'utf8').matchAll(IMPORTED_PACKAGE)])
     .map(([, name]) => name!)
   const { dependencies = {} } = manifestOf(installed)
-  // Two are peer dependencies. The other has only types that we use, and decides the version that libp2p's parts share.
-  expect(new Set([...imported, '@libp2p/interface'])).toEqual(
+  // Two are peer dependencies. Of two others we use only types; libp2p's also decides the version that its parts share.
+  expect(new Set([...imported, '@libp2p/interface', '@standard-schema/spec'])).toEqual(
     new Set([...Object.keys(dependencies), '@opentelemetry/api', 'react']),
   )
   expect(Object.values(dependencies).filter((version) => !/^\d+\.\d+\.\d+$/.test(version))).toEqual([])
