@@ -20,6 +20,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     'lifecycle',
     'placement',
     'history',
+    'gateway',
     'client',
   ].map((page) => ({
     path: `docs/guide/${page}.md`,
