@@ -26,6 +26,7 @@ const LONG_SIDE_BY_SIDE = [
   'sim/{half-broken,overload,scenarios,slow-take-over,storms,swarm}.test.ts',
   'sim/swarm/rescue-seed.test.ts',
   'sim/scale/*.test.ts',
+  'testnet/in-process/many-workflows.test.ts',
   'test/fuzz/*.test.ts',
   'test/{package,snippets}.test.ts',
 ]

@@ -1,4 +1,4 @@
-// `mesh dead-letters`: lists the sends and alarms that have failed for good, and retries or drops them.
+// `mesh dead-letters`: lists the sends, alarms and workflows that have failed for good, and retries or drops them.
 
 import type { AnswerOf } from '../node/control/routes.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
@@ -14,11 +14,12 @@ type Letter = AnswerOf<'POST /v1/dead-letters'>[number]
 
 export const deadLettersCommand: CommandSpec = {
   usage: 'dead-letters [operation] [ids...]',
-  summary: 'List the sends and alarms that failed for good; retry or drop them.',
+  summary: 'List failed sends, alarms and workflows; retry or drop them.',
   details: `Operations:
   retry <ids...>   run them again; one that fails again returns with another ID
   drop <ids...>    delete them
 
+A workflow continues at its failed step.
 Without an operation, it lists them with their causes, the oldest first.`,
   options: (command) => {
     command

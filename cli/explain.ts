@@ -1,14 +1,17 @@
-// `mesh explain`: says whether an actor answers, and if not, why and what to do.
+// `mesh explain`: says whether an actor answers, and if not, why and what to do. Also shows its workflows.
 
 import { withNames } from '../mesh/peer-names.ts'
+import type { StepStatus, WorkflowTimeline } from '../node/api/workflow-types.ts'
+import { printable } from '../node/printable.ts'
 import { argument, type CommandSpec } from './helpers/command.ts'
-import { wrap } from './helpers/output.ts'
+import { count, duration, wrap } from './helpers/output.ts'
 import { findActor, peerNames } from './helpers/peers.ts'
 
 export const explainCommand: CommandSpec = {
   usage: 'explain <actor>',
   summary: 'Say why an actor does not answer, where it lives and who keeps it.',
-  details: '<actor> is <type>/<name>. The most important comes first, and what to do comes last.',
+  details:
+    '<actor> is <type>/<name>. The most important comes first, then its workflows, and what to do comes last.',
   async run(run) {
     const { type, name } = await findActor(run, argument(run, 0))
     const explained = await run.services
@@ -17,9 +20,39 @@ export const explainCommand: CommandSpec = {
     const nameOf = await peerNames(run)
     const line = (text: string): string => wrap(withNames(text, nameOf), '  ', '')
     run.print(explained, () => {
-      const { sentences, advice } = explained
-      return [...sentences.map(line), ...advice.map((text) => line(`What to do: ${text}`))].join('')
+      const { sentences, advice, workflows = [] } = explained
+      return [
+        ...sentences.map(line),
+        ...workflows.map((workflow) => timeline(workflow, Date.now())),
+        ...advice.map((text) => line(`What to do: ${text}`)),
+      ].join('')
     })
     return undefined
   },
+}
+
+/** One line for each name, with its time since the start, and its errors below it. */
+export function timeline(
+  { id, method, status, startedAt, error, steps }: WorkflowTimeline,
+  now: number,
+): string {
+  const since = (at: number): string => `+${duration(Math.max(0, at - startedAt))}`.padStart(14)
+  const width = Math.min(30, Math.max(0, ...steps.map(({ name }) => name.length)))
+  const lines = steps.flatMap((step) => [
+    `${since(step.startedAt)}  ${step.kind.padEnd(5)}  ${printable(step.name).padEnd(width)}  ${progress(step, now)}\n`,
+    ...step.errors.map(({ at, text }) => wrap(text, ' '.repeat(25), `${since(at)}${' '.repeat(11)}`)),
+  ])
+  const title = `The workflow "${id}" (${method}) began at ${new Date(startedAt).toISOString()}, and ${error ? `has failed: ${error}` : `is ${status}.`}`
+  return wrap(title, '  ', '') + lines.join('')
+}
+
+function progress({ kind, status, attempts, startedAt, endedAt, dueAt }: StepStatus, now: number): string {
+  const took = duration(Math.max(0, (endedAt ?? now) - startedAt))
+  return [
+    kind === 'turn' || (status === 'failed' && endedAt === undefined)
+      ? status
+      : `${status} ${endedAt === undefined ? 'for' : 'after'} ${took}`,
+    ...(attempts > 1 ? [count(attempts, 'attempt')] : []),
+    ...(dueAt === undefined ? [] : [`until ${new Date(dueAt).toISOString()}`]),
+  ].join(', ')
 }

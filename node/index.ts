@@ -75,12 +75,15 @@ export {
   ReentrantCallError,
   SetAsideError,
   StateError,
+  StepInterruptedError,
+  StepTimeoutError,
   TooLargeError,
   TooManyKeysError,
   UnknownMethodError,
   UnknownTypeError,
   UnserialisableStateError,
   UnsupportedPlatformError,
+  WorkflowCancelledError,
   WrongKeyError,
   WrongSecretError,
 } from './api/errors.ts'
@@ -139,10 +142,21 @@ export type {
   ResourceStatus,
   Restored,
   SendOutcome,
+  WorkflowOutcome,
 } from './api/node.ts'
 export type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
 export { snapshot } from './api/snapshot.ts'
 export type { ActorName, ActorStatus, PeerRef, Risk } from './api/status.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
 export type { Presence, Watch, WatchState } from './api/watch.ts'
+export type {
+  Step,
+  StepOptions,
+  StepStatus,
+  TurnOptions,
+  Workflow,
+  WorkflowStatus,
+  Workflows,
+  WorkflowTimeline,
+} from './api/workflow-types.ts'
 export { createNode, restoreBackup } from './on-demand.ts'

@@ -34,6 +34,7 @@ export interface RuntimeEvents {
   }) => void
   readonly sendFailed?: (event: SendFailed) => void
   readonly alarmFailed?: (event: AlarmFailed) => void
+  readonly workflowFailed?: (event: Pick<AlarmFailed, 'actor' | 'id' | 'method' | 'error'>) => void
 }
 
 /** A one-way call that had no effect, or may not have had one. */

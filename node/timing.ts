@@ -6,6 +6,8 @@ import type { Clock } from './ports.ts'
 export const MAX_TIMEOUT_MS = 2 ** 31 - 1
 /** The time of work for which nobody waits. It is finite, because frames and timers carry it: more than three weeks. */
 export const NO_LIMIT_MS = MAX_TIMEOUT_MS
+/** Ten years. A later time is probably a mistake of units. */
+export const MAX_AHEAD_MS = 10 * 366 * 24 * 3600 * 1000
 
 export const sleep = (clock: Clock, ms: number): Promise<void> =>
   new Promise((resolve) => {

@@ -7,6 +7,8 @@ export type TraceHeaders = Readonly<Record<string, string>>
 export interface TracedMethod {
   readonly type: string
   readonly method: string
+  /** The name of a step, if the method is a workflow. */
+  readonly step?: string
 }
 
 /** One call, with all its retries. */

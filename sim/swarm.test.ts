@@ -44,6 +44,7 @@ test.each(FIXTURES)(
     await run([seed], () => ({
       nested: false,
       keys: false,
+      workflows: false,
       ...(damage ? withDamage(seed) : asDrawn ? {} : { agenda, ...without }),
     }))
   },

@@ -16,6 +16,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
     'calls',
     'watches',
     'sends-and-alarms',
+    'workflows',
     'lists',
     'lifecycle',
     'placement',

@@ -59,7 +59,8 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
     kv: ['call'],
     worker: ['watch', 'kv'],
     agenda: ['call', 'journal'],
-    activation: ['agenda', 'watch'],
+    workflow: ['agenda', 'execute'],
+    activation: ['workflow', 'watch'],
     host: ['activation'],
   },
 }

@@ -135,9 +135,17 @@ export interface ActorLogOptions {
   readonly makeRef?: MakeRef
   /** Encrypts its records' bodies. */
   readonly cipher?: Keys | undefined
+  readonly onChange?: OnChange | undefined
   /** Asks for {@link ActorLog.take} soon. */
   readonly mark: (source: RecordSource) => void
 }
+
+/** Hears of each change before it is written. `method` is empty if only the agenda changes. */
+export type OnChange = (
+  actor: ActorLife['actor'],
+  method: string,
+  onceDurable: (then: () => void) => void,
+) => void
 
 const NOTHING = new Uint8Array()
 
@@ -148,7 +156,10 @@ export class ActorLog implements RecordSource {
   unrecorded: CallTable | undefined
   /** Undefined until it is needed: most actors never get a call with a key. */
   keys: KeyTable | undefined
-  readonly #options: Pick<ActorLogOptions, 'life' | 'isGone' | 'makeRef' | 'cipher' | 'mark' | 'slicing'>
+  readonly #options: Pick<
+    ActorLogOptions,
+    'life' | 'isGone' | 'makeRef' | 'cipher' | 'mark' | 'slicing' | 'onChange'
+  >
   readonly #copies: StateCopies
   #version: number
   #fields: readonly string[]
@@ -274,6 +285,9 @@ export class ActorLog implements RecordSource {
     const change = { patches: patches ?? NO_PATCH, call, agenda, method, key }
     this.#copies.apply(change.patches, this.#options.makeRef, this.#stateBytes)
     this.#stateBytes += change.patches.length
+    this.#options.onChange?.(this.#options.life.actor, method, (resolve) =>
+      this.#waiters.push({ sequence: this.#sequence + 1, resolve, reject: () => {} }),
+    )
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta' }, putOff)
     if (call !== undefined) this.calls.settle(call, this.#sequence)
     if (key !== undefined) {

@@ -1,5 +1,5 @@
-// An actor's pending work: calls to other actors, and calls to itself at a certain time. It is as durable as the state,
-// because it changes in the same records and is part of every snapshot.
+// An actor's pending work: calls to other actors, calls to itself at a certain time, and workflows. It is as durable as
+// the state, because it changes in the same records and is part of every snapshot.
 //
 //  Q1 The agenda after a record depends only on the agenda before it and on the record's changes, so a replay gives the
 //     agenda that the live actor had.
@@ -26,6 +26,7 @@ import {
 } from '../shapes.ts'
 import { kept } from './kept.ts'
 import { type CallKey, callKey } from './key-table.ts'
+import { type StepEntry, stepEntry, type WorkflowHead, WorkflowTable, workflowHead } from './workflows.ts'
 
 /** Names the trace of whoever wanted a call, for an app that makes traces: headers, as HTTP has them. */
 type Trace = Readonly<Record<string, string>>
@@ -36,6 +37,8 @@ export interface Origin {
   readonly from?: ActorKey | undefined
   /** The ID of the alarm, if it was one. */
   readonly alarm?: string | undefined
+  /** The ID and the key of the workflow, if it was one. */
+  readonly workflow?: readonly [id: string, key: string] | undefined
 }
 
 /** What few sends have. */
@@ -121,6 +124,12 @@ export type AgendaChange =
   | readonly ['entered', ...entry: CallLine]
   | readonly ['interrupted', id: string]
   | readonly ['ended', id: string]
+  /** Adds a workflow, or changes it. `drawn`: the number from which a new key was made. */
+  | readonly ['workflow', head: WorkflowHead, drawn?: number]
+  /** Adds a name to a workflow, or changes it. */
+  | readonly ['step', id: string, step: StepEntry]
+  /** Removes a workflow. */
+  | readonly ['finished', id: string]
 
 type CallLine = readonly [
   id: string,
@@ -165,13 +174,18 @@ export type AgendaData = readonly [
   sends: readonly SendLine[],
   alarms: readonly AlarmLine[],
   calls?: readonly (readonly [isInterrupted: boolean, ...CallLine])[],
+  workflows?: readonly (readonly [WorkflowHead, readonly StepEntry[]])[],
 ]
 
 const name = text()
 /** Not only finite ones: a sum of very long intervals may be infinite. */
 const time = where<number>((value) => typeof value === 'number', 'a time')
 const trace = optional(record(name, name))
-const origin = object<Origin>({ from: optional(text<ActorKey>()), alarm: optional(name) })
+const origin = object<Origin>({
+  from: optional(text<ActorKey>()),
+  alarm: optional(name),
+  workflow: optional(tuple<readonly [string, string]>(name, name)),
+})
 const sendExtras = optional(
   object<SendExtras>({ trace, failures: optional(count), retryAt: optional(time), origin: optional(origin) }),
 )
@@ -186,6 +200,7 @@ export const agendaData = tuple<AgendaData>(
   list(tuple(...send)),
   list(tuple(...alarm, number, alarmExtras)),
   optional(list(tuple(flag, ...call))),
+  optional(list(tuple(workflowHead, list(stepEntry)))),
 )
 
 const CHANGES: { readonly [Kind in AgendaChange[0]]: Reader<AgendaChange> } = {
@@ -199,6 +214,9 @@ const CHANGES: { readonly [Kind in AgendaChange[0]]: Reader<AgendaChange> } = {
   entered: tuple(name, ...call),
   interrupted: tuple(name, name),
   ended: tuple(name, name),
+  workflow: tuple(name, workflowHead, optional(number)),
+  step: tuple(name, name, stepEntry),
+  finished: tuple(name, name),
 }
 const anyChange = tuple<AgendaChange>(oneOf(...Object.keys(CHANGES)))
 export const agendaChange: Reader<AgendaChange> = (value) => CHANGES[anyChange(value)[0]](value)
@@ -229,6 +247,8 @@ export const sendLine = ({ n, target, incarnation, method, args, init, ...extras
   ...ending(extras),
 ]
 
+const NO_WORKFLOWS = new WorkflowTable()
+
 export class Agenda {
   #last = 0
   #sendBytes = 0
@@ -236,22 +256,28 @@ export class Agenda {
   #sends: Map<number, SendEntry> | undefined
   #alarms: Map<string, AlarmEntry> | undefined
   #calls: Map<string, CallEntry> | undefined
+  #workflows: WorkflowTable | undefined
 
   static from(data: AgendaData | undefined): Agenda {
     const agenda = new Agenda()
     if (data === undefined) return agenda
-    const [last, sends, alarms, calls = []] = data
+    const [last, sends, alarms, calls = [], workflows = []] = data
     for (const line of sends) agenda.#send(line)
     for (const [id, at, every, method, args, n, failures, extras] of alarms)
       agenda.#alarm({ id, at, every, method, args, n, failures, ...extras })
     for (const [isInterrupted, ...line] of calls) agenda.#call(line, isInterrupted)
+    for (const [head, steps] of workflows) {
+      agenda.apply(['workflow', head])
+      for (const step of steps) agenda.apply(['step', head.id, step])
+    }
     agenda.#last = last
     return agenda
   }
 
   /** Undefined if it was never used. */
   toData(): AgendaData | undefined {
-    if (this.#last === 0 && this.alarmCount === 0) return undefined
+    const workflows = this.workflows.all().map(({ head, steps }) => [head, [...steps.values()]] as const)
+    if (this.#last === 0 && this.alarmCount === 0 && workflows.length === 0) return undefined
     const calls = [...this.calls()].map(
       ({ isInterrupted, id, n, key, method, args, until }) =>
         [isInterrupted, id, n, key, method, args, until] as const,
@@ -269,7 +295,7 @@ export class Agenda {
         failures,
         ...ending(extras),
       ]),
-      ...(calls.length === 0 ? ([] as const) : ([calls] as const)),
+      ...(calls.length + workflows.length === 0 ? ([] as const) : ([calls, workflows] as const)),
     ]
   }
 
@@ -289,6 +315,9 @@ export class Agenda {
   }
   get callCount(): number {
     return this.#calls?.size ?? 0
+  }
+  get workflows(): Pick<WorkflowTable, 'heads' | 'bytes' | 'get' | 'all'> {
+    return this.#workflows ?? NO_WORKFLOWS
   }
   /** Those to one target are in the order in which they were added. */
   sends(): Iterable<SendEntry> {
@@ -374,6 +403,18 @@ export class Agenda {
       }
       case 'ended':
         this.#calls?.delete(change[1])
+        break
+      case 'workflow':
+        this.#workflows ??= new WorkflowTable()
+        this.#workflows.set(change[1])
+        this.#raise(change[2] ?? 0)
+        break
+      case 'step':
+        this.#workflows?.setStep(change[1], change[2])
+        this.#raise(change[2].n)
+        break
+      case 'finished':
+        this.#workflows?.delete(change[1])
     }
   }
 

@@ -121,6 +121,8 @@ export const EVENT_TEXT: {
     `${from ? `${from.type}/${from.name} sent` : 'the app sent'} ${method} to ${type}/${name}, which failed ${attemptText(attempt, willRetry)}: ${said(error)}`,
   'alarm:failed': ({ type, name, id, method, attempt, willRetry, error }) =>
     `alarm ${id} of ${type}/${name}: ${method} failed ${attemptText(attempt, willRetry)}: ${said(error)}`,
+  'workflow:failed': ({ type, name, id, error }) =>
+    `workflow ${id} of ${type}/${name} failed: ${said(error)}`,
   warning: ({ text }) => `warning: ${text}`,
 }
 

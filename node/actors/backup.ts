@@ -95,6 +95,11 @@ export class Backups {
     const isOver = now === undefined || now.status.kind === 'stopped' || now.status.kind === 'dead'
     // Its sends stay out: they were delivered since, and their targets would take them for new ones.
     const alarms = [...agenda.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
+    // The numbers of steps belong to the former life. A failed workflow fails again, and so gets a new dead letter.
+    for (const { head, steps } of agenda.workflows.all()) {
+      alarms.push(['finished', head.id], ['workflow', { ...head, failure: undefined }])
+      for (const step of steps.values()) alarms.push(['step', head.id, { ...step, n: 0 }])
+    }
     const first = { ...toSend(stored), alarms: isOver || now.incarnation !== entry.incarnation ? alarms : [] }
     if (isOver)
       await makeWith(

@@ -1,10 +1,10 @@
-// Dead letters: sends and alarms that have failed for good. One ordinary actor, whose class every peer has, keeps them for
+// Dead letters: sends, alarms and workflows that have failed for good. One ordinary actor, whose class every peer has, keeps them for
 // the whole mesh. So they are as durable as any state, encrypted and in backups like it, and they outlive the actors that
 // they are from. A retry is a send of that actor, which becomes a dead letter again if it fails.
 //
 // The actor puts a sentence about its letters into the registry. So every peer can warn of them without waking it.
 
-import { decodeUser } from '../../checkpoint/records/codec.ts'
+import { decodeUser, encode } from '../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { hasMethod } from '../../mesh/abilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
@@ -26,7 +26,7 @@ import { causeOf, DEAD_LETTERS, type FailedWork, retryInMs } from './agenda/fail
 import { MAX_SEND_BYTES, MAX_SENDS } from './agenda/limits.ts'
 import { currentScope } from './call/scope.ts'
 import type { Target } from './call/target.ts'
-import { BUILT_IN, type BuiltInActor, CHANGED, DEAD_LETTERS_TYPE } from './type/reserved.ts'
+import { BUILT_IN, type BuiltInActor, CHANGED, DEAD_LETTERS_TYPE, RESOLVE_WORKFLOW } from './type/reserved.ts'
 import { DEFAULT_RETRY } from './type/retry-policy.ts'
 
 /** Changes within this time share one command to the registry. */
@@ -81,6 +81,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
 
   /** It holds as many as can be retried at once. Beyond that it throws, and the letter stays in the agenda of its sender. */
   keep(work: FailedWork): void {
+    if (work.method === RESOLVE_WORKFLOW) return // The workflow has ended with its actor.
     const { state } = this
     const before =
       work.origin.alarm === undefined ? undefined : this.#all().find((each) => isSameAlarm(each, work))
@@ -112,7 +113,13 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   }
 
   drop(ids: readonly number[]): void {
-    this.#take(ids)
+    for (const letter of this.#take(ids)) if (letter.origin.workflow) this.#send(letter, {}, 'drop')
+    this.#note()
+  }
+
+  /** The actor has replaced or removed the failed workflow with that key. */
+  withdraw(key: string): void {
+    for (const letter of this.#all()) if (letter.origin.workflow?.[1] === key) this.#remove(letter)
     this.#note()
   }
 
@@ -123,7 +130,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     const isBack = ({ code, target, method }: Letter): boolean =>
       code === 'UNKNOWN_METHOD' && hasMethod(peer, typeOfActor(target), method)
     const sent = this.#all().filter((letter) => isBack(letter) && this.#trySend(letter))
-    this.drop(sent.map(({ id }) => id))
+    for (const letter of sent) this.#remove(letter)
+    this.#note()
   }
 
   /** Called outside of calls, after each record, and when this object ends. */
@@ -155,11 +163,14 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.state.bytes -= sizeOf(letter)
   }
 
-  #send({ origin, target, incarnation, method, args, init }: FailedWork, later = {}): void {
+  #send({ origin, target, incarnation, method, args, init }: FailedWork, later = {}, how = 'retry'): void {
     // This class never runs in a worker, so it has the draft itself.
     const agenda = currentScope()!.changing('send') as AgendaDraft
     const life = incarnation ?? livingIncarnation(this.#around.mesh.registry, target)
-    agenda.add({ origin: snapshot(origin), target, incarnation: life, method, args, init, ...later })
+    const call = origin.workflow
+      ? { method: RESOLVE_WORKFLOW, args: encode([how, ...origin.workflow]) }
+      : { method, args }
+    agenda.add({ origin: snapshot(origin), target, incarnation: life, ...call, init, ...later })
   }
 
   /** False if the agenda is full. */
@@ -201,8 +212,11 @@ const isSameAlarm = (a: FailedWork, b: FailedWork): boolean =>
   a.method === b.method &&
   Buffer.compare(a.args, b.args) === 0
 
+const kindOf = ({ alarm, workflow }: FailedWork['origin']): DeadLetter['kind'] =>
+  workflow ? 'workflow' : alarm === undefined ? 'send' : 'alarm'
+
 function noticeOf(count: number, { origin, target, method, cause }: Letter, isSecret: boolean): string {
-  const what = `${origin.alarm === undefined ? 'a send to' : 'an alarm of'} ${target}`
+  const what = `${{ send: 'a send to', alarm: 'an alarm of', workflow: 'a workflow of' }[kindOf(origin)]} ${target}`
   const which = count === 1 ? '1 dead letter:' : `${count} dead letters. The newest:`
   const why = isSecret ? '' : ` (${cause})`
   return `${which} ${what} failed for good in ${method.slice(0, 200)}${why}. "mesh dead-letters" lists, retries and drops them`.toWellFormed()
@@ -246,14 +260,15 @@ export class DeadLetters {
     if (mesh.registry?.actors.has(DEAD_LETTERS) !== true) return []
     const letters = (await call('list', [query], timeoutMs)) as readonly Letter[]
     return letters.map(
-      ({ id, origin: { from, alarm }, target, method, args, cause, code, attempts, runs, at }) => ({
+      ({ id, origin: { from, alarm, workflow }, target, method, args, cause, code, attempts, runs, at }) => ({
         id,
-        kind: alarm === undefined ? 'send' : 'alarm',
+        kind: kindOf({ alarm, workflow }),
         ...nameOf(target),
         method,
         args: decodeUser(args, makeRef) as readonly unknown[],
         from: from && nameOf(from),
         ...(alarm !== undefined && { alarm }),
+        ...(workflow && { workflow: workflow[0] }),
         cause,
         code,
         attempts,

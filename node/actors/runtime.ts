@@ -1,6 +1,7 @@
 // The actor runtime of one peer. Hosts the actors that the registry gives to this peer, and calls actors on any peer.
 // Clock, randomness and mesh are arguments, so it runs the same in the simulator.
 
+import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { JournalIndexes } from '../../checkpoint/records/journal-index.ts'
 import { Keyring } from '../../checkpoint/records/keyring.ts'
@@ -72,6 +73,7 @@ export interface Harness {
   /** The type of a class that only other peers have. */
   readonly nameOf: (type: ActorClass) => string | undefined
   readonly holdAlarm: HoldAlarm
+  readonly onChange: OnChange
 }
 
 export interface RuntimeInit {
@@ -101,7 +103,6 @@ export class Runtime {
   readonly #events: RuntimeEvents
   readonly #limits: RuntimeLimits
   readonly #cipher: Keyring | undefined
-  readonly #holdAlarm: HoldAlarm | undefined
   readonly #indexes: JournalIndexes
   readonly #reader: JournalReader
   readonly #refs: Refs
@@ -125,6 +126,7 @@ export class Runtime {
   readonly #harness: Harness | undefined
   #home: Home
   #closed = false
+  #isLeaving = false
 
   constructor(init: RuntimeInit) {
     const { mesh, store } = init
@@ -242,7 +244,6 @@ export class Runtime {
       startThread: init.startThread ?? startWorkers(clock),
       executor: init.harness?.executor,
     })
-    this.#holdAlarm = init.harness?.holdAlarm
     this.#home = this.#makeHome()
     this.#follow(store)
   }
@@ -278,6 +279,10 @@ export class Runtime {
   /** Number of waiting sends and alarms of the actors here. */
   get agenda(): Readonly<Record<'sends' | 'alarms' | 'late', number>> {
     return this.#home.host.agenda
+  }
+  /** Whether a workflow here is doing something other than wait. */
+  get hasBusyWorkflows(): boolean {
+    return this.#home.host.hasBusyWorkflows
   }
   /** No alarm of an actor here is due before this time of the wall clock. Infinity if there is none. */
   get nextAlarmAt(): number {
@@ -401,11 +406,12 @@ export class Runtime {
   }
 
   /**
-   * The first step of a leave. Waits for the calls, sends and streams of the app, and for the reads and generators that
+   * The first step of a leave. Waits for the calls, sends and streams of the app, and for the reads, generators and steps that
    * run here. The app's calls are still made meanwhile, because a request often needs several in a row. After that they
    * are not, or a busy app would never be finished.
    */
   async finishCalls(withinMs: number): Promise<void> {
+    this.#isLeaving = true
     const deadline = this.#clock.now() + withinMs
     const until = (condition: () => boolean, mostMs = withinMs): Promise<boolean> =>
       this.#until(condition, Math.min(mostMs, deadline - this.#clock.now()))
@@ -560,7 +566,9 @@ export class Runtime {
       events: this.#events,
       target: (key, bytes) => ({ ...this.#target(typeOfActor(key), nameOfActor(key), []), init: bytes }),
       deliver: (call, over) => this.#client.deliver(call, over),
-      holdAlarm: this.#holdAlarm,
+      holdAlarm: this.#harness?.holdAlarm,
+      onChange: this.#harness?.onChange,
+      isLeaving: () => this.#isLeaving,
       makeRef: this.#makeRef,
       cipher: this.#cipher,
       openExecutor: this.#openExecutor,

@@ -14,6 +14,8 @@ import { scheduleOf } from './schedule.ts'
 import type { Schedule } from './schedule-types.ts'
 import type { ActorStatus } from './status.ts'
 import type { Presence, Watch } from './watch.ts'
+import type { Workflows } from './workflow-types.ts'
+import { workflowsOf } from './workflows.ts'
 
 /** Under this key, each copy of the package in a process says where it is. The classes of two copies look the same, but are not. */
 export const COPY = Symbol.for('actor-mesh: copy')
@@ -92,6 +94,11 @@ export abstract class Actor<State extends object = {}, Present = unknown> {
    */
   get schedule(): Schedule<this> {
     return scheduleOf(this)
+  }
+
+  /** Long work in several steps, which runs beside the calls and survives crashes and deployments. Only inside methods. */
+  get workflows(): Workflows {
+    return workflowsOf(this)
   }
 }
 Object.defineProperty(Actor, COPY, { value: fileURLToPath(PACKAGE_ROOT) })

@@ -2,17 +2,19 @@
 
 import type { ActorName } from './status.ts'
 
-/** A send or an alarm that has failed for good. `type` and `name` are those of the actor whose method should have run. */
+/** A send, an alarm or a workflow that has failed for good. `type` and `name` are those of the actor whose method should have run. */
 export interface DeadLetter extends ActorName {
   /** For `retryDeadLetters` and `dropDeadLetters`. */
   readonly id: number
-  readonly kind: 'send' | 'alarm'
+  readonly kind: 'send' | 'alarm' | 'workflow'
   readonly method: string
   readonly args: readonly unknown[]
   /** The actor that sent or scheduled it; undefined if the app sent it. */
   readonly from: ActorName | undefined
   /** The ID of the alarm. */
   readonly alarm?: string
+  /** The ID of the workflow. A retry continues it, and dropping the letter removes it. */
+  readonly workflow?: string
   /** The name and the message of the last error, and its code. */
   readonly cause: string
   readonly code: string | undefined

@@ -124,6 +124,30 @@ export class AgendaFullError extends MeshError {
   }
 }
 
+/** Thrown in a workflow after `workflows.cancel`. If nothing catches it, the workflow ends without a failure. */
+export class WorkflowCancelledError extends MeshError {
+  override name = 'WorkflowCancelledError'
+  constructor(message: string) {
+    super('WORKFLOW_CANCELLED', message)
+  }
+}
+
+/** The last attempt of a step took longer than its `timeoutMs`. It may have had its effect. */
+export class StepTimeoutError extends MeshError {
+  override name = 'StepTimeoutError'
+  constructor(message: string) {
+    super('STEP_TIMEOUT', message)
+  }
+}
+
+/** The actor lost or left its host during the last attempt of a step. That may have had its effect. */
+export class StepInterruptedError extends MeshError {
+  override name = 'StepInterruptedError'
+  constructor(message: string) {
+    super('STEP_INTERRUPTED', message)
+  }
+}
+
 /** Actors wait for each other. This call was refused before it began, so that the others can continue. */
 export class ReentrantCallError extends MeshError {
   override name = 'ReentrantCallError'

@@ -9,7 +9,7 @@ export interface HistoryOptions {
 }
 
 /**
- * The cause of a record: a call, the error of a call with a key or a session, an alarm, `onActivate` or `onDeactivate`,
+ * The cause of a record: a call, the error of a call with a key or a session, an alarm, a workflow, a hook,
  * the actor's agenda, a restore or a fork. A snapshot or release contains the whole state, and is written for the log or
  * for the next host. For encrypted actors, the log does not say what was called.
  */
@@ -17,6 +17,7 @@ export type HistoryKind =
   | 'call'
   | 'threw'
   | 'alarm'
+  | 'workflow'
   | 'hook'
   | 'agenda'
   | 'restore'

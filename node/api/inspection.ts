@@ -1,6 +1,7 @@
 // The public types of what people can find out about one actor.
 
 import type { ActorName, ActorStatus } from './status.ts'
+import type { WorkflowTimeline } from './workflow-types.ts'
 
 export interface StateOptions {
   /** Default: the newest one. `history()` lists them. */
@@ -32,6 +33,8 @@ export interface ActorExplained extends ActorName {
   readonly status: ActorStatus
   /** Missing if it has no host, or its host does not answer. */
   readonly calls?: CallsNow
+  /** Those that are open or have failed. Missing if this peer could not read its log within five seconds. */
+  readonly workflows?: readonly WorkflowTimeline[]
 }
 
 /** The calls of one actor at a moment. */

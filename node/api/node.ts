@@ -310,6 +310,8 @@ export interface NodeEvents {
   readonly 'send:failed': SendOutcome
   /** The method of an alarm threw, for an actor on this peer. */
   readonly 'alarm:failed': AlarmOutcome
+  /** A workflow of an actor on this peer has failed, and becomes a dead letter. */
+  readonly 'workflow:failed': WorkflowOutcome
   readonly warning: { readonly code: string; readonly text: string }
 }
 
@@ -334,6 +336,13 @@ export interface AlarmOutcome extends ActorName {
   readonly attempt: number
   /** False: it has failed for good, and becomes a dead letter. An interval runs again at its next time. */
   readonly willRetry: boolean
+  readonly error: unknown
+}
+
+/** A workflow that has failed. It keeps its results. */
+export interface WorkflowOutcome extends ActorName {
+  readonly id: string
+  readonly method: string
   readonly error: unknown
 }
 
@@ -410,7 +419,7 @@ export interface MeshNode {
    * to do. Rejects with BAD_INPUT if there is no such actor.
    */
   explainActor(type: string, name: string): Promise<ActorExplained>
-  /** The sends and alarms of the whole mesh that have failed for good, oldest first. Rejects like a call. */
+  /** The sends, alarms and workflows of the whole mesh that have failed for good, oldest first. Rejects like a call. */
   deadLetters(query?: DeadLetterQuery): Promise<readonly DeadLetter[]>
   /**
    * Sends these dead letters again, with new attempts. Resolves when that is durable. One that fails again returns with

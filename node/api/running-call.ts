@@ -1,7 +1,9 @@
 // The parts of the runtime that the public class uses: the running call. The runtime's side is CallScope (actors/call/scope.ts).
 
 import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks'
+import { StateError } from './errors.ts'
 import type { ScheduledCall } from './schedule-types.ts'
+import type { WorkflowStatus } from './workflow-types.ts'
 
 /** In milliseconds: a time of the wall clock, or a time from now, once or repeatedly. Or the times of a calendar. */
 export type AlarmTime =
@@ -9,9 +11,16 @@ export type AlarmTime =
   | { readonly afterMs: number; readonly repeats?: true }
   | { readonly cron: string; readonly timeZone: string }
 
-/** The alarms of an actor, as its running call can change them. */
+export interface WorkflowsView {
+  start(id: string, method: string, args: readonly unknown[]): boolean
+  cancel(id: string): boolean
+  list(): readonly WorkflowStatus[]
+}
+
+/** The alarms and workflows of an actor, as its running call can change them. */
 export interface AlarmsView {
   readonly info: { readonly allMethods: Iterable<string> }
+  readonly workflows: WorkflowsView
   /** Returns the ID. */
   set(id: string | undefined, when: AlarmTime, method: string, args: readonly unknown[]): string
   /** False if there is no alarm with that ID. */
@@ -32,6 +41,8 @@ export interface RunningCall {
   pass(): Promise<void>
   /** For a method that may change its actor; throws StateError in others. `what`: the intended action, for the error. */
   changing(what: string): AlarmsView
+  /** Throws StateError where the call cannot know them. */
+  workflows(): readonly WorkflowStatus[]
 }
 
 /** Code of an actor that runs outside of any call: its constructor, or `loadState`. */
@@ -52,9 +63,29 @@ export function runningCall(): RunningCall | undefined {
 /** The key of a method of every actor's context, which finds the call of its object (actors/execute/open-calls.ts). */
 export const OWN_CALL = Symbol('own call')
 
+export type Owner = { readonly context: object }
+
 /** The call of that actor to which the running code belongs, also in a callback that has another asynchronous context. */
-export const callOfActor = ({ context }: { readonly context: object }): RunningCall | undefined =>
+export const callOfActor = ({ context }: Owner): RunningCall | undefined =>
   (context as { [OWN_CALL](): RunningCall | undefined })[OWN_CALL]()
+
+/** The same for a member of the actor that needs a call. Throws StateError. */
+export function callFor(owner: Owner, member: string): RunningCall {
+  const call = callOfActor(owner)
+  if (call !== undefined) return call
+  throw new StateError(
+    `${member} was used outside of the actor's calls (in its constructor, a timer or a callback). Use it in a method, before that returns`,
+  )
+}
+
+export type Method = string | ((...args: never) => unknown)
+
+/** The name under which the class has a method. A minifier or a decorator may have given the function another one. */
+export function methodName(owner: Owner, method: Method, { info }: AlarmsView): string {
+  if (typeof method !== 'function') return method
+  for (const name of info.allMethods) if (Reflect.get(owner, name) === method) return name
+  return method.name
+}
 
 const nobody = new AsyncResource('ActorMesh')
 const begin = (): AsyncResource => new AsyncResource('ActorCall')

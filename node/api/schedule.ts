@@ -1,12 +1,15 @@
 // `this.schedule`: alarms and intervals of the actor whose method is running.
 
-import { StateError } from './errors.ts'
 import { checkNames } from './option-names.ts'
-import { type AlarmsView, type AlarmTime, callOfActor } from './running-call.ts'
+import {
+  type AlarmsView,
+  type AlarmTime,
+  callFor,
+  type Method,
+  methodName,
+  type Owner,
+} from './running-call.ts'
 import type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './schedule-types.ts'
-
-type Method = string | ((...args: never[]) => unknown)
-type Owner = { readonly context: object }
 
 class ActorSchedule {
   readonly #owner: Owner
@@ -44,22 +47,12 @@ class ActorSchedule {
 
   #set(when: AlarmTime, method: Method, args: readonly unknown[]): string {
     const draft = this.#draft()
-    const name = typeof method === 'string' ? method : this.#nameOf(method, draft)
+    const name = methodName(this.#owner, method, draft)
     return draft.set(this.#options.id, when, name, args)
   }
 
-  #nameOf(method: Method, { info }: AlarmsView): string {
-    for (const name of info.allMethods) if (Reflect.get(this.#owner, name) === method) return name
-    return typeof method === 'function' ? method.name : method
-  }
-
   #draft(): AlarmsView {
-    const call = callOfActor(this.#owner)
-    if (call === undefined)
-      throw new StateError(
-        "this.schedule was used outside of the actor's calls (in its constructor, a timer or a callback). Use it in a method, before that returns",
-      )
-    return call.changing('use this.schedule')
+    return callFor(this.#owner, 'this.schedule').changing('use this.schedule')
   }
 }
 

@@ -20,7 +20,8 @@ import type { MeshDriver } from '../driver/driver.ts'
 import { question } from '../driver/mesh-handle.ts'
 import { live } from '../driver/presence.ts'
 import type { Clock } from '../ports.ts'
-import { agendaText } from './agenda-text.ts'
+import { within } from '../timing.ts'
+import { agendaText, timelines } from './agenda-text.ts'
 import { explain, type SeenActor } from './explain.ts'
 import { ANSWER_MS, FIGURES } from './figures-schema.ts'
 import { roughly } from './lasting-troubles.ts'
@@ -28,11 +29,12 @@ import { roughly } from './lasting-troubles.ts'
 /** Actors that wait for each other in a row: more would not help anybody. */
 const MOST_STEPS = 6
 const DEAD_LETTERS_MS = 2000
+const WORKFLOWS_MS = 5000
 
 export interface ActorViewInit {
   readonly driver: MeshDriver
   readonly runtime: Pick<Runtime, 'inspection' | 'deadLetters'>
-  readonly clock: Pick<Clock, 'wall'>
+  readonly clock: Clock
   readonly statusOf: (actor: ActorKey) => ActorStatus | undefined
 }
 
@@ -119,6 +121,7 @@ export class ActorView {
     const entry = driver.registry?.actors.get(actor)
     if (entry === undefined)
       throw new BadInputError(`there is no actor ${actor}, or it was deleted. A call creates a new one`)
+    const reading = this.#workflowsOf(actor)
     const chain: SeenActor[] = [await this.#see(entry)]
     for (let next = this.#nextOf(chain); next !== undefined; next = this.#nextOf(chain))
       chain.push(await this.#see(next))
@@ -141,7 +144,22 @@ export class ActorView {
       deadLetters: await this.#deadLettersOf(actor),
       now: this.#init.clock.wall(),
     })
-    return { ...explained, sentences: explained.sentences.map((sentence) => withNames(sentence, nameOf)) }
+    const workflows = await reading
+    return {
+      ...explained,
+      ...(workflows && { workflows }),
+      sentences: explained.sentences.map((sentence) => withNames(sentence, nameOf)),
+    }
+  }
+
+  /** From the log, because most actors with workflows sleep. If it cannot be read, the other findings say why. */
+  #workflowsOf(actor: ActorKey): Promise<ActorExplained['workflows']> {
+    const { runtime, clock } = this.#init
+    const read = runtime.inspection.state(actor, undefined).then(
+      ({ agenda }) => timelines(agenda),
+      () => undefined,
+    )
+    return within(clock, read, WORKFLOWS_MS, undefined)
   }
 
   /** None if the actor that keeps them does not answer: the trouble to explain may be just that. */

@@ -1,6 +1,8 @@
-// An actor's alarms and undelivered sends, as sentences for people.
+// An actor's alarms and undelivered sends, as sentences for people, and its workflows as time lines.
 
 import type { Agenda, AlarmEntry } from '../../checkpoint/records/agenda.ts'
+import { workflowStatus } from '../actors/agenda/workflows-draft.ts'
+import type { WorkflowTimeline } from '../api/workflow-types.ts'
 import { count } from './explain.ts'
 
 /** Of alarms, and again of sends. */
@@ -27,3 +29,19 @@ function alarmText({ id, method, at, every, failures }: AlarmEntry): string {
   const failed = failures > 0 ? ` It has failed ${count(failures, 'time')}.` : ''
   return `The alarm "${id}" runs ${method} at ${new Date(Math.max(0, at)).toISOString()}${again}.${failed}`
 }
+
+/** Without results, which may be large or private. */
+export const timelines = ({ workflows }: Agenda): readonly WorkflowTimeline[] =>
+  workflows.all().map(({ head, steps }) => ({
+    ...workflowStatus(head),
+    steps: [...steps.values()].map(({ name, kind, attempts, at, dueAt, errors, isRunning, end }) => ({
+      name,
+      kind,
+      status: end?.how ?? (isRunning ? 'running' : head.failure && errors.length > 0 ? 'failed' : 'waiting'),
+      attempts,
+      startedAt: at,
+      ...(end && { endedAt: end.at }),
+      ...(dueAt !== undefined && { dueAt }),
+      errors,
+    })),
+  }))

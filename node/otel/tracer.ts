@@ -26,7 +26,7 @@ function headersOf(within: Context): Record<string, string> | undefined {
 export function tracerWith(tracer: OtelTracer): Tracer {
   const begin = (called: TracedMethod, kind: SpanKind, parent = context.active()): Span =>
     tracer.startSpan(
-      `${called.type}/${called.method}`,
+      `${called.type}/${called.method}${called.step === undefined ? '' : ` ${called.step}`}`,
       { kind, attributes: attributesOfCall(called) },
       parent,
     )

@@ -30,6 +30,7 @@ const EVENTS: Readonly<Record<keyof NodeEvents, true>> = {
   'actor:started': true,
   'actor:stopped': true,
   'alarm:failed': true,
+  'workflow:failed': true,
   fenced: true,
   'head:changed': true,
   'peer:joined': true,
@@ -85,6 +86,7 @@ export class NodeEventSource {
       sendFailed: ({ from, ...event }) => this.emit('send:failed', { from: from && nameOf(from), ...event }),
       alarmFailed: ({ actor, id, method, attempt, willRetry, error }) =>
         this.emit('alarm:failed', { ...nameOf(actor), id, method, attempt, willRetry, error }),
+      workflowFailed: ({ actor, ...event }) => this.emit('workflow:failed', { ...nameOf(actor), ...event }),
       started: ({ restored, ...event }) => this.emit('actor:started', { ...here(event), restored }),
       strayed: ({ error, ...event }) => this.emit('actor:error', { ...here(event), error }),
       passivated: (event) => this.emit('actor:passivated', here(event)),

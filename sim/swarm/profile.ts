@@ -97,6 +97,8 @@ export interface Profile {
   readonly nested: boolean
   /** Clients also repeat calls with keys through other peers. */
   readonly keys: boolean
+  /** Clients also start and cancel workflows. */
+  readonly workflows: boolean
   /** Some of the called actors are daemons. */
   readonly daemons: boolean
   /** Everything is encrypted, and one peer does not have the key. */
@@ -171,6 +173,7 @@ export function profileOf(seed: number): Profile {
     kv: drawLater(seed, 0x6b76, 0.25) && durability !== 'synced',
     nested: true,
     keys: drawLater(seed, 0x1de4, 0.4),
+    workflows: drawLater(seed, 0xf10e, 0.4),
     encrypted: drawLater(seed, 0xe4c4, 0.15) && drawPlacing(seed) === undefined,
     daemons: drawLater(seed, 0xdae0, 0.2) && durability !== 'synced',
     wire: seed % WIRE_EVERY === 0,
@@ -195,9 +198,10 @@ export function profileOf(seed: number): Profile {
   const loose = durability !== 'synced' && chance(0.25)
   const own = chance(0.2)
   const proven = chance(0.2) ? 0.3 : 0
-  // A clock that is months ahead ends all keys.
+  // A clock that is months ahead ends all keys, and makes waits as long.
   const keys = first.keys && !faults.has('clock-jump')
-  const whole = { ...first, keys, idleMs, faults, loose, own, proven, looksBack: chance(0.2) }
+  const workflows = first.workflows && !faults.has('clock-jump')
+  const whole = { ...first, keys, workflows, idleMs, faults, loose, own, proven, looksBack: chance(0.2) }
   if (drawLater(seed, 0x4a2f, 0.08)) return halfBroken(seed, whole)
   if (drawLater(seed, 0xb5e1, 0.05)) return onlyBusy(seed, whole)
   if (drawLater(seed, 0xb5e2, 0.15)) faults.set(BUSY, 1)
@@ -235,6 +239,7 @@ function halfBroken(seed: number, profile: Profile): Profile {
     kv: false,
     nested: false,
     keys: false,
+    workflows: false,
     daemons: false,
     encrypted: false,
     isolated: false,

@@ -87,6 +87,7 @@ function rescueProfile(seed: number): Profile {
     kv: false,
     nested: false,
     keys: false,
+    workflows: false,
     daemons: false,
     encrypted: false,
     wire: false,

@@ -98,11 +98,13 @@ async function play(world: World): Promise<void> {
   if (world.kv) world.kv.running = false
   if (world.nested) world.nested.running = false
   if (world.keyed) world.keyed.running = false
+  if (world.workflows) world.workflows.running = false
   world.oracle.running = false
   await swaps(world)
   const reader = world.live[0]!
   await world.nested?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.keyed?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
+  await world.workflows?.finish(mesh, work.runtimes.get(reader.id)!, AGENDAS_MS)
   // Sends are repeated, and their methods may call other actors each time.
   const endsMs = profile.agenda ? AGENDAS_MS : profile.callTimeoutMs + 10_000
   await mesh.until('every call has ended', () => work.pending(mesh) === 0, endsMs)

@@ -23,6 +23,7 @@ import type { Named } from './looking-back.ts'
 import { NestedWork } from './nested-work.ts'
 import { offers } from './placing.ts'
 import type { FaultKind, Profile } from './profile.ts'
+import { WORKFLOW_TYPE, WorkflowWork } from './workflow-work.ts'
 import { Workload } from './workload.ts'
 
 /** Number of the first base peer. Others can join with lower IDs. */
@@ -56,6 +57,8 @@ export class World {
   readonly nested: NestedWork | undefined
   /** Undefined if the seed has no calls with keys. */
   readonly keyed: KeyedWork | undefined
+  /** Undefined if the seed has no workflows. */
+  readonly workflows: WorkflowWork | undefined
   readonly invariants: Invariants
   readonly oracle: Oracle
   /** Undefined if only safety is checked. */
@@ -92,6 +95,7 @@ export class World {
     this.kv = profile.kv ? new KvWork(profile, seededRandom(seed ^ 0x0b22)) : undefined
     this.nested = profile.nested ? new NestedWork(profile, seededRandom(seed ^ 0x0c33)) : undefined
     this.keyed = profile.keys ? new KeyedWork(profile, seededRandom(seed ^ 0x0e55)) : undefined
+    this.workflows = profile.workflows ? new WorkflowWork(profile, seededRandom(seed ^ 0x0f77)) : undefined
     // Has another class than the actors, so their journals contain only their own records.
     this.oracle = new Oracle({
       level: profile.durability === 'replicated' ? 'replicated' : 'synced',
@@ -107,6 +111,7 @@ export class World {
         'Ledger',
         'SyncedLedger',
         KEYED_TYPE,
+        WORKFLOW_TYPE,
         ...NESTED_TYPES,
       ],
       wire: profile.wire,
@@ -153,6 +158,7 @@ export class World {
       ...(this.kv?.shards ?? []),
       ...(this.nested ? [this.nested.actor] : []),
       ...(this.keyed?.actors ?? []),
+      ...(this.workflows?.actors ?? []),
     ]
   }
   get now(): number {
@@ -308,6 +314,7 @@ export class World {
       ...(this.kv?.wrong ?? []),
       ...(this.nested?.wrong ?? []),
       ...(this.keyed?.wrong ?? []),
+      ...(this.workflows?.wrong ?? []),
       ...[...this.outdated].map((id) => `${id} runs on an old state of its disk and does not know it`),
     ]
   }
@@ -410,12 +417,17 @@ export class World {
     const runtime = this.work.start(
       this.mesh,
       peer,
-      [...(this.nested?.classes(peer) ?? []), ...(this.keyed?.classes(peer) ?? [])],
+      [
+        ...(this.nested?.classes(peer) ?? []),
+        ...(this.keyed?.classes(peer) ?? []),
+        ...(this.workflows?.classes(peer) ?? []),
+      ],
       this.#cipherOf(peer.id),
     )
     this.kv?.start(this.mesh, peer, runtime)
     this.nested?.start(this.mesh, peer, runtime)
     this.keyed?.start(this.mesh, peer, runtime)
+    this.workflows?.start(this.mesh, peer, runtime)
     if (this.profile.rawJournals) this.oracle.write(this.mesh, peer)
     this.say(`${peer.id} runs as ${peer.driver.boot.slice(-6)}`)
   }

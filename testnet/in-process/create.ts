@@ -1,12 +1,14 @@
 // A test mesh: its peers, and the faults that a test can make.
 
 import { EventEmitter } from 'node:events'
+import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import { type PeerId, peerId } from '../../mesh/ids.ts'
 import { watchStrayErrors } from '../../node/actors/execute/stray-errors.ts'
 import { namesOf } from '../../node/actors/type/type-names.ts'
 import type { ActorClass } from '../../node/api/actor.ts'
 import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
 import type { MeshNode, NodeEvents } from '../../node/api/node.ts'
+import { outside } from '../../node/api/running-call.ts'
 import type { ActorStatus } from '../../node/api/status.ts'
 import { type LogLine, logText } from '../../node/printable.ts'
 import { ending } from '../../node/runtime-events.ts'
@@ -22,12 +24,19 @@ import { hasFakeTimers, IN_FLIGHT_MS, MeshTime } from './time.ts'
  * Starts a mesh in this process, with the real protocol and the real actor runtime on disks and a network in memory. Its
  * clock moves as far as awaited calls need, and by {@link TestMesh.advance}. Rejects with BAD_INPUT.
  */
-export async function createTestMesh(options: TestMeshOptions = {}): Promise<TestMesh> {
+export function createTestMesh(options: TestMeshOptions = {}): Promise<TestMesh> {
+  return startTestMesh(options, () => () => {})
+}
+
+/** Makes the listener for the changes at one peer. `crash` ends that peer at once. It returns when the others have taken over. */
+type Saboteur = (crash: () => void) => OnChange
+
+export async function startTestMesh(options: TestMeshOptions, saboteur: Saboteur): Promise<TestMesh> {
   if (hasFakeTimers)
     throw new BadInputError(
       'fake timers were on when actor-mesh/test was loaded, and a mesh needs the real ones. Import it before they begin, at the top of your file',
     )
-  return InProcessMesh.start(checkedOptions(options))
+  return InProcessMesh.start(checkedOptions(options), saboteur)
 }
 
 /** The longest wait for a recovery. Each time-out of the protocol on the way to it is less than half of this. */
@@ -52,6 +61,7 @@ class InProcessMesh implements TestMesh {
   readonly peers: readonly number[]
   readonly #sim: SimMesh
   readonly #time: MeshTime
+  readonly #saboteur: Saboteur
   readonly #log: (line: LogLine) => void
   /** The last one is the test's own. */
   readonly #machines: readonly Machine[]
@@ -61,9 +71,12 @@ class InProcessMesh implements TestMesh {
   readonly #unwatch = watchStrayErrors()
   #node!: MeshNode
   #sides = 0
+  /** Resolves when a peer that has crashed by itself is back. */
+  #returning: Promise<void> | undefined
   #closing: Promise<void> | undefined
 
-  private constructor({ peers, own, now, patienceMs, seed, log }: Settings) {
+  private constructor({ peers, own, now, patienceMs, seed, log }: Settings, saboteur: Saboteur) {
+    this.#saboteur = saboteur
     this.peers = peers.map((_, index) => index)
     this.#log = (line) => {
       // A mesh that ends in the middle of a fault cannot save everything, and nobody needs it any more.
@@ -110,8 +123,8 @@ class InProcessMesh implements TestMesh {
     for (const { id } of this.#machines) this.#sim.diskSlowness.set(id, DISK_SLOWNESS)
   }
 
-  static async start(settings: Settings): Promise<TestMesh> {
-    const mesh = new InProcessMesh(settings)
+  static async start(settings: Settings, saboteur: Saboteur): Promise<TestMesh> {
+    const mesh = new InProcessMesh(settings, saboteur)
     try {
       await mesh.#time.during('fault', mesh.#start())
     } catch (error) {
@@ -185,11 +198,13 @@ class InProcessMesh implements TestMesh {
   }
 
   async crash(...peers: number[]): Promise<void> {
+    if (this.#returning !== undefined) await this.#returning
     for (const node of some(peers, 'crash').map((peer) => this.#nodeOf(peer))) node.crash()
     await this.#afterFault()
   }
 
   async restart(peer: number, options: TestMeshPeerOptions = {}): Promise<void> {
+    if (this.#returning !== undefined) await this.#returning
     const machine = this.#machineAt(peer)
     checkPeerOptions(options, 'options')
     if (machine.node !== undefined) await this.#time.during('patient', machine.node.leave())
@@ -197,9 +212,24 @@ class InProcessMesh implements TestMesh {
     if (machine.node !== undefined || this.#sim.isStarting(machine.id))
       throw new BadInputError(`peer ${peer} is restarting already. Await each restart before the next one`)
     machine.options = { ...machine.options, ...options }
+    await this.#begin(machine)
+  }
+
+  async #begin(machine: Machine): Promise<void> {
     await this.#time.during('fault', this.#sim.begin(machine.id))
     if (this.#closing !== undefined) this.#machineOf(machine.id).node?.crash()
     await this.#afterFault()
+  }
+
+  #crashAndReturn(machine: Machine): void {
+    if (this.#closing !== undefined || machine.node === undefined) return
+    machine.node.crash()
+    const comeBack = async (): Promise<void> => {
+      await this.#recovered()
+      if (this.#closing === undefined) await this.#begin(machine)
+      this.#returning = undefined
+    }
+    this.#returning = this.#time.during('fault', comeBack())
   }
 
   async partition(...peers: number[]): Promise<void> {
@@ -246,6 +276,7 @@ class InProcessMesh implements TestMesh {
       time: this.#time,
       nameOf: (type) => this.#types.get(type),
       log: this.#log,
+      onChange: this.#saboteur(() => outside(() => this.#crashAndReturn(machine))),
       kill: () => {
         machine.node = undefined
         this.#sim.kill(id)

@@ -11,3 +11,4 @@ import '#node-version'
 
 export type { TestMesh, TestMeshOptions, TestMeshPeerOptions } from './api.ts'
 export { createTestMesh } from './create.ts'
+export { type Crash, type EveryCrashOptions, everyCrash, type Scenario } from './every-crash.ts'

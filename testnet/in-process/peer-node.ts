@@ -1,5 +1,6 @@
 // One start of a peer of a test mesh: the real actor runtime on a simulated peer, as a MeshNode.
 
+import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import { type ActorKey, typeOfActor } from '../../mesh/ids.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import { isReserved } from '../../node/actors/type/reserved.ts'
@@ -27,6 +28,7 @@ export interface PeerNodeInit {
   readonly time: MeshTime
   readonly nameOf: (type: ActorClass) => string | undefined
   readonly log: (line: LogLine) => void
+  readonly onChange: OnChange
   /** Ends the simulated process. Called once. */
   readonly kill: () => void
 }
@@ -48,7 +50,7 @@ export class PeerNode extends BaseNode implements MeshNode {
   readonly #kv: KeyValueStore
   #kill: (() => void) | undefined
 
-  constructor({ name, peer, actors, time, nameOf, log, kill }: PeerNodeInit) {
+  constructor({ name, peer, actors, time, nameOf, log, kill, onChange }: PeerNodeInit) {
     const { driver, store, clock } = peer
     const warn = (fields: object, msg: string): void => log({ ...fields, msg })
     const events = new NodeEventSource(peer.id, (other) => peerRef(driver, other), warn)
@@ -75,6 +77,7 @@ export class PeerNode extends BaseNode implements MeshNode {
         }),
         nameOf,
         holdAlarm: (at) => time.holdAlarm(at),
+        onChange,
       },
     })
     driver.onRegistry((state) => events.registry(state))
@@ -116,12 +119,12 @@ export class PeerNode extends BaseNode implements MeshNode {
     return this.#kv
   }
 
-  /** Whether an actor here has a call or a send that has not ended. The mesh's own actors keep calls open for watches. */
+  /** Whether an actor here has a call, a send or a step that has not ended. */
   get hasUnfinishedWork(): boolean {
     const calls = [...this.runtime.activity()].some(
       ([key, { waiting, running }]) => !isReserved(typeOfActor(key)) && waiting + running.length > 0,
     )
-    return calls || this.runtime.delivering > 0
+    return calls || this.runtime.delivering > 0 || this.runtime.hasBusyWorkflows
   }
 
   readonly figures = missing('figures')

@@ -46,7 +46,8 @@ class ReportingExecutor extends LocalExecutor {
   override run(work: Invocation): Outcome | Promise<Outcome> {
     this.#runs.stirred()
     const outcome = super.run(work)
-    return outcome instanceof Promise ? this.#during(work, outcome) : outcome
+    // The method of a workflow waits only for the mesh.
+    return outcome instanceof Promise && work.kind !== 'workflow' ? this.#during(work, outcome) : outcome
   }
 
   override stream(work: Invocation): GeneratorRun {
@@ -70,7 +71,9 @@ class ReportingExecutor extends LocalExecutor {
   }
 
   #during<T>(work: Invocation, result: Promise<T>): Promise<T> {
-    return result.finally(this.#report(this.#runs.running, { work, since: realMs() }))
+    const takeBack = this.#report(this.#runs.running, { work, since: realMs() })
+    if (work.kind === 'step') work.scope.cancellation.listen(takeBack) // Nobody waits for an aborted one.
+    return result.finally(takeBack)
   }
 
   #report<T>(among: Set<T>, what: T): () => void {

@@ -77,6 +77,8 @@ interface Advance {
   readonly ended: PromiseWithResolvers<void>
   /** How much of {@link LAST_WORK_MS} it has used. */
   workedMs: number
+  /** How long it has waited for recoveries after its end. The work of a lost host shows only after that. */
+  faultMs: number
 }
 
 /** The state of the mesh before its next event. */
@@ -159,7 +161,7 @@ export class MeshTime implements Runs {
   advance(ms: number): Promise<void> {
     const ended = Promise.withResolvers<void>()
     this.#actors.set(ms + ROUNDING_MS, () => {}) // the clock stops there
-    this.#advances.push({ end: this.#actors.now + (ms + ROUNDING_MS), ended, workedMs: 0 })
+    this.#advances.push({ end: this.#actors.now + (ms + ROUNDING_MS), ended, workedMs: 0, faultMs: 0 })
     this.#advances.sort((a, b) => a.end - b.end)
     return this.during('patient', ended.promise)
   }
@@ -236,7 +238,11 @@ export class MeshTime implements Runs {
   #endsAdvance({ inMs, isInFlight, isBusy, isSlow }: Turn): boolean {
     const [advance] = this.#advances
     if (advance === undefined || this.#actors.now < advance.end) return false
-    const overMs = this.#actors.now - advance.end
+    if (this.#needs.fault > 0) {
+      advance.faultMs += inMs
+      return false
+    }
+    const overMs = this.#actors.now - advance.end - advance.faultMs
     // Streams stay open for as long as the test likes, so they count only at first.
     const isActive = overMs < MARGIN_MS && (isBusy || isSlow)
     const hasWork = isInFlight || isActive || this.#init.isUnfinished()

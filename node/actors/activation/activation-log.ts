@@ -143,6 +143,7 @@ export class ActivationLog {
       makeRef,
       cipher: cipherFor(entry, services.cipher),
       mark: this.side.mark,
+      onChange: services.onChange,
     })
   }
 

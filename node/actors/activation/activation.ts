@@ -313,6 +313,7 @@ export class Activation implements ActivatorOwner {
    * `keepState` is false and the actor is not in memory.
    */
   async release(keepState: boolean, reason: DeactivateReason | undefined): Promise<Position | undefined> {
+    if (keepState && this.live?.workflows !== undefined) await this.live.workflows.finishSteps()
     await this.#part(reason)
     const log = await (keepState ? this.log.load() : this.#logWithSends())
     if (log === undefined) return undefined

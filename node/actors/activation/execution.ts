@@ -8,7 +8,9 @@ import { type MethodRan, methodRan } from '../../api/channels.ts'
 import { mark } from '../../blocked-loop.ts'
 import { type RunSpan, tracing } from '../../tracing.ts'
 import type { AgendaDraft } from '../agenda/agenda-draft.ts'
+import { changesWorkflows } from '../agenda/agenda-runner.ts'
 import { isWanted } from '../agenda/alarms.ts'
+import { listerOf } from '../agenda/workflows-draft.ts'
 import { dropped } from '../call/call-errors.ts'
 import {
   type Done,
@@ -22,7 +24,7 @@ import { explain } from '../execute/method-errors.ts'
 import { withNewFields } from '../execute/migration.ts'
 import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
-import { BECOME, STATE } from '../type/reserved.ts'
+import { BECOME, RESOLVE_WORKFLOW, STATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
 import { attemptOf, isFromAgenda, isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
@@ -57,6 +59,7 @@ export interface ExecutionInit extends HookParts {
   readonly keyed: () => KeyedCalls
   /** Called whenever a method has returned. */
   readonly returned: () => void
+  readonly stateChanged: () => void
 }
 
 /** What all measured runs of an actor need. Listeners compare the texts, which is fast if they are the very same strings. */
@@ -134,20 +137,25 @@ export class Execution {
 
   /** Runs a hook if the class has it, and records its change. */
   async runHook(hook: Hook, life: HookLife): Promise<void> {
-    const { info, log, executor, gate } = this.#init
+    const { info, executor, gate } = this.#init
     if (!info.hooks.has(hook.name)) return
     const { patches, agenda } = await runHook(this.#init, hook, life)
     if (!life.goesOn()) return
     executor.check() // executor I1
-    if (patches !== undefined || agenda.length > 0)
-      this.#record(agenda, patches, () => log.commit(patches, undefined, agenda, false, `#hook ${hook.name}`))
+    if (patches !== undefined || agenda.length > 0) this.recordOwn(patches, agenda, `#hook ${hook.name}`)
     gate.begin()
+  }
+
+  /** Records a change that nobody has called for. */
+  recordOwn(patches: Uint8Array | undefined, changes: readonly AgendaChange[], did: string): void {
+    this.#record(changes, patches, () => this.#init.log.commit(patches, undefined, changes, false, did))
   }
 
   #begin(job: Job): Later {
     const { info, log, jobs } = this.#init
     const { frame, alarm } = job
     if (frame.system) return this.#runSystemCall(job)
+    if (frame.method === RESOLVE_WORKFLOW) return void this.#resolveWorkflow(job)
     if (alarm === undefined) return info.readOnly.has(frame.method) ? this.#read(job) : this.#write(job)
     if (isWanted(log.agenda, alarm)) return this.#write(job)
     jobs.answer(job, { kind: 'retry', why: 'the alarm was cancelled' }) // alarms M3
@@ -182,11 +190,20 @@ export class Execution {
       return this.#threw(job, outcome.error, base, once(gate.unchanged(job.frame, base)))
     const { result, patches, left } = outcome
     // A send always gets a record. If it is delivered again, the next home must find that, too. So does a call with
-    // a key (keyed-calls U1).
-    if (patches !== undefined || agenda.changes.length > 0 || isSend(job.frame.id) || job.frame.key)
+    // a key (keyed-calls U1), and one of a step that has called others: the next attempt would call them again.
+    const { id, key, failures } = job.frame
+    if (patches !== undefined || agenda.changes.length > 0 || isSend(id) || key || (left && failures))
       return this.#commit(job, outcome, agenda.changes)
     const passed = left ? gate.confirmed(base) : gate.unchanged(job.frame, base)
     this.#answerUnrecorded(job, { kind: 'result', result }, base, once(passed))
+  }
+
+  #resolveWorkflow(job: Job): void {
+    const { agenda, services } = this.#init
+    const { workflows, changes } = agenda.draft(undefined)
+    const decided = decodeUser(job.frame.args, services.makeRef) as Parameters<typeof workflows.resolve>
+    workflows.resolve(...decided)
+    this.#commit(job, { result: NOTHING, patches: undefined, left: true }, changes, `#workflow ${decided[0]}`)
   }
 
   /** Runs no method of the class, see system-calls.ts. */
@@ -223,7 +240,7 @@ export class Execution {
     gate: () => Promise<void>,
     agenda: AgendaDraft | undefined,
   ): Outcome | Promise<Outcome> {
-    const { isOver, services, executor } = this.#init
+    const { isOver, services, executor, info, log } = this.#init
     const { deadline, cancellation } = job
     const { floors, method, args, chain: callers, actor, key } = job.frame
     const id = attemptOf(job.frame)
@@ -232,7 +249,8 @@ export class Execution {
     const waits = services.waits(actor)
     job.waits = waits
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
-    const scope = { id, floors, chain, deadline, cancellation, gate, goesOn, agenda, waits, span }
+    const workflows = kind === 'read' && !info.localReads ? listerOf(log.agenda) : undefined
+    const scope = { id, floors, chain, deadline, cancellation, gate, goesOn, agenda, waits, span, workflows }
     if (key !== undefined) {
       const keyed = this.#init.keyed()
       Object.assign(
@@ -372,9 +390,10 @@ export class Execution {
   #record(changes: readonly AgendaChange[], patches: Uint8Array | undefined, commit: () => void): void {
     const { agenda, executor, log, entry, services } = this.#init
     agenda.record(changes, commit)
+    if (patches !== undefined || changesWorkflows(changes)) services.watches.of(entry.key)?.changed()
     if (patches === undefined) return
     executor.changed(versionOf(log), patches)
-    services.watches.of(entry.key)?.changed()
+    this.#init.stateChanged()
   }
 
   #threw(job: Job, error: ErrorFrame, base: number, gate: Gate): void {

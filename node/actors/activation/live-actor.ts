@@ -25,6 +25,7 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { AlarmEntry } from '../../../checkpoint/records/agenda.ts'
+import type { WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { outside } from '../../api/running-call.ts'
 import { sleep, within } from '../../timing.ts'
 import { AgendaRunner } from '../agenda/agenda-runner.ts'
@@ -32,8 +33,10 @@ import { MOVE_PAUSE_MS } from '../agenda/limits.ts'
 import type { Executor } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
+import { textOf } from '../messages/remote-error.ts'
 import { checkMethod } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
+import { WorkflowRuns } from '../workflow/runs.ts'
 import { AnsweredCalls } from './answered-calls.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookLife } from './hooks.ts'
@@ -42,7 +45,7 @@ import { type Job, type Jobs, MOVING, TOO_LATE, tell } from './jobs.ts'
 import { KeyedCalls } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate } from './output-gate.ts'
-import { isSuspect, putOnRecord } from './suspects.ts'
+import { isSuspect, putOnRecord, workflowTrials } from './suspects.ts'
 import { runWatched, type WatchedParts } from './watched-run.ts'
 
 /** When an actor has to leave, its reads and generators may run for this long after the last write. Most end by then. */
@@ -55,6 +58,8 @@ const HANGING_MS = 10_000
 export class LiveActor {
   readonly log: ActorLog
   readonly agenda: AgendaRunner
+  /** Undefined until it has one. */
+  workflows: WorkflowRuns | undefined
   readonly #init: LiveActorInit
   readonly #jobs: Jobs
   readonly #gate: OutputGate
@@ -69,8 +74,9 @@ export class LiveActor {
   #isOver = false
   /** Called whenever a method has returned, or a generator has ended. */
   #returned: () => void = () => {}
-  /** The work of watches, if it has to wait for a turn. It comes before the next call. */
-  #watching: (() => Promise<void>) | undefined
+  /** Work of workflows and watches that needs a turn. It alternates with the calls. Made on demand. */
+  #between: (() => Promise<void>)[] | undefined
+  #isCallNext = false
 
   constructor(init: LiveActorInit) {
     this.#init = init
@@ -78,7 +84,12 @@ export class LiveActor {
     this.#jobs = init.jobs
     this.#gate = new OutputGate(init)
     this.#answeredCalls = new AnsweredCalls(init, this.#gate)
-    this.agenda = new AgendaRunner(init, (frame, alarm) => this.#runAlarm(frame, alarm))
+    const resumed = init.log.agenda.workflows.heads
+    this.agenda = new AgendaRunner(
+      init,
+      (frame, alarm) => this.#runAlarm(frame, alarm),
+      () => this.#makeWorkflows(resumed),
+    )
     this.#execution = new Execution({
       ...init,
       agenda: this.agenda,
@@ -87,12 +98,37 @@ export class LiveActor {
       gate: this.#gate,
       isOver: () => this.#isOver,
       returned: () => this.#returned(),
+      stateChanged: () => this.workflows?.stateChanged(),
     })
   }
 
   get #keyed(): KeyedCalls {
     this.#knownKeyed ??= new KeyedCalls(this.#init, this.#gate, this.agenda)
     return this.#knownKeyed
+  }
+
+  #makeWorkflows(resumed: readonly WorkflowHead[]): WorkflowRuns {
+    const { entry, info, services, lost } = this.#init
+    const failed = (error: unknown): void => {
+      if (this.#accepts === 'everything') lost(`a workflow could not go on: ${textOf(error)}`)
+    }
+    this.workflows = new WorkflowRuns(
+      {
+        ...this.#init,
+        agenda: this.agenda,
+        services: services.agenda,
+        events: services.events,
+        warn: (text, error) => services.warn(entry, text, error),
+        waits: () => services.waits(entry.key),
+        pause: services.slicing.pause,
+        takeTurn: (work) => outside(() => queueMicrotask(() => this.#takeTurn(() => work().catch(failed)))),
+        commit: (...change) => this.#execution.recordOwn(...change),
+        movesFor: (method) => services.elsewhere.moveFor(entry, info, method) !== undefined,
+        putOnTrial: workflowTrials(this.#init),
+      },
+      resumed,
+    )
+    return this.workflows
   }
 
   get restored(): boolean {
@@ -110,11 +146,11 @@ export class LiveActor {
     return this.#execution.runHook(hook, life)
   }
 
-  /** The running reads and generators. */
+  /** The running reads, generators and steps. */
   reads(): readonly object[] {
     const { readOnly } = this.#init.info
     const reads = this.#jobs.running().filter(({ frame }) => readOnly.has(frame.method))
-    return [...reads, ...this.#jobs.streams()]
+    return [...reads, ...this.#jobs.streams(), ...(this.workflows?.attempts ?? [])]
   }
 
   /** False if it answers nothing any more. */
@@ -122,8 +158,9 @@ export class LiveActor {
     return this.#accepts !== 'nothing'
   }
 
-  /** A move now would interrupt a long call or a generator. */
+  /** A move now would interrupt a long call, a generator or a step. */
   get isBusy(): boolean {
+    if (this.workflows?.attempts.length) return true
     const since = this.#init.services.clock.now() - LONG_CALL_MS
     return this.#jobs.streams().length > 0 || this.#jobs.running().some((job) => job.runsSince! < since)
   }
@@ -175,13 +212,13 @@ export class LiveActor {
         (record) => this.log.whenDurable(record),
       )
     if (!this.#init.info.ownState || this.#isOver) return go()
-    return new Promise((resolve, reject) => {
-      this.#watching = () => {
-        this.#watching = undefined
-        return go().then(resolve, reject)
-      }
-      this.#pump()
-    })
+    return new Promise((resolve, reject) => this.#takeTurn(() => go().then(resolve, reject)))
+  }
+
+  #takeTurn(work: () => Promise<void>): void {
+    this.#between ??= []
+    this.#between.push(work)
+    this.#pump()
   }
 
   /** Begins no more writes; the mailbox must be empty. Resolves when nothing runs any more (L8). */
@@ -227,12 +264,13 @@ export class LiveActor {
     this.#isOver = true
     if (this.#execution.running > 0) this.#execution.spoil()
     this.#accepts = 'nothing'
+    this.workflows?.stop(isLost)
     this.agenda.stop()
     this.#gate.stop()
     this.#jobs.answerAll(answer, begun, isLost)
     this.executor.notify(true)
     this.#returned()
-    void this.#watching?.() // It finds that it may not read.
+    for (const work of this.#between?.splice(0) ?? []) void work() // It finds that it may do nothing.
   }
 
   /** True if the call was answered before, or is refused. */
@@ -364,11 +402,13 @@ export class LiveActor {
   }
 
   get #hasWork(): boolean {
-    return !this.#isOver && (this.#jobs.queued > 0 || this.#watching !== undefined) // jobs J2
+    return !this.#isOver && (this.#jobs.queued > 0 || (this.#between?.length ?? 0) > 0) // jobs J2
   }
 
   #next(): Later {
-    if (this.#watching !== undefined) return this.#watching()
+    const between = this.#isCallNext && this.#jobs.queued > 0 ? undefined : this.#between?.shift()
+    this.#isCallNext = between !== undefined
+    if (between !== undefined) return between()
     const job = this.#hasWork ? this.#jobs.next() : undefined
     if (job === undefined) return undefined
     // Its caller has given up. So after a jam, the actor catches up at once.

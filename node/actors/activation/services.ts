@@ -1,6 +1,6 @@
 // Everything that the actors of one boot share.
 
-import type { Slicing } from '../../../checkpoint/records/actor-log.ts'
+import type { OnChange, Slicing } from '../../../checkpoint/records/actor-log.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { ActorKey, CallerId } from '../../../mesh/ids.ts'
@@ -43,6 +43,8 @@ export interface HomeServices {
   readonly strayed: (entry: ActorEntry, error: unknown) => void
   readonly context: (entry: ActorEntry, restored: boolean) => Context
   readonly openExecutor: OpenExecutor
+  /** For a test mesh. */
+  readonly onChange: OnChange | undefined
   /** The committed registry refuses this caller's calls for ever. */
   readonly isGone: (caller: CallerId) => boolean
   readonly agenda: AgendaServices

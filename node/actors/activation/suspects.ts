@@ -2,15 +2,19 @@
 // begins (trials.ts), so that a call that ends its hosts is set aside.
 
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { sleep } from '../../timing.ts'
 import { isStandIn } from '../call/absence.ts'
 import type { CallFrame, Reply } from '../messages/frames.ts'
 import { isReserved } from '../type/reserved.ts'
+import type { WorkflowParts } from '../workflow/parts.ts'
 import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { setAsideError, workOf } from './trials.ts'
 
 /** Enough to make the commits cheap, and few enough to find the culprit if their host is lost. */
 const MAX_TRIED_TOGETHER = 32
+/** How often a workflow that is set aside asks whether its pause is over. */
+const ASIDE_LOOK_MS = 1000
 
 type Actor = Pick<LiveActorInit, 'entry' | 'info' | 'services'>
 
@@ -59,3 +63,18 @@ export async function putOnRecord(
   else await Promise.all([job, ...together].map(tryIt))
   return job.endTrial === undefined ? setAsideError(entry, workOf(entry, job.frame)) : undefined
 }
+
+/** A workflow has no caller who could count its lost hosts. So each is a suspect after its actor has lost one. */
+export const workflowTrials =
+  ({ entry, services: { trials, clock, warn } }: Actor): WorkflowParts['putOnTrial'] =>
+  async (query, isWanted) => {
+    const work = workOf(entry, query)
+    if (!trials.isSuspectStart(entry, false) && trials.lostWith(entry, () => work) === 0) return undefined
+    for (let looks = 0; isWanted(); looks++) {
+      const end = await trials.begin(entry, work)
+      if (end !== undefined) return end
+      if (looks === 0) warn(entry, 'a workflow is set aside', setAsideError(entry, work))
+      await sleep(clock, ASIDE_LOOK_MS)
+    }
+    return undefined
+  }

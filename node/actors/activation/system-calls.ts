@@ -24,7 +24,7 @@ import type { HomeServices } from './services.ts'
 /** A state as calls carry it. */
 export interface SentState extends Omit<StoredState, 'state'> {
   readonly state: Uint8Array
-  /** Sets the alarms of a former life of the actor. */
+  /** Sets the alarms and workflows of a former life of the actor. */
   readonly alarms?: readonly AgendaChange[] | undefined
 }
 

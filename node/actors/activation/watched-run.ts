@@ -4,6 +4,7 @@ import { nameOfActor } from '../../../mesh/ids.ts'
 import { methodRan } from '../../api/channels.ts'
 import { mark } from '../../blocked-loop.ts'
 import { tracing } from '../../tracing.ts'
+import { listerOf } from '../agenda/workflows-draft.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { type Done, ExecutorLost, type Outcome, type Version, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
@@ -76,6 +77,7 @@ function run(parts: WatchedParts, feed: Feed): true | Promise<true> {
     gate: () => gate.confirmed(base.sequence),
     goesOn: mayRead,
     agenda: undefined,
+    workflows: listerOf(log.agenda),
     span,
   }
   mark()

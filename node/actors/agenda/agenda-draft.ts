@@ -8,7 +8,6 @@
 //     Otherwise a repeating one of onActivate replaces what an earlier start has set for the same method.
 
 import {
-  type Agenda,
   type AgendaChange,
   type AlarmEntry,
   ending,
@@ -17,24 +16,17 @@ import {
 } from '../../../checkpoint/records/agenda.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
-import { AgendaFullError, BadInputError, TooLargeError } from '../../api/errors.ts'
+import { AgendaFullError, BadInputError } from '../../api/errors.ts'
 import type { AlarmTime } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
+import { MAX_AHEAD_MS } from '../../timing.ts'
 import { traceForLater } from '../../tracing.ts'
 import type { Target } from '../call/target.ts'
-import { encodeArguments } from '../call/target.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import { isBegun } from './alarms.ts'
-import {
-  MAX_AHEAD_MS,
-  MAX_ALARM_BYTES,
-  MAX_ALARMS,
-  MAX_ID_LENGTH,
-  MAX_SEND_BYTES,
-  MAX_SENDS,
-  MIN_INTERVAL_MS,
-} from './limits.ts'
+import { checkId, MAX_ALARMS, MAX_SEND_BYTES, MAX_SENDS, MIN_INTERVAL_MS, storedArguments } from './limits.ts'
 import { isSameRhythm, nextTime } from './rhythm.ts'
+import { WorkflowsDraft, type WorkflowsDraftInit } from './workflows-draft.ts'
 
 /** The IDs that are made for repeating alarms of onActivate begin with it (D3). */
 const OF_START = '#start'
@@ -43,15 +35,9 @@ type Call = Pick<AlarmEntry, 'at' | 'every' | 'method' | 'args'>
 /** `isDelay`: its time counts from now. */
 type Wanted = Call & { readonly isDelay: boolean }
 
-export interface AgendaDraftInit {
-  readonly agenda: Agenda
-  readonly info: TypeInfo
+export interface AgendaDraftInit extends WorkflowsDraftInit {
   /** Makes references in arguments usable. */
   readonly makeRef: MakeRef
-  /** The next number (agenda Q2). */
-  readonly take: () => number
-  /** Wall-clock milliseconds. */
-  readonly wall: () => number
   /** The incarnation of an actor that a send means at this moment; see {@link SendEntry}. */
   readonly lifeOf: (target: Target) => number
 }
@@ -66,6 +52,7 @@ export class AgendaDraft {
   readonly #setAtStart: Set<string> | undefined
   #sends = 0
   #sendBytes = 0
+  #workflows: WorkflowsDraft | undefined
 
   /** `first`: a change of the agenda that the call makes in any case, if it succeeds. */
   constructor(init: AgendaDraftInit, first?: AgendaChange, isStart = false) {
@@ -78,6 +65,11 @@ export class AgendaDraft {
   get #alarms(): Map<string, AlarmEntry | undefined> {
     this.#changed ??= new Map()
     return this.#changed
+  }
+
+  get workflows(): WorkflowsDraft {
+    this.#workflows ??= new WorkflowsDraft(this.#init, this.changes)
+    return this.#workflows
   }
 
   /** Throws AgendaFullError. */
@@ -106,13 +98,8 @@ export class AgendaDraft {
     checkMethod(info, method, 'alarm')
     const now = wall()
     const { at, every } = timeOf(info, when, now)
-    const args = encodeArguments(values, `${info.name}.${method}`)
-    if (args.length > MAX_ALARM_BYTES) {
-      throw new TooLargeError(
-        `the arguments of an alarm of ${info.name} take ${args.length} bytes, over the limit of ${MAX_ALARM_BYTES}. Keep them in the state`,
-      )
-    }
-    if (id !== undefined) checkId(id)
+    const args = storedArguments('an alarm', info.name, method, values)
+    if (id !== undefined) checkId('an alarm', id)
     const wanted = { at, every, method, args, isDelay: 'afterMs' in when }
     const known = id ?? this.#idFor(wanted)
     const isNew = known === undefined || this.#find(known) === undefined
@@ -251,11 +238,4 @@ function checkTime({ name }: TypeInfo, aheadMs: number, every: number | undefine
     throw new BadInputError(
       `an interval of ${every} ms is too short for ${name}: the least is ${MIN_INTERVAL_MS} ms. For more frequent work, use a loop in your app`,
     )
-}
-
-function checkId(id: string): void {
-  if (typeof id === 'string' && id !== '' && id.length <= MAX_ID_LENGTH && !id.startsWith('#')) return
-  throw new BadInputError(
-    `an alarm can't have the id ${JSON.stringify(id)}: give a text of 1 to ${MAX_ID_LENGTH} characters that does not begin with #`,
-  )
 }

@@ -1,10 +1,12 @@
 // Carries out the agenda of one live actor, and records the results.
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
-import type { AgendaChange, AlarmEntry, CallEntry } from '../../../checkpoint/records/agenda.ts'
+import type { AgendaChange, AlarmEntry } from '../../../checkpoint/records/agenda.ts'
+import { numbersIn } from '../../../checkpoint/records/workflows.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { NO_LIMIT_MS } from '../../timing.ts'
+import { hashOf } from '../call/keys.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -28,20 +30,38 @@ export interface AgendaOwner {
   readonly services: { readonly agenda: AgendaServices }
 }
 
+/** Runs the workflows in the agenda (../workflow/runs.ts). */
+export interface WorkflowRunner {
+  readonly isQuiet: boolean
+  /** The end of the first wait, in wall-clock milliseconds. Infinity if none has an end. */
+  readonly dueAt: number
+  /** Workflows were started, changed or removed. */
+  follow(): void
+  ring(): void
+  stop(): void
+}
+
+export const changesWorkflows = (changes: readonly AgendaChange[]): boolean =>
+  changes.some(([kind]) => kind === 'workflow' || kind === 'finished')
+
 export class AgendaRunner {
   readonly #init: AgendaOwner
   readonly #run: AlarmRun
+  readonly #makeWorkflows: () => WorkflowRunner
   // Made on demand, because most actors have no agenda.
   #numbers: OpenNumbers | undefined
   #outbox: Outbox | undefined
   #alarms: Alarms | undefined
+  #workflows: WorkflowRunner | undefined
   /** The same for all calls. */
   #drafts: AgendaDraftInit | undefined
+  #hasStarted = false
   #stopped = false
   /** Numbers up to this one were given before. */
   readonly #before: number
 
-  constructor(init: AgendaOwner, run: AlarmRun) {
+  constructor(init: AgendaOwner, run: AlarmRun, makeWorkflows: () => WorkflowRunner) {
+    this.#makeWorkflows = makeWorkflows
     this.#init = init
     this.#run = run
     this.#before = init.log.agenda.last
@@ -52,15 +72,17 @@ export class AgendaRunner {
    * once their record is acknowledged, too (outbox S1).
    */
   start(): void {
+    this.#hasStarted = true
     const { agenda } = this.#init.log
     for (const entry of agenda.sends()) if (entry.n <= this.#before) this.#neededOutbox.add(entry)
     if (agenda.alarmCount > 0) this.ring()
+    if (agenda.workflows.heads.length > 0) this.#followWorkflows()
   }
 
-  /** Nothing has to be delivered or written. Only alarms may be left, which wake the actor in time. */
+  /** Nothing has to be delivered or written. Only alarms and waiting workflows may be left, which wake the actor. */
   get isQuiet(): boolean {
     const isSent = this.#init.log.agenda.sendCount === 0 && (this.#outbox?.isQuiet ?? true)
-    return isSent && this.#alarms?.isRinging !== true
+    return isSent && this.#alarms?.isRinging !== true && this.#workflows?.isQuiet !== false
   }
 
   /** For one call. The draft of an alarm's run begins with the change of the alarm itself. */
@@ -74,7 +96,8 @@ export class AgendaRunner {
   }
 
   get #neededDrafts(): AgendaDraftInit {
-    const { clock, makeRef, lifeOf } = this.#services
+    const { clock, makeRef, lifeOf, withdrawLetter, meshId } = this.#services
+    const { key, incarnation } = this.#init.entry
     this.#drafts ??= {
       agenda: this.#init.log.agenda,
       info: this.#init.info,
@@ -82,6 +105,8 @@ export class AgendaRunner {
       take: () => this.#neededNumbers.take(),
       wall: () => clock.wall(),
       lifeOf,
+      withdrawLetter,
+      keyOf: (n) => hashOf(`${meshId()} ${incarnation} ${n} ${key}`),
     }
     return this.#drafts
   }
@@ -101,10 +126,10 @@ export class AgendaRunner {
     }
   }
 
-  /** The number for the run of a call with a key, and the floor of the calls that it makes (keyed-calls U3). */
-  numberOf(entry: CallEntry | undefined): { readonly n: number; readonly floor: number } {
+  /** The number for a step or the run of a call with a key, and the floor of the calls that it makes (keyed-calls U3). */
+  numberOf(entry: { readonly n: number } | undefined): { readonly n: number; readonly floor: number } {
     const open = this.#neededNumbers
-    const n = entry?.n ?? open.take()
+    const n = entry?.n || open.take()
     return { n, floor: Math.min(n, open.lowest()) }
   }
 
@@ -118,6 +143,7 @@ export class AgendaRunner {
     for (const change of changes) {
       if (change[0] === 'send') this.#neededNumbers.openSend(change[1], change[2])
       else if (change[0] === 'begun' || change[0] === 'entered') this.#neededNumbers.openRun(change[2])
+      else if (change[0] === 'step' && change[2].n > 0) this.#neededNumbers.openRun(change[2].n)
       alarms ||= OF_ALARMS.has(change[0])
     }
     void log.whenDurable(log.sequence).then(
@@ -125,18 +151,36 @@ export class AgendaRunner {
       () => {}, // the actor has ended here
     )
     if (alarms) this.ring()
+    if (changesWorkflows(changes)) this.#followWorkflows()
     return result
   }
 
   /** Something may be due. */
   ring(): void {
-    if (!this.#stopped) this.#neededAlarms.ring()
+    if (this.#stopped) return
+    this.#workflows?.ring()
+    this.#neededAlarms.ring()
+  }
+
+  /** Asks the host to wake the actor for what is due next. Alarms that are ringing look for the next one themselves. */
+  arm(): void {
+    const { log, entry } = this.#init
+    const alarm = this.#alarms?.isRinging ? undefined : log.agenda.first()
+    const at = Math.min(alarm?.at ?? Infinity, this.#workflows?.dueAt ?? Infinity)
+    if (!this.#stopped) this.#services.wakeAt(entry.key, at === Infinity ? undefined : at)
+  }
+
+  #followWorkflows(): void {
+    if (this.#stopped || !this.#hasStarted) return
+    this.#workflows ??= this.#makeWorkflows()
+    this.#workflows.follow()
   }
 
   /** Sends and runs nothing more. The log may still get a last record. */
   stop(): void {
     if (this.#stopped) return
     this.#alarms?.stop()
+    this.#workflows?.stop()
     this.#outbox?.stop()
     this.#stopped = true
   }
@@ -155,6 +199,9 @@ export class AgendaRunner {
     return changes.flatMap((change) => {
       if (change[0] === 'answered') return change[1]
       if (change[0] === 'ended') return agenda.call(change[1])?.n ?? []
+      if (change[0] === 'finished') return numbersIn(agenda.workflows.get(change[1]))
+      if (change[0] === 'step' && change[2].n === 0)
+        return agenda.workflows.get(change[1])?.steps.get(change[2].name)?.n || []
       if (change[0] !== 'gone' && change[0] !== 'set' && change[0] !== 'failed') return []
       const n = agenda.alarm(change[1])?.n ?? 0
       return n === 0 || changes.some(([kind, letter]) => kind === 'send' && letter === n) ? [] : n // outbox S6
@@ -201,6 +248,7 @@ export class AgendaRunner {
       open: this.#neededNumbers,
       commit: (changes) => this.#commit(changes),
       confirm: journal.confirm,
+      arm: () => this.arm(),
       // If it began at an earlier home, that may have been lost with it.
       run: (alarm, isBegun) => this.#run({ ...this.#frameOf(alarm), lost: isBegun ? 1 : 0 }, alarm),
     })

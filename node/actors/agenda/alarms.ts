@@ -35,6 +35,8 @@ export interface AlarmsInit {
   /** Commits changes of the agenda, and reports them back like all others. */
   readonly commit: (changes: readonly AgendaChange[]) => Promise<void>
   readonly confirm: () => Promise<void>
+  /** Asks the host to wake the actor for what is due next. */
+  readonly arm: () => void
   /**
    * Runs the method when it has its turn. `isBegun`: not for the first time. An answer that is neither result nor error
    * means that it did not run.
@@ -59,7 +61,7 @@ export class Alarms {
   /** Runs the alarms that are due, and asks to be woken for the next one. */
   ring(): void {
     if (this.#ringing || this.#stopped) return
-    if (this.#due() === undefined) this.#arm()
+    if (this.#due() === undefined) this.#init.arm()
     else void this.#ring()
   }
 
@@ -79,12 +81,7 @@ export class Alarms {
       // The actor has ended here.
     }
     this.#ringing = false
-    this.#arm()
-  }
-
-  #arm(): void {
-    const { services, actor, log } = this.#init
-    if (!this.#stopped) services.wakeAt(actor, log.agenda.first()?.at)
+    this.#init.arm()
   }
 
   #due(): AlarmEntry | undefined {

@@ -1,6 +1,7 @@
 // The numbers of an actor's own calls that somebody may still ask for, and the next number to give.
 
 import { type Agenda, numbersFrom } from '../../../checkpoint/records/agenda.ts'
+import { numbersIn } from '../../../checkpoint/records/workflows.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { Ascending, type Place } from '../call/ascending.ts'
 
@@ -30,6 +31,7 @@ export class OpenNumbers {
     for (const { n, target } of [...agenda.sends()].sort((a, b) => a.n - b.n)) this.openSend(n, target)
     for (const { n } of agenda.alarms()) if (n > 0) this.openRun(n)
     for (const { n } of agenda.calls()) this.openRun(n)
+    for (const n of agenda.workflows.all().flatMap(numbersIn)) this.openRun(n)
   }
 
   /** Returns a new number, higher than all before (agenda Q2). Some numbers are never used. */
@@ -47,7 +49,7 @@ export class OpenNumbers {
     this.#sends.set(n, { target, amongAll: known?.amongAll ?? this.#all.add(n), amongOwn: own.add(n) })
   }
 
-  /** For the run of an alarm, or of a call with a key. */
+  /** For the run of an alarm, a step, or a call with a key. */
   openRun(n: number): void {
     this.#runs ??= new Set()
     this.#runs.add(n)

@@ -171,7 +171,7 @@ export class Outbox {
       trace,
       failures, // S7
       after, // S8
-      ...(origin?.alarm !== undefined && { alarm: true as const }),
+      ...((origin?.alarm ?? origin?.workflow) !== undefined && { alarm: true as const }),
     }
     return services.deliver(call, () => this.#stopped || isAbandoned())
   }
@@ -193,6 +193,6 @@ export function deadLetterOf(
   attempts: number,
   error: unknown,
 ): AgendaChange {
-  const life = origin.alarm === undefined ? {} : { incarnation }
+  const life = (origin.alarm ?? origin.workflow) === undefined ? {} : { incarnation }
   return services.deadLetter(n, { origin, target, ...life, method, args, init, attempts, ...causeOf(error) })
 }

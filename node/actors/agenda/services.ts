@@ -30,8 +30,13 @@ export interface AgendaServices {
   /** Sets when the actor's next alarm is due, in wall-clock milliseconds; undefined: it has none. */
   readonly wakeAt: (actor: ActorKey, at: number | undefined) => void
   readonly holdAlarm?: HoldAlarm | undefined
-  /** The change that makes a dead letter of the send, or the run of an alarm, with that number. */
+  /** The change that makes a dead letter of the send, the run of an alarm, or the workflow, under that number. */
   readonly deadLetter: (n: number, work: FailedWork) => AgendaChange
+  /** The change that removes the dead letter of the workflow with that key. */
+  readonly withdrawLetter: (n: number, key: string) => AgendaChange
+  readonly meshId: () => string
+  /** This peer is leaving, so a step that began now would be interrupted. */
+  readonly isLeaving: () => boolean
   readonly sendFailed: (event: SendFailed) => void
   readonly alarmFailed: (event: AlarmFailed) => void
 }

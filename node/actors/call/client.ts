@@ -371,7 +371,12 @@ export class Client {
     const key = init.key ?? (id && !init.system ? keyOfNested(scope, id.path, init) : undefined)
     if (keyed !== undefined) keyed.isInterrupted = false
     await pass(scope, init)
-    this.#start(scope, id ? { ...init, key, identity: { id, floors: () => floors } } : init, done, failed)
+    this.#start(
+      scope,
+      id ? { ...init, key, failures: scope.attempt, identity: { id, floors: () => floors } } : init,
+      done,
+      failed,
+    )
   }
 
   #start(scope: CallScope | undefined, init: OutgoingCallInit, done: Resolve, failed: Reject): void {

@@ -15,7 +15,10 @@ import {
   runningCall,
   type Strayed,
 } from '../../api/running-call.ts'
+import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { RunSpan } from '../../tracing.ts'
+import type { FlowRequest } from '../messages/flow-requests.ts'
+import { toFrame } from '../messages/remote-error.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { Cancellation } from './cancellation.ts'
 import type { Target } from './target.ts'
@@ -60,10 +63,22 @@ export interface KeyedScope {
   isInterrupted: boolean
 }
 
+/** For the code of a workflow: its method, or a function that it has given to a step or a turn. */
+export interface FlowScope {
+  readonly place: 'workflow' | 'step' | 'turn'
+  /** Settles with the outcome of a name, whose result is encoded. Never settles if the workflow goes on elsewhere. */
+  readonly ask: (request: FlowRequest) => Promise<Uint8Array>
+}
+
 export interface CallScopeInit {
   /** Undefined in hooks, and in generators, which may run again: the calls that they make get independent IDs. */
   readonly id: CallId | undefined
   readonly keyed?: KeyedScope
+  readonly flow?: FlowScope | undefined
+  /** Of a step. Its calls have the same IDs in each attempt, but get no errors from an earlier one. */
+  readonly attempt?: number
+  /** For a read: the workflows that belong to its state. */
+  readonly workflows?: (() => readonly WorkflowStatus[]) | undefined
   readonly floors: CallFloors
   /** The actors that wait for this call, beginning with the root call's, and its own actor. */
   readonly chain: readonly ActorKey[]
@@ -87,6 +102,9 @@ export class CallScope implements RunningCall {
   readonly draft: CallState | undefined
   readonly id: CallId | undefined
   readonly keyed: KeyedScope | undefined
+  readonly flow: FlowScope | undefined
+  readonly attempt: number | undefined
+  readonly #workflows: CallScopeInit['workflows']
   readonly floors: CallFloors
   readonly chain: readonly ActorKey[]
   readonly deadline: number
@@ -106,6 +124,9 @@ export class CallScope implements RunningCall {
     this.draft = draft
     this.id = init.id
     this.keyed = init.keyed
+    this.flow = init.flow
+    this.attempt = init.attempt
+    this.#workflows = init.workflows
     this.floors = init.floors
     this.chain = init.chain
     this.deadline = init.deadline
@@ -126,9 +147,34 @@ export class CallScope implements RunningCall {
   /** Returns the agenda if the method may change it. `what`: the intended action, for the error. */
   changing(what: string): AgendaView {
     if (this.#agenda !== undefined) return this.#agenda
+    if (this.flow !== undefined) throw this.outsideTurn(what)
     throw new StateError(
       `a read-only method of ${this.chain.at(-1)} can't ${what}, because that changes the actor. Do it in a method that is neither listed in readOnly, nor a generator, nor onDeactivate`,
     )
+  }
+
+  workflows(): readonly WorkflowStatus[] {
+    const all = this.#agenda?.workflows.list() ?? this.#workflows?.()
+    if (all !== undefined) return all
+    if (this.flow !== undefined) throw this.outsideTurn('list workflows')
+    throw new StateError(
+      `${this.chain.at(-1)} can't list its workflows in a generator, a local read or onDeactivate. Do it in another method`,
+    )
+  }
+
+  /** The mistake of a workflow that reaches for its actor. `what`: the intended action. */
+  outsideTurn(what: string): StateError {
+    const instead =
+      this.flow?.place === 'step'
+        ? "Write const value = await flow.turn('a name', () => …) before or after the step, or update(() => …) inside it"
+        : "Write await flow.turn('a name', () => …)"
+    return this.mistake(new StateError(`a workflow can ${what} only in a turn. ${instead}`))
+  }
+
+  /** Fails the workflow, even if its code catches the returned error (run F6). */
+  mistake<Thrown>(error: Thrown): Thrown {
+    void this.flow?.ask({ kind: 'mistake', error: toFrame(error) })
+    return error
   }
 
   /** Aborted when the call is cancelled. */
@@ -144,6 +190,12 @@ export class CallScope implements RunningCall {
 
   /** All calls of a method share one gate, because they depend on the same state. */
   async pass(): Promise<void> {
+    if (this.flow !== undefined && this.flow.place !== 'step')
+      throw this.mistake(
+        new StateError(
+          "a workflow can call actors only in a step. Write await flow.step('a name', () => ref.method()), or use ref.send in a turn",
+        ),
+      )
     this.#passed ??= this.#gate()
     this.#passed.catch(() => {}) // callers that wait for it get the error
     await (this.waits?.leaving(this.#passed) ?? this.#passed)

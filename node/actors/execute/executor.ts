@@ -38,9 +38,11 @@ export type WorkScope = CallScopeInit
 
 /** One run of a method, or of a hook, whose result nobody gets. */
 export interface Invocation {
-  /** `watch` is a read whose method must return at once. */
-  readonly kind: 'write' | 'read' | 'watch' | 'stream' | 'hook'
+  /** `watch` is a read whose method must return at once. `workflow` and `step` get no state. */
+  readonly kind: 'write' | 'read' | 'watch' | 'stream' | 'hook' | 'workflow' | 'step'
   readonly method: string
+  /** Runs this function of a workflow instead of the method (flow.ts). An unknown one does nothing. */
+  readonly closure?: number | undefined
   /** Encoded. */
   readonly args: Uint8Array
   readonly base: Version

@@ -54,7 +54,11 @@ export function signalOf(context: ActorContext): AbortSignal {
 
 /** The ID of the running call, for `this.context.callId`: the same wherever the call runs. */
 export function callIdOf(context: ActorContext, meshId: string): string {
-  const { id } = scopeOf(context, 'callId')
+  const { id, flow } = scopeOf(context, 'callId')
+  if (flow !== undefined)
+    throw new StateError(
+      "a workflow has no callId. Use the key of a step: flow.step('a name', ({ key }) => …)",
+    )
   if (id !== undefined) {
     const parts = JSON.stringify([meshId, id.caller, id.n, id.path])
     return createHash('sha256').update(parts).digest('hex').slice(0, 32)
@@ -73,8 +77,9 @@ function scopeOf(context: ActorContext, wanted: 'signal' | 'callId'): CallScope 
 }
 
 function draftOf(actor: AnyActor): Draft {
-  const draft = callOf(actor.context)?.draft
-  if (draft instanceof Draft) return draft
+  const scope = callOf(actor.context)
+  if (scope?.draft instanceof Draft) return scope.draft
+  if (scope?.flow !== undefined) throw scope.outsideTurn('use this.state')
   const { key, type, name } = actor.context
   throw new StateError(
     `the state of ${key} was used outside of its calls (in a timer, a callback or after the method returned), where changes are not kept. Await the work inside the method. Instead of a timer, write this.schedule.every(ms, this.method). In a callback, call a method: this.context.actor(${type}, ${JSON.stringify(name)}).method()`,

@@ -7,7 +7,8 @@ import type { AnyActor } from '../../api/actor.ts'
 import { StateError, UnknownMethodError } from '../../api/errors.ts'
 import type { Strayed } from '../../api/running-call.ts'
 import { passedOn } from '../call/call-errors.ts'
-import { besideCalls, CallScope, type CallState } from '../call/scope.ts'
+import { unlessAborted } from '../call/cancellation.ts'
+import { besideCalls, CallScope, type CallState, currentScope } from '../call/scope.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
 import { notSynchronous, type TypeInfo } from '../type/type-info.ts'
@@ -25,6 +26,7 @@ import {
   type Step,
   type Version,
 } from './executor.ts'
+import { Flows } from './flow.ts'
 import { type Instance, makeInstance } from './instance.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
 import { closeCall, openCall } from './open-calls.ts'
@@ -51,6 +53,8 @@ export class LocalExecutor implements Executor {
   readonly #limits: ExecutorLimits
   readonly #strayed: Strayed
   #instance: AnyActor
+  /** Made on demand. */
+  #flows: Flows | undefined
   #over: ExecutorLost | undefined
 
   /** Throws errors of the constructor, or UnserialisableValue if the initial state cannot be stored. */
@@ -77,7 +81,7 @@ export class LocalExecutor implements Executor {
 
   run(work: Invocation): Outcome | Promise<Outcome> {
     this.check()
-    const draft = this.#draft(work.base)
+    const draft = work.kind === 'workflow' || work.kind === 'step' ? NO_STATE : this.#draft(work.base)
     const scope = this.#scope(work, draft)
     try {
       const returned = scope.run(() => this.#call(work))
@@ -107,7 +111,7 @@ export class LocalExecutor implements Executor {
     const { maxBytes } = this.#limits
     const isValue = kind === 'watch' && draft instanceof Draft
     const value = isValue ? lasting(returned) : undefined
-    const result = kind === 'hook' || isValue ? NOTHING : draft.encodeResult(returned)
+    const result = kind === 'hook' || kind === 'workflow' || isValue ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
     closeCall(scope)
     const patches = draft.finish()
@@ -169,7 +173,7 @@ export class LocalExecutor implements Executor {
 
   #scope({ scope: init, kind, base }: Invocation, draft: CallState): CallScope {
     const scope = new CallScope(init, this.#instance, draft, this.#strayed)
-    openCall({ scope, kind, base: base.copy })
+    if (kind !== 'workflow' && kind !== 'step') openCall({ scope, kind, base: base.copy })
     return scope
   }
 
@@ -182,15 +186,27 @@ export class LocalExecutor implements Executor {
     return call()
   }
 
-  #call({ kind, method, args }: Invocation): unknown {
+  #call({ kind, method, args, closure }: Invocation): unknown {
     const call = (this.#instance as unknown as Methods)[method]
     const values = decodeUser(args, this.#limits.makeRef) as unknown[]
+    if (closure !== undefined) return this.#flows?.run(closure, values)
     if (kind === 'hook') return this.#callLater(() => call?.apply(this.#instance, values))
     if (call === undefined)
       throw new UnknownMethodError(
         `${this.#info.name} has no method ${JSON.stringify(method)} any more, but an alarm calls it. Add it again, and the alarm runs. Or drop its dead letter, and end a repeating one with this.schedule.cancel(id)`,
       )
-    return call.apply(this.#instance, values)
+    if (kind !== 'workflow') return call.apply(this.#instance, values)
+    const { makeRef } = this.#limits
+    const [id, own] = values as [string, Uint8Array]
+    const scope = currentScope()!
+    this.#flows ??= new Flows(this.#info.retry, makeRef)
+    const given = [this.#flows.make(id, scope), ...(decodeUser(own, makeRef) as unknown[])]
+    // The method of a workflow that is given up never returns, but its run has to end.
+    return unlessAborted(
+      scope.signal,
+      this.#callLater(() => call.apply(this.#instance, given)),
+      () => scope.signal.reason,
+    )
   }
 
   #refuseChange({ method }: Invocation, draft: Draft): void {
@@ -206,6 +222,7 @@ export class LocalExecutor implements Executor {
 }
 
 const NOTHING = new Uint8Array()
+const NO_STATE: CallState = { encodeResult: encodeItem, finish: () => undefined, discard: () => {} }
 
 /** Whether `await` would wait for the value. */
 const isPromise = (value: unknown): value is PromiseLike<unknown> =>

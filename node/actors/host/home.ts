@@ -1,6 +1,8 @@
 // Everything that belongs to one boot of this peer: its host and its journals. When the peer is fenced, it drops all
 // of this and makes a new one.
 
+import type { OnChange } from '../../../checkpoint/records/actor-log.ts'
+import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import { encode } from '../../../checkpoint/records/codec.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -49,9 +51,12 @@ export interface HomeInit {
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   readonly deliver: AgendaServices['deliver']
   readonly holdAlarm: AgendaServices['holdAlarm']
+  readonly isLeaving: AgendaServices['isLeaving']
   readonly makeRef: MakeRef
   readonly cipher: Keyring | undefined
   readonly openExecutor: OpenExecutor
+  /** For a test mesh. */
+  readonly onChange: OnChange | undefined
   /** Called for a run that has waited for a while, because it may be waiting for itself. */
   readonly look: LookForCycle
   readonly kv: KeyValueStore
@@ -124,6 +129,7 @@ export function makeHome(init: HomeInit): Home {
     },
     context,
     openExecutor: init.openExecutor,
+    onChange: init.onChange,
     isGone: (caller) => isOver(mesh.registry, caller),
     turns,
     backlog: new Backlog(clock, turns, init.limits),
@@ -142,9 +148,20 @@ export function makeHome(init: HomeInit): Home {
 }
 
 function agendaServices(
-  { mesh, clock, logger, events, makeRef, target, deliver, holdAlarm }: HomeInit,
+  { mesh, clock, logger, events, makeRef, target, deliver, holdAlarm, isLeaving }: HomeInit,
   wakeUps: WakeUps,
 ): AgendaServices {
+  const toDeadLetters =
+    (method: string) =>
+    (n: number, argument: unknown): AgendaChange => [
+      'send',
+      n,
+      DEAD_LETTERS,
+      livingIncarnation(mesh.registry, DEAD_LETTERS),
+      method,
+      encode([argument]),
+      new Uint8Array(),
+    ]
   return {
     clock,
     makeRef,
@@ -154,15 +171,10 @@ function agendaServices(
     deliver,
     holdAlarm,
     wakeAt: (actor, at) => wakeUps.set(actor, at),
-    deadLetter: (n, work) => [
-      'send',
-      n,
-      DEAD_LETTERS,
-      livingIncarnation(mesh.registry, DEAD_LETTERS),
-      'keep',
-      encode([work]),
-      new Uint8Array(),
-    ],
+    isLeaving,
+    meshId: () => mesh.registry?.meshId ?? '',
+    deadLetter: toDeadLetters('keep'),
+    withdrawLetter: toDeadLetters('withdraw'),
     sendFailed: (event) => reportSend(logger, events, event),
     alarmFailed: (event) => {
       logger.warn({ ...event, err: event.error }, `the method of an alarm failed, and ${whatFollows(event)}`)

@@ -131,7 +131,7 @@ export class Host {
     }
   }
 
-  /** The reads and generators of the app's actors that are running here. A move would interrupt them (live-actor L8). */
+  /** The reads, generators and steps of the app's actors that are running here. A move would interrupt them (live-actor L8). */
   *reads(): Iterable<object> {
     for (const [key, activation] of this.#activations)
       if (!isReserved(typeOfActor(key))) yield* activation.live?.reads() ?? []
@@ -143,6 +143,10 @@ export class Host {
     return [...this.activity()].some(
       ([key, { running }]) => running.length > 0 && !isReserved(typeOfActor(key)),
     )
+  }
+
+  get hasBusyWorkflows(): boolean {
+    return [...this.#activations.values()].some(({ live }) => live?.workflows?.isQuiet === false)
   }
 
   /** Begins no more alarms and sends of the actors in memory. They are stored, and wait for the next start. */

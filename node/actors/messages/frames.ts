@@ -58,7 +58,7 @@ export interface CallFrame extends ActorVersion {
   readonly failures?: number | undefined
   /** The number of the caller's send that must have taken effect before this one begins (outbox S8). */
   readonly after?: number | undefined
-  /** It is the retry of an alarm's dead letter, so the method may be one that only the actor itself can call. */
+  /** It comes from the dead letter of an alarm or a workflow, so the method may be one that only the actor itself can call. */
   readonly alarm?: true | undefined
   /** For a stand-in: the encoded arguments of the constructor; missing if there are none. */
   readonly init?: Uint8Array | undefined

@@ -24,11 +24,14 @@ import {
   ReentrantCallError,
   SetAsideError,
   StateError,
+  StepInterruptedError,
+  StepTimeoutError,
   TooLargeError,
   TooManyKeysError,
   UnknownMethodError,
   UnknownTypeError,
   UnserialisableStateError,
+  WorkflowCancelledError,
 } from '../../api/errors.ts'
 import { attempt, describe, isError, nameOf, PlainCopies, property, textIn } from './thrown.ts'
 
@@ -180,6 +183,9 @@ const CATALOGUE: ReadonlyMap<string | undefined, Rebuild> = new Map<string, Rebu
     OVERLOADED: (frame) => new OverloadedError(frame.message),
     SET_ASIDE: (frame) => new SetAsideError(frame.message),
     AGENDA_FULL: (frame) => new AgendaFullError(frame.message),
+    WORKFLOW_CANCELLED: (frame) => new WorkflowCancelledError(frame.message),
+    STEP_TIMEOUT: (frame) => new StepTimeoutError(frame.message),
+    STEP_INTERRUPTED: (frame) => new StepInterruptedError(frame.message),
     REENTRANT_CALL: (frame) => new ReentrantCallError(frame.message),
     UNKNOWN_TYPE: (frame) => new UnknownTypeError(frame.message),
     UNKNOWN_METHOD: (frame) => new UnknownMethodError(frame.message),

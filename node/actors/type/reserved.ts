@@ -38,3 +38,6 @@ export const STATE = '#state'
 export const BECOME = '#become'
 
 export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, STATE, BECOME])
+
+/** `['retry' | 'drop', id, key]`: what somebody has decided about the dead letter of a workflow. */
+export const RESOLVE_WORKFLOW = '#workflow'

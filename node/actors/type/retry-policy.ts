@@ -1,4 +1,4 @@
-// How often, and after which pauses, a method that throws is tried again for a send or an alarm.
+// How often, and after which pauses, a method that throws is tried again for a send, an alarm or a step.
 
 import type { RetryOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
@@ -10,13 +10,16 @@ export type RetryPolicy = Required<RetryOptions>
 /** Pauses of 1, 4, 16 and 64 seconds: most of what a method needs is away only for the length of a failover. */
 export const DEFAULT_RETRY: RetryPolicy = { attempts: 5, delayMs: 1000, factor: 4, maxDelayMs: 3_600_000 }
 
-/** Throws BadInputError. */
-export function retryPolicyOf(type: string, given: RetryOptions = {}): RetryPolicy {
-  const where = `${type}.options.retry`
+/** `where` names the options in errors. Throws BadInputError. */
+export function retryPolicyOf(
+  where: string,
+  given: RetryOptions = {},
+  defaults = DEFAULT_RETRY,
+): RetryPolicy {
   if (typeof given !== 'object' || given === null)
     throw new BadInputError(`${where} is ${given}, but must be an object, such as { attempts: 10 }`)
   checkNames(given, DEFAULT_RETRY, where)
-  const checked = (name: keyof RetryPolicy, most: number, usual = DEFAULT_RETRY[name]): number => {
+  const checked = (name: keyof RetryPolicy, most: number, usual = defaults[name]): number => {
     const value = given[name] ?? usual
     if (typeof value === 'number' && value >= 1 && value <= most) return value
     throw new BadInputError(`${where}.${name} is ${value}, but must be a number from 1 to ${most}`)
@@ -26,7 +29,7 @@ export function retryPolicyOf(type: string, given: RetryOptions = {}): RetryPoli
     attempts: Math.floor(checked('attempts', Number.POSITIVE_INFINITY)),
     delayMs,
     factor: checked('factor', 1000),
-    maxDelayMs: checked('maxDelayMs', MAX_TIMEOUT_MS, Math.max(delayMs, DEFAULT_RETRY.maxDelayMs)),
+    maxDelayMs: checked('maxDelayMs', MAX_TIMEOUT_MS, Math.max(delayMs, defaults.maxDelayMs)),
   }
 }
 

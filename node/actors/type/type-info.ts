@@ -12,7 +12,7 @@ import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { type KeptHistory, keptHistoryOf } from './kept-history.ts'
 import { checkLabels, placementOf } from './placement.ts'
-import { BUILT_IN, isReserved, SYSTEM_CALLS } from './reserved.ts'
+import { BUILT_IN, isReserved, RESOLVE_WORKFLOW, SYSTEM_CALLS } from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 import { nameOf } from './type-names.ts'
 
@@ -103,7 +103,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     relaxed: relaxedOf(name, input, allMethods),
     history: keptHistoryOf(name, input),
     maxTaskRetries: limit(name, 'maxTaskRetries', input.maxTaskRetries ?? -1, -1),
-    retry: retryPolicyOf(name, input.retry),
+    retry: retryPolicyOf(`${name}.options.retry`, input.retry),
     daemon: input.daemon === true,
     idleMs: idleMsOf(name, input),
   }
@@ -281,6 +281,7 @@ export type How = 'call' | 'stream' | 'watch' | 'system' | 'alarm'
 /** Throws UnknownMethodError, also if a generator is called like an ordinary method, or an ordinary method like a generator. */
 export function checkMethod(info: TypeInfo, method: string, how: How): void {
   if (how === 'system' && SYSTEM_CALLS.has(method)) return
+  if (how === 'alarm' && method === RESOLVE_WORKFLOW) return
   if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) {
     if (how === 'watch') return checkWatchable(info, method)
     const isStream = info.generators.has(method)

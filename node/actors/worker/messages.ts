@@ -8,9 +8,12 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import type { AlarmTime } from '../../api/running-call.ts'
 import type { ActorStatus } from '../../api/status.ts'
+import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { Invoke } from '../call/ref.ts'
+import type { FlowScope } from '../call/scope.ts'
 import type { ContextData } from '../execute/context.ts'
 import type { Invocation, Outcome, Step } from '../execute/executor.ts'
+import type { FlowRequest } from '../messages/flow-requests.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 
 /** The first data of a worker. */
@@ -55,7 +58,8 @@ export type ToWorker =
       readonly sequence: number
       readonly durable: number
       readonly hasAgenda: boolean
-    } & Pick<Invocation, 'kind' | 'method' | 'args'>)
+      readonly place: FlowScope['place'] | undefined
+    } & Pick<Invocation, 'kind' | 'method' | 'args' | 'closure'>)
   | { readonly t: 'cancel'; readonly run: number }
   | { readonly t: 'next'; readonly run: number }
   | { readonly t: 'end'; readonly run: number }
@@ -99,13 +103,22 @@ export type Question =
     }
   | { readonly t: 'unset'; readonly run: number; readonly id: string }
   | { readonly t: 'list'; readonly run: number }
+  | {
+      readonly t: 'start'
+      readonly run: number
+      readonly id: string
+      readonly method: string
+      readonly args: Uint8Array
+    }
+  | { readonly t: 'cancel'; readonly run: number; readonly id: string }
+  | { readonly t: 'workflows'; readonly run: number }
   | { readonly t: 'status'; readonly target: Referent }
   /** Answered with undefined if nothing has changed since the last time. */
   | { readonly t: 'present' }
 
 /** Their answers. */
 export type AnswerTo =
-  | { readonly value: string | boolean | Uint8Array | ActorStatus | undefined }
+  | { readonly value: string | boolean | Uint8Array | ActorStatus | readonly WorkflowStatus[] | undefined }
   | { readonly error: ErrorFrame }
 
 export type FromWorker =
@@ -120,6 +133,7 @@ export type FromWorker =
   | { readonly t: 'ended'; readonly run: number }
   | ({ readonly t: 'call' | 'send' | 'items' | 'watch' } & Calling)
   | ({ readonly t: 'member' } & Calling & { readonly method: RefMember })
+  | { readonly t: 'flow'; readonly call: number; readonly run: number; readonly request: FlowRequest }
   /** `this.checkpoint()` */
   | { readonly t: 'pass'; readonly call: number; readonly run: number }
   /** Requests the next state of a watch, or one that is as fresh as a read. */

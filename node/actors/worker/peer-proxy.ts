@@ -13,9 +13,11 @@ import { outside } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Watch } from '../../api/watch.ts'
+import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { Clock } from '../../ports.ts'
+import type { Cancellation } from '../call/cancellation.ts'
 import { makeRef } from '../call/ref.ts'
-import { type AgendaView, currentScope } from '../call/scope.ts'
+import { type AgendaView, currentScope, type FlowScope } from '../call/scope.ts'
 import { encodeArguments, makeTarget } from '../call/target.ts'
 import { KeyValue } from '../kv/kv.ts'
 import { KV_TYPE } from '../kv/shard.ts'
@@ -119,11 +121,39 @@ export class PeerProxy {
     await answer
   }
 
+  /** The names of a workflow that is over get no answers, so they are forgotten then. */
+  flow(run: number, place: FlowScope['place'], life: Cancellation): FlowScope {
+    const calls: number[] = []
+    life.listen(() => {
+      for (const call of calls) this.#waiting.delete(call)
+    })
+    const ask: FlowScope['ask'] = async (request) => {
+      const call = this.#next++
+      if (place === 'workflow') calls.push(call)
+      const answer = this.#answerOf(call)
+      this.#init.post({ t: 'flow', call, run, request }, [])
+      return (await answer)!
+    }
+    return { place, ask }
+  }
+
+  workflows(run: number): readonly WorkflowStatus[] {
+    return this.#ask({ t: 'workflows', run }) as readonly WorkflowStatus[]
+  }
+
   agenda(run: number): AgendaView {
     const { info } = this.#init
     const ask = (question: Question): unknown => this.#ask(question)
     return {
       info,
+      workflows: {
+        start: (id, method, values) => {
+          const args = own(encodeArguments(values, `${info.name}.${method}`))
+          return ask({ t: 'start', run, id, method, args }) as boolean
+        },
+        cancel: (id) => ask({ t: 'cancel', run, id }) as boolean,
+        list: () => this.workflows(run),
+      },
       // References make one-way calls, and send them themselves.
       send: () => {},
       set: (id, when, method, values) => {

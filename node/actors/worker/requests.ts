@@ -84,6 +84,11 @@ export class WorkerRequests {
         return this.#state(message)
       case 'pass':
         return this.#pass(message.call, message.run)
+      case 'flow':
+        return this.#settle(
+          message.call,
+          outside(async () => this.#init.scope(message.run)?.flow?.ask(message.request)),
+        )
       case 'pull':
         return void this.#pull(message.call)
       case 'close': {
@@ -228,14 +233,22 @@ export class WorkerRequests {
     }
   }
 
-  #valueOf(question: Question): string | boolean | Uint8Array | ActorStatus | undefined {
+  #valueOf(question: Question): Extract<AnswerTo, { readonly value: unknown }>['value'] {
     if (question.t === 'status') return this.#init.calls.status(question.target)
     if (question.t === 'present') {
       const known = this.#present
       this.#present = this.#init.present()
       return known === this.#present ? undefined : own(encodeUser(this.#present, 'present'))
     }
+    if (question.t === 'workflows') return this.#init.scope(question.run)?.workflows()
     const agenda = this.#agenda(question.run)
+    if (question.t === 'cancel') return agenda.workflows.cancel(question.id)
+    if (question.t === 'start')
+      return agenda.workflows.start(
+        question.id,
+        question.method,
+        decodeUser(question.args, asReference) as unknown[],
+      )
     if (question.t === 'unset') return agenda.cancel(question.id)
     if (question.t === 'list') return own(encodeUser(agenda.list(), 'list'))
     const { id, when, method, args } = question

@@ -169,12 +169,28 @@ class WorkerExecutor implements Executor {
     if (this.#over === undefined) this.#close(new ExecutorLost('its object is over'))
   }
 
-  #begin(run: number, { kind, method, args: values, base, scope }: Invocation): void {
+  #begin(run: number, { kind, method, args: values, base, scope, closure }: Invocation): void {
     const args = own(values)
     const { sequence, durable } = base
     const { id, chain, agenda, cancellation } = scope
     const hasAgenda = agenda !== undefined
-    this.#post({ t: 'run', run, id, chain, sequence, durable, hasAgenda, kind, method, args }, moved(args))
+    this.#post(
+      {
+        t: 'run',
+        run,
+        id,
+        chain,
+        sequence,
+        durable,
+        hasAgenda,
+        kind,
+        method,
+        args,
+        closure,
+        place: scope.flow?.place,
+      },
+      moved(args),
+    )
     cancellation.listen(() => this.#post({ t: 'cancel', run }))
   }
 

@@ -39,6 +39,8 @@ export class WorkerSide {
   readonly #peer: PeerProxy
   readonly #cancellations = new Map<number, Cancellation>()
   readonly #streams = new Map<number, GeneratorRun>()
+  /** Those runs that are methods of workflows. */
+  readonly #workflows = new Set<number>()
   #pieces: Builder | undefined
   readonly #hasLocalReads: boolean
   #copies = new StateCopies({})
@@ -86,7 +88,9 @@ export class WorkerSide {
       case 'end':
         return void this.#end(message.run)
       case 'cancel':
-        return this.#cancellations.get(message.run)?.cancel()
+        this.#cancellations.get(message.run)?.cancel()
+        this.#workflows.delete(message.run)
+        return void this.#cancellations.delete(message.run)
       default:
         this.#peer.hear(message)
     }
@@ -136,11 +140,14 @@ export class WorkerSide {
     method,
     args,
     hasAgenda,
+    closure,
+    place,
     id,
     chain,
   }: ToWorker & { readonly t: 'run' }): void {
     const cancellation = new Cancellation()
     this.#cancellations.set(run, cancellation)
+    if (kind === 'workflow') this.#workflows.add(run)
     const ofThisRun: readonly ActorKey[] = [...chain]
     this.#peer.begin(run, ofThisRun)
     this.#follow(durable)
@@ -148,6 +155,7 @@ export class WorkerSide {
       kind,
       method,
       args,
+      closure,
       base: this.#version(sequence, durable),
       // The peer's thread makes the calls of this run, and knows their floors and time limits.
       scope: {
@@ -158,6 +166,8 @@ export class WorkerSide {
         cancellation,
         gate: () => this.#peer.pass(run),
         agenda: hasAgenda ? this.#peer.agenda(run) : undefined,
+        workflows: () => this.#peer.workflows(run),
+        flow: place && this.#peer.flow(run, place, cancellation),
       },
     }
     if (kind === 'stream') this.#streams.set(run, this.#executor.stream(work))
@@ -180,7 +190,8 @@ export class WorkerSide {
   }
 
   #done(run: number, outcome: Outcome): void {
-    this.#cancellations.delete(run)
+    // The closures of a workflow outlast its method, until the host cancels the run.
+    if (!this.#workflows.has(run)) this.#cancellations.delete(run)
     if ('error' in outcome) return this.#post({ t: 'done', run, outcome }, [])
     const result = own(outcome.result)
     const patches = outcome.patches && own(outcome.patches)

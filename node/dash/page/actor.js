@@ -8,6 +8,7 @@ import { html } from './html.js'
 import { ask } from './mesh.js'
 import { differences, Tree } from './tree.js'
 import { plural, time } from './words.js'
+import { Workflows } from './workflows.js'
 
 const RECORDS = 30
 /** A state is read again and again, but for at most this share of the time, because a large one costs its peer much. */
@@ -20,6 +21,7 @@ export function Actor({ mesh, type, name }) {
   const records = useRef(null)
   const looks = useRef(0)
   const lookAt = useRef(0)
+  const explainAt = useRef(0)
   const look = async () => {
     const began = performance.now()
     const n = ++looks.current // an earlier look may end later
@@ -42,14 +44,18 @@ export function Actor({ mesh, type, name }) {
     const isInUse = records.current?.matches(':hover, :focus-within') // its rows must not move then
     if (!document.hidden && !isInUse && performance.now() >= lookAt.current) look()
   }, [mesh.actors])
-  useEffect(
-    () =>
-      void ask('explain', { type, name }).then(
-        (explained) => setRead((before) => ({ ...before, explained })),
-        () => {}, // the page says if its node is gone
-      ),
-    [mesh.actors],
-  )
+  useEffect(() => {
+    const began = performance.now()
+    if (began < explainAt.current) return
+    explainAt.current = Number.POSITIVE_INFINITY
+    ask('explain', { type, name })
+      .catch(() => undefined) // the page says if its node is gone
+      .then((explained) => {
+        // It reads the log, too. But if the actor does not answer, it was slow for that reason.
+        explainAt.current = explained?.answers ? began + (performance.now() - began) / READING_SHARE : 0
+        if (explained) setRead((before) => ({ ...before, explained }))
+      })
+  }, [mesh.actors])
   if (actor === undefined) return html`<h1>${type}/${name}</h1><p>There is no such actor.</p>`
   const { state, history, explained } = read
   const kill = () =>
@@ -65,6 +71,7 @@ export function Actor({ mesh, type, name }) {
       ${actor.keepers.map((keeper) => keeper.name).join(', ') || 'nobody yet'}
     </p>
     ${explained && html`<${Explained} ...${explained} kill=${kill} />`}
+    <${Workflows} workflows=${explained?.workflows} />
     <section>
       <div class="row">
         <h2>State</h2>

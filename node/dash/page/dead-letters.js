@@ -1,4 +1,4 @@
-// Sends and alarms that have failed for good, of the mesh or of one actor, each with its cause.
+// Sends, alarms and workflows that have failed for good, of the mesh or of one actor, each with its cause.
 
 import { useEffect, useState } from 'preact/hooks'
 import { Confirm } from './confirm.js'
@@ -33,7 +33,7 @@ export function DeadLetters({ mesh, actor }) {
         <span class="soft">
           ${kind}${sender}, ${plural(attempts, 'attempt')}${runs > 1 && `, ${runs} runs`}, ${time(at)}
         </span>
-        <button onClick=${confirm('retry', `Run ${call} again?`)}>Retry</button>
+        <button onClick=${confirm('retry', kind === 'workflow' ? `Continue ${call} at its failed step?` : `Run ${call} again?`)}>Retry</button>
         <button onClick=${confirm('drop', `Delete ${call}? It will never run.`)}>Drop</button>
       </div>
       <div class="bad">${cause}</div>

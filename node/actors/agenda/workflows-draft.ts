@@ -1,0 +1,131 @@
+// What a running call does to its actor's workflows. These are only changes of the agenda: ../workflow/ follows them.
+
+import type { Agenda, AgendaChange } from '../../../checkpoint/records/agenda.ts'
+import type { WorkflowHead } from '../../../checkpoint/records/workflows.ts'
+import { AgendaFullError, BadInputError, UnknownMethodError } from '../../api/errors.ts'
+import type { WorkflowsView } from '../../api/running-call.ts'
+import type { WorkflowStatus } from '../../api/workflow-types.ts'
+import { traceForLater } from '../../tracing.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+import { checkId, MAX_WORKFLOWS, storedArguments } from './limits.ts'
+import type { AgendaServices } from './services.ts'
+
+export interface WorkflowsDraftInit extends Pick<AgendaServices, 'withdrawLetter'> {
+  readonly agenda: Agenda
+  readonly info: TypeInfo
+  /** The next number (agenda Q2). */
+  readonly take: () => number
+  /** The key for the workflow that has taken a number. */
+  readonly keyOf: (n: number) => string
+  /** Wall-clock milliseconds. */
+  readonly wall: () => number
+}
+
+export const workflowStatus = ({
+  id,
+  method,
+  startedAt,
+  cancellation,
+  failure,
+}: WorkflowHead): WorkflowStatus => ({
+  id,
+  method,
+  status: failure ? 'failed' : cancellation ? 'cancelled' : 'running',
+  startedAt,
+  ...(failure && { error: failure.text }),
+})
+
+/** For a read that begins now, and may ask when they have changed. */
+export function listerOf({ workflows: { heads } }: Agenda): () => readonly WorkflowStatus[] {
+  return () => heads.map(workflowStatus)
+}
+
+export class WorkflowsDraft implements WorkflowsView {
+  readonly #init: WorkflowsDraftInit
+  readonly #changes: AgendaChange[]
+  readonly #heads: Map<string, WorkflowHead>
+  /** The key of the workflow whose turn this is. */
+  own: string | undefined
+
+  constructor(init: WorkflowsDraftInit, changes: AgendaChange[]) {
+    this.#init = init
+    this.#changes = changes
+    this.#heads = new Map(init.agenda.workflows.heads.map((head) => [head.id, head]))
+  }
+
+  start(id: string, method: string, values: readonly unknown[]): boolean {
+    const { info, take, keyOf, wall } = this.#init
+    checkId('a workflow', id)
+    checkRunnable(info, method)
+    const args = storedArguments('a workflow', info.name, method, values)
+    const before = this.#heads.get(id)
+    if (before !== undefined && before.failure === undefined && before.key !== this.own) return false
+    if (before === undefined && this.#heads.size >= MAX_WORKFLOWS)
+      throw new AgendaFullError(
+        `${info.name} has ${MAX_WORKFLOWS} open or failed workflows, which is its limit. Give each job an actor of its own, or keep a list in the state that one workflow works through`,
+      )
+    if (before !== undefined) this.#remove(before)
+    const n = take()
+    // A loop must not escape from its cancellation by starting its successor.
+    const isCancelled = before?.failure === undefined && before?.cancellation === 'wanted'
+    const head = { id, key: keyOf(n), method, args, startedAt: Math.floor(wall()), ...traceForLater() }
+    this.#set(isCancelled ? { ...head, cancellation: 'wanted' } : head, n)
+    return true
+  }
+
+  cancel(id: string): boolean {
+    const head = this.#heads.get(id)
+    if (head?.failure !== undefined) this.#remove(head)
+    // A second click on "stop" must not interrupt what undoes the work.
+    else if (head === undefined || head.cancellation !== undefined) return false
+    else this.#set({ ...head, cancellation: 'wanted' })
+    return true
+  }
+
+  list(): readonly WorkflowStatus[] {
+    return [...this.#heads.values()].map(workflowStatus)
+  }
+
+  /** Carries out what somebody has decided about a dead letter, unless its workflow was replaced meanwhile. */
+  resolve(how: 'retry' | 'drop', id: string, key: string): void {
+    const workflow = this.#init.agenda.workflows.get(id)
+    if (workflow?.head.key !== key || workflow.head.failure === undefined) return
+    if (how === 'drop') return void this.#changes.push(['finished', id])
+    this.#set({ ...workflow.head, failure: undefined })
+    const steps = [...workflow.steps.values()]
+    const lastBegun = Math.max(...steps.map(({ tick }) => tick))
+    for (const step of steps) {
+      // If a name has begun after an error, the code has reacted to it, perhaps by undoing the steps before.
+      const isStuck = step.end ? step.end.how === 'failed' && step.end.tick > lastBegun : step.kind === 'step'
+      if (isStuck)
+        this.#changes.push([
+          'step',
+          id,
+          { ...step, attempts: 0, isRunning: false, dueAt: undefined, end: undefined },
+        ])
+    }
+  }
+
+  #set(head: WorkflowHead, drawn = 0): void {
+    this.#heads.set(head.id, head)
+    this.#changes.push(['workflow', head, drawn])
+  }
+
+  #remove({ id, key, failure }: WorkflowHead): void {
+    this.#heads.delete(id)
+    this.#changes.push(['finished', id])
+    if (failure !== undefined) this.#changes.push(this.#init.withdrawLetter(this.#init.take(), key))
+  }
+}
+
+/** Throws if the class cannot run that method as a workflow. */
+export function checkRunnable({ name, allMethods, generators, ownState }: TypeInfo, method: string): void {
+  if (ownState)
+    throw new BadInputError(
+      `${name} keeps its state in its own fields, so it can't have workflows. Keep it in this.state, without getState and loadState`,
+    )
+  if (!allMethods.has(method) || generators.has(method))
+    throw new UnknownMethodError(
+      `${name} has no method ${JSON.stringify(method)} for a workflow. It needs one of the class, which it can find again after a restart: async _work(flow: Workflow) { … }, and this.workflows.start('an id', this._work)`,
+    )
+}

@@ -1,0 +1,18 @@
+// What the code of a workflow asks of its host. It is plain data, because the code may run in another thread.
+
+import type { RetryOptions } from '../../api/actor-options.ts'
+import type { ErrorFrame } from './remote-error.ts'
+
+/** The code has reached a name. `closure` is the number under which the executor keeps its function. */
+export type NameRequest = { readonly name: string; readonly closure: number } & NameOptions
+
+export type NameOptions = { readonly isCancellable: boolean } & (
+  | { readonly kind: 'step'; readonly ms: number; readonly retry: Required<RetryOptions> }
+  | { readonly kind: 'turn' | 'until' | 'sleep'; readonly ms: number | undefined }
+)
+
+export type FlowRequest =
+  | NameRequest
+  /** An attempt has updates. Its step's closure runs them when it is called without arguments. */
+  | { readonly kind: 'update' }
+  | { readonly kind: 'mistake'; readonly error: ErrorFrame }

@@ -1,0 +1,130 @@
+// One attempt of a step, from its record to its outcome. It is the only part of a workflow that runs outside of turns, so
+// it changes nothing itself: it tells its run when it has updates or an outcome.
+
+import { hash } from 'node:crypto'
+import { encode } from '../../../checkpoint/records/codec.ts'
+import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workflows.ts'
+import { actorCaller } from '../../../mesh/ids.ts'
+import { StepTimeoutError } from '../../api/errors.ts'
+import { Debounce } from '../../timing.ts'
+import { type RunSpan, tracing } from '../../tracing.ts'
+import { Cancellation } from '../call/cancellation.ts'
+import { typeOfFrame } from '../messages/error-type.ts'
+import type { FlowRequest } from '../messages/flow-requests.ts'
+import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
+import { invoke, NOTED, type WorkflowParts } from './parts.ts'
+
+/** Tokens look fluent at this pace, and cost twenty records a second at most. */
+const UPDATE_MS = 50
+
+/** How code of a workflow has ended. The result is encoded. */
+export type Ending =
+  | { readonly result: Uint8Array }
+  | { readonly error: ErrorFrame; readonly isMistake?: boolean }
+
+export class Attempt {
+  readonly #parts: WorkflowParts
+  readonly #wake: () => void
+  readonly #cancellation = new Cancellation()
+  readonly #updating: Debounce
+  #timer: { cancel(): void } | undefined
+  #span: RunSpan | undefined
+  #updates: 'none' | 'gathering' | 'due' = 'none'
+  #isOver = false
+  ending: Ending | undefined
+
+  constructor(parts: WorkflowParts, wake: () => void) {
+    this.#parts = parts
+    this.#wake = wake
+    this.#updating = new Debounce(parts.services.clock, UPDATE_MS, () => {
+      this.#updates = 'due'
+      wake()
+    })
+  }
+
+  /** Call it in the turn that has recorded `step`. Rejects if the actor ends here. */
+  async run(
+    { key, method, trace }: WorkflowHead,
+    step: StepEntry,
+    closure: number,
+    limitMs: number,
+  ): Promise<void> {
+    const { entry, info, log, agenda, services, waits } = this.#parts
+    const { name, attempts: attempt } = step
+    const { n, floor } = agenda.numberOf(step)
+    await log.whenDurable(log.sequence) // run F2
+    if (this.#isOver) return
+    this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
+    this.#timer = services.clock.setTimer(limitMs, () =>
+      this.fail({ error: toFrame(tooLong(name, limitMs)) }),
+    )
+    const args = encode([hash('sha256', `${key} ${name}`).slice(0, 32), attempt])
+    const outcome = await invoke(
+      this.#parts,
+      { kind: 'step', method, closure, args },
+      {
+        id: { caller: actorCaller(entry.key, entry.incarnation), n, path: '' },
+        floors: { own: 0, all: floor },
+        attempt,
+        cancellation: this.#cancellation,
+        goesOn: () => !this.#isOver,
+        waits: waits(),
+        span: this.#span,
+        flow: { place: 'step', ask: (request) => this.#hear(request) },
+      },
+    )
+    if (!this.#isOver) this.#end(outcome)
+  }
+
+  get hasUpdates(): boolean {
+    return this.#updates !== 'none'
+  }
+
+  /** Whether updates have to run now. The caller then runs them. */
+  takeUpdates(): boolean {
+    if (this.#updates === 'none' || (this.#updates === 'gathering' && this.ending === undefined)) return false
+    this.#updates = 'none'
+    return true
+  }
+
+  /** Ends it with an error, whatever its function does or has returned. */
+  fail(ending: Ending): void {
+    this.#end(ending)
+    this.abort()
+  }
+
+  /** Nobody takes its updates any more, or an outcome that it does not have yet. */
+  abort(): void {
+    this.#close('INTERRUPTED')
+    this.#updates = 'none'
+    this.#cancellation.cancel()
+  }
+
+  #hear(request: FlowRequest): Promise<Uint8Array> {
+    if (this.#isOver) return NOTED
+    if (request.kind === 'mistake') this.fail({ error: request.error, isMistake: true })
+    else if (this.#updates === 'none') {
+      this.#updates = 'gathering'
+      this.#updating.ask()
+    }
+    return NOTED
+  }
+
+  #end(ending: Ending): void {
+    this.ending = ending
+    this.#close('error' in ending ? typeOfFrame(ending.error) : undefined)
+    this.#wake()
+  }
+
+  #close(error: string | undefined): void {
+    if (!this.#isOver) this.#span?.end(error)
+    this.#isOver = true
+    this.#timer?.cancel()
+    this.#updating.stop()
+  }
+}
+
+const tooLong = (name: string, limitMs: number): Error =>
+  new StepTimeoutError(
+    `the step "${name}" did not end within ${limitMs} ms. If it needs more time, give it a larger timeoutMs`,
+  )

@@ -1,0 +1,76 @@
+// What workflows need of their live actor.
+
+import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
+import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { mark } from '../../blocked-loop.ts'
+import type { RuntimeEvents } from '../../runtime-events.ts'
+import type { AgendaRunner } from '../agenda/agenda-runner.ts'
+import type { AgendaServices } from '../agenda/services.ts'
+import { Cancellation } from '../call/cancellation.ts'
+import type { Waits } from '../call/waits.ts'
+import {
+  type Executor,
+  type Invocation,
+  type Outcome,
+  versionOf,
+  type WorkScope,
+} from '../execute/executor.ts'
+import type { Query } from '../messages/watch-frames.ts'
+import type { TypeInfo } from '../type/type-info.ts'
+
+export interface WorkflowParts {
+  readonly entry: ActorEntry
+  readonly info: TypeInfo
+  readonly log: ActorLog
+  readonly executor: Executor
+  readonly agenda: AgendaRunner
+  readonly services: AgendaServices
+  readonly events: RuntimeEvents
+  readonly warn: (text: string, error: unknown) => void
+  readonly waits: () => Waits
+  /** Resolves when the event loop has gone round. */
+  readonly pause: () => Promise<void>
+  /** Runs the work between two calls, never at once. If it rejects, the actor starts again from its log. */
+  readonly takeTurn: (work: () => Promise<void>) => void
+  /** Makes one record, in a turn. */
+  readonly commit: (patches: Uint8Array | undefined, changes: readonly AgendaChange[], did: string) => void
+  /** True if the class here lacks the method, and the actor moves to a peer that has it. */
+  readonly movesFor: (method: string) => boolean
+  /**
+   * If the work may have ended the last host, resolves when it is on record, with the function that ends its trial. Work
+   * that is set aside waits here while it is wanted.
+   */
+  readonly putOnTrial: (
+    work: Query,
+    isWanted: () => boolean,
+  ) => Promise<((isLost: boolean) => void) | undefined>
+}
+
+/** Runs code of a workflow. Rejects if the executor is lost. */
+export async function invoke(
+  { entry, executor, log }: WorkflowParts,
+  work: Omit<Invocation, 'base' | 'scope'>,
+  scope: Partial<WorkScope>,
+): Promise<Outcome> {
+  mark()
+  const outcome = executor.run({
+    ...work,
+    base: versionOf(log),
+    scope: {
+      id: undefined,
+      floors: { own: 0, all: 0 },
+      chain: [entry.key],
+      deadline: Number.POSITIVE_INFINITY,
+      cancellation: new Cancellation(),
+      gate: () => log.whenDurable(log.sequence),
+      agenda: undefined,
+      ...scope,
+    },
+  })
+  mark(entry.key, work.method)
+  return outcome
+}
+
+/** The answer to a request that is only news. */
+export const NOTED = Promise.resolve(new Uint8Array())

@@ -1,0 +1,490 @@
+// One run of a workflow's method, on one object of its actor (ADR 0041). The code asks for names, and waits. Each turn
+// ends a name, lets the code go on to its next ones, and makes one record of all that.
+//
+//  F1 A name that has an outcome never runs again. Later runs get the outcomes in the order in which they came about.
+//  F2 An attempt begins when its record is acknowledged. So all earlier outcomes are durable, this host was not replaced
+//     before, and the next one knows of the attempt.
+//  F3 A turn's change, its outcome, and the end of the workflow that follows from it, are one record.
+//  F4 All attempts of a step have one number, so its calls to actors take effect once.
+//  F5 A cancellation is the outcome of the names that are open, or else of the next one. It never replaces a result.
+//  F6 A mistake in the program is no outcome. The workflow fails, and its code gets no further.
+
+import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
+import { decode, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import type {
+  Setback,
+  StepEnd,
+  StepEntry,
+  WorkflowEntry,
+  WorkflowHead,
+} from '../../../checkpoint/records/workflows.ts'
+import {
+  AgendaFullError,
+  BadInputError,
+  PublicError,
+  StepInterruptedError,
+  TooLargeError,
+  WorkflowCancelledError,
+} from '../../api/errors.ts'
+import { sleep } from '../../timing.ts'
+import { causeOf } from '../agenda/failed-work.ts'
+import { MAX_NAMES, MAX_RESULT_BYTES, MOVE_PAUSE_MS } from '../agenda/limits.ts'
+import { checkRunnable } from '../agenda/workflows-draft.ts'
+import { Cancellation } from '../call/cancellation.ts'
+import type { FlowRequest, NameRequest } from '../messages/flow-requests.ts'
+import { errorFrame } from '../messages/frames.ts'
+import { type ErrorFrame, fromFrame, toFrame } from '../messages/remote-error.ts'
+import { pauseAfter } from '../type/retry-policy.ts'
+import { Attempt, type Ending } from './attempt.ts'
+import { invoke, NOTED, type WorkflowParts } from './parts.ts'
+
+const KEPT_ERRORS = 5
+const NO_ARGUMENTS = encode([])
+const UNDEFINED = encodeUser(undefined, 'result').slice()
+/** Errors of the mesh about the code itself (F6). Those of calls to other actors arrive under another name. */
+const MISTAKES: ReadonlySet<string | undefined> = new Set([
+  'BAD_STATE_CHANGE',
+  'UNSERIALISABLE_STATE',
+  'TOO_LARGE',
+])
+
+/** A name for which the code waits. */
+interface Open extends PromiseWithResolvers<Uint8Array> {
+  readonly request: NameRequest
+  attempt?: Attempt | undefined
+  /** An `until` has found nothing in the present state. */
+  hasLooked?: boolean
+}
+
+/** What a function has changed in a turn. */
+interface Change {
+  readonly patches: Uint8Array | undefined
+  readonly agenda: readonly AgendaChange[]
+}
+
+export class WorkflowRun {
+  readonly key: string
+  /** Those whose outcome is not recorded yet. */
+  readonly attempts = new Set<Attempt>()
+  readonly #parts: WorkflowParts
+  readonly #steps: WorkflowEntry['steps']
+  readonly #mayBeginSteps: () => boolean
+  readonly #open = new Set<Open>()
+  /** Cancelled when this run is over. */
+  readonly #life = new Cancellation()
+  #head: WorkflowHead
+  #ticks: number
+  /** Names that it has or has asked for. */
+  #names: number
+  /** How its method has ended, or the mistake that has stopped it. */
+  #ending: Ending | undefined
+  #phase: 'starting' | 'waiting' | 'queued' | 'in turn' = 'starting'
+  /** Something has happened during the present turn. */
+  #isWoken = false
+  #endTrial: ((isLost: boolean) => void) | undefined
+  // The record that the present turn is making.
+  readonly #changedSteps = new Map<string, StepEntry>()
+  #change: Change | undefined
+
+  constructor(parts: WorkflowParts, { head, steps }: WorkflowEntry, mayBeginSteps: () => boolean) {
+    this.key = head.key
+    this.#parts = parts
+    this.#head = head
+    this.#steps = steps
+    this.#mayBeginSteps = mayBeginSteps
+    this.#names = steps.size
+    this.#ticks = Math.max(0, ...[...steps.values()].map(({ tick, end }) => end?.tick ?? tick))
+  }
+
+  /** It only waits for a time or a state, so its actor may leave memory. */
+  get isQuiet(): boolean {
+    return this.#phase === 'waiting' && this.#open.size > 0 && this.attempts.size === 0
+  }
+
+  /** When it needs its next turn, if nothing else happens. */
+  get dueAt(): number {
+    if (this.#phase !== 'waiting' || !this.#mayBeginSteps()) return Infinity
+    return Math.min(...this.#wanted().map((open) => this.#stored(open)?.dueAt ?? Infinity))
+  }
+
+  /** `isResumed`: an earlier object has run it. Rejects if the actor ends here. */
+  async start(isResumed: boolean): Promise<void> {
+    const { info, services, movesFor, putOnTrial } = this.#parts
+    const { id, method, args } = this.#head
+    while (!this.#isOver && movesFor(method)) await sleep(services.clock, MOVE_PAUSE_MS)
+    // Also waits if it is new, so that the record that has started it is complete.
+    this.#endTrial = await (isResumed
+      ? putOnTrial({ method, args: encode(id) }, () => !this.#isOver)
+      : undefined)
+    if (this.#isOver) return this.#endTrial?.(false)
+    this.#phase = 'waiting'
+    try {
+      checkRunnable(info, method)
+    } catch (error) {
+      return this.#mistake(toFrame(error))
+    }
+    const outcome = await invoke(
+      this.#parts,
+      { kind: 'workflow', method, args: encode([id, args]) },
+      { cancellation: this.#life, flow: { place: 'workflow', ask: (request) => this.#hear(request) } },
+    )
+    this.#ending ??= outcome
+    this.wake()
+  }
+
+  /** Its entry in the agenda may have changed. */
+  follow(head: WorkflowHead): void {
+    if (head.cancellation !== this.#head.cancellation) this.wake()
+    this.#head = head
+  }
+
+  stateChanged(): void {
+    for (const open of this.#open) {
+      if (open.hasLooked) this.wake()
+      open.hasLooked = false
+    }
+  }
+
+  /** Its promises never settle, so none of its `catch` and `finally` blocks run. */
+  stop(isLost = false): void {
+    this.#life.cancel()
+    for (const attempt of this.attempts) attempt.abort()
+    this.attempts.clear()
+    this.#open.clear()
+    this.#endTrial?.(isLost)
+  }
+
+  wake(): void {
+    this.#isWoken = true
+    if (this.#phase !== 'waiting' || this.#isOver) return
+    this.#phase = 'queued'
+    this.#parts.takeTurn(async () => {
+      this.#phase = 'in turn'
+      this.#isWoken = false
+      await this.#turn()
+      this.#phase = 'waiting'
+      if (this.#isWoken) return this.wake()
+      if (this.isQuiet) this.#endTrial?.(false)
+      this.#parts.agenda.arm()
+    })
+  }
+
+  get #isOver(): boolean {
+    return this.#life.isCancelled
+  }
+
+  get #hasFailed(): boolean {
+    return this.#ending !== undefined && 'error' in this.#ending
+  }
+
+  get #now(): number {
+    return this.#parts.services.clock.wall()
+  }
+
+  #hear(request: FlowRequest): Promise<Uint8Array> {
+    if (request.kind === 'mistake') this.#mistake(request.error)
+    if (request.kind === 'mistake' || request.kind === 'update') return NOTED
+    const open: Open = { request, ...Promise.withResolvers() }
+    const kind = this.#stored(open)?.kind
+    if (kind === undefined && ++this.#names > MAX_NAMES) this.#mistake(toFrame(tooManyNames()))
+    else if (kind !== undefined && kind !== request.kind) this.#mistake(toFrame(otherKind(request, kind)))
+    else if (!this.#isOver) this.#open.add(open)
+    this.wake()
+    return open.promise
+  }
+
+  /** F6 */
+  #mistake(error: ErrorFrame): void {
+    if (!this.#hasFailed) this.#ending = { error, isMistake: true }
+    this.wake()
+  }
+
+  /**
+   * The open names that still count. Attempts that have begun get their outcomes in any case. A method that has returned
+   * may have forgotten an `await`, so its steps and turns run all the same.
+   */
+  #wanted(): readonly Open[] {
+    if (this.#ending === undefined) return [...this.#open]
+    return [...this.#open].filter(
+      ({ attempt, request: { kind } }) =>
+        attempt !== undefined || (!this.#hasFailed && (kind === 'step' || kind === 'turn')),
+    )
+  }
+
+  async #turn(): Promise<void> {
+    await this.#replay()
+    await this.#update()
+    const { cancellation } = this.#head
+    await this.#endNames()
+    if (this.#isOver) return
+    const more: AgendaChange[] = this.#head.cancellation === cancellation ? [] : [['workflow', this.#head]]
+    const { id } = this.#head
+    // A turn that has replaced or cancelled its own workflow is recorded first.
+    if (this.#change?.agenda.some(([kind, head]) => kind === 'workflow' && head.id === id))
+      return this.#commit(more)
+    await this.#replay()
+    if (this.#isOver) return
+    if (this.#ending !== undefined && this.#wanted().length === 0) return this.#finish(this.#ending) // F3
+    const begun = this.#wanted().filter((open) => this.#begin(open))
+    this.#commit(more)
+    for (const open of begun) this.#attempt(open)
+  }
+
+  /** Gives the code all outcomes that it waits for, until it waits for something else (F1). */
+  async #replay(): Promise<void> {
+    const { info, pause } = this.#parts
+    const tickOf = (open: Open): number => this.#stored(open)?.end?.tick ?? Infinity
+    while (this.#open.size > 0) {
+      const first = [...this.#open].reduce((a, b) => (tickOf(b) < tickOf(a) ? b : a))
+      const end = this.#stored(first)?.end
+      if (end === undefined) return
+      this.#open.delete(first)
+      if (this.#hasFailed) continue // F6
+      if (end.how === 'done') first.resolve(end.value)
+      else first.reject(this.#errorOf(errorFrame(decode(end.value))))
+      await pause()
+      // A worker answers in order. So after an empty run, all that the code has asked for is here.
+      if (info.isolation !== undefined && !this.#isOver)
+        await invoke(
+          this.#parts,
+          { kind: 'read', method: this.#head.method, closure: 0, args: NO_ARGUMENTS },
+          {},
+        )
+    }
+  }
+
+  /** Runs the updates that are due, with a record for those of each step. */
+  async #update(): Promise<void> {
+    for (const open of this.#open) {
+      const { attempt } = open
+      if ((this.#isCancelled(open) && attempt?.ending === undefined) || attempt?.takeUpdates() !== true)
+        continue
+      const ending = await this.#runInTurn(open)
+      if (this.#isOver) return
+      if ('error' in ending) attempt.fail(ending)
+      else this.#commit([])
+    }
+  }
+
+  /** Ends the first name that can end now, or all that are cancelled. */
+  async #endNames(): Promise<void> {
+    const ended = [...this.#open].find(({ attempt }) => attempt?.ending !== undefined)
+    if (ended?.attempt?.hasUpdates) return // It has ended just now. They come first, in the next turn.
+    if (ended !== undefined) return this.#attempted(ended, ended.attempt!.ending!) // F5
+    const wanted = this.#wanted().filter((open) => this.#stored(open)?.end === undefined)
+    const cancelled = wanted.filter((open) => this.#isCancelled(open))
+    if (cancelled.length > 0) return this.#cancel(cancelled)
+    for (const open of wanted) if (this.#isOver || (await this.#tryToEnd(open))) return
+  }
+
+  #isCancelled({ request }: Open): boolean {
+    return this.#head.cancellation === 'wanted' && request.isCancellable
+  }
+
+  /** F5 */
+  #cancel(names: readonly Open[]): void {
+    const error = new WorkflowCancelledError(`the workflow "${this.#head.id}" was cancelled`)
+    for (const open of names) {
+      open.attempt?.abort()
+      open.attempt = undefined
+      this.#end(open, 'cancelled', encode(toFrame(error)))
+    }
+    this.#head = { ...this.#head, cancellation: 'thrown' }
+  }
+
+  /** False if the name goes on waiting. */
+  async #tryToEnd(open: Open): Promise<boolean> {
+    const { name, kind } = open.request
+    const stored = this.#stored(open)
+    const isDue = (stored?.dueAt ?? Infinity) <= this.#now
+    if (kind === 'step') {
+      if (open.attempt !== undefined || stored?.isRunning !== true) return false
+      this.#attempted(open, { error: toFrame(interrupted(name)) })
+      return true
+    }
+    if (kind !== 'sleep' && open.hasLooked !== true) {
+      const ending = await this.#runInTurn(open)
+      if (kind === 'turn' || 'error' in ending || Buffer.compare(ending.result, UNDEFINED) !== 0) {
+        this.#settle(open, ending)
+        return true
+      }
+      this.#change = undefined
+      open.hasLooked = true
+    }
+    if (isDue) this.#end(open, 'done', UNDEFINED)
+    return isDue
+  }
+
+  /** Runs the function of a name like a method. Its change belongs to the present record. */
+  async #runInTurn({ request: { closure } }: Open): Promise<Ending> {
+    const agenda = this.#parts.agenda.draft(undefined)
+    agenda.workflows.own = this.key
+    let mistake: Ending | undefined
+    const ask = (request: FlowRequest): Promise<Uint8Array> => {
+      if (request.kind === 'mistake') mistake ??= { error: request.error, isMistake: true }
+      return NOTED
+    }
+    const work = { kind: 'write', method: this.#head.method, closure, args: NO_ARGUMENTS } as const
+    const outcome = await invoke(this.#parts, work, { agenda, flow: { place: 'turn', ask } })
+    if (mistake === undefined && 'result' in outcome)
+      this.#change = { patches: outcome.patches, agenda: agenda.changes }
+    return mistake ?? outcome
+  }
+
+  /** An attempt is over: the step has its outcome, or a time for the next one. */
+  #attempted(open: Open, ending: Ending): void {
+    const { request, attempt } = open
+    const { attempts } = this.#stored(open)!
+    open.attempt = undefined
+    if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
+    const error = this.#errorOf(ending.error)
+    if (attempts >= request.retry.attempts || error instanceof PublicError) return this.#settle(open, ending)
+    // An attempt that was lost with its host says nothing about the service.
+    const pauseMs = attempt === undefined ? 0 : pauseAfter(request.retry, attempts)
+    this.#noteError(open, ending.error, this.#now + pauseMs)
+    if (attempt !== undefined)
+      this.#parts.warn(`the step "${request.name}" failed, and will be retried`, error)
+  }
+
+  #settle(open: Open, ending: Ending): void {
+    if ('error' in ending) {
+      this.#noteError(open, ending.error, undefined)
+      if (isMistake(ending)) return this.#mistake(ending.error)
+    }
+    const value = 'error' in ending ? encode(ending.error) : ending.result
+    if (this.#parts.log.agenda.workflows.bytes + value.length <= MAX_RESULT_BYTES)
+      return this.#end(open, 'error' in ending ? 'failed' : 'done', value)
+    this.#change = undefined
+    this.#settle(open, { error: toFrame(tooLarge(open.request.name)) })
+  }
+
+  #end(open: Open, how: StepEnd['how'], value: Uint8Array): void {
+    this.#put(open, { n: 0, isRunning: false, dueAt: undefined })
+    this.#put(open, { end: { how, value, at: Math.floor(this.#now), tick: ++this.#ticks } })
+    this.wake()
+  }
+
+  #noteError(open: Open, error: ErrorFrame, dueAt: number | undefined): void {
+    const errors = [...(this.#stored(open)?.errors ?? []), this.#setback(error)].slice(-KEPT_ERRORS)
+    this.#put(open, { errors, isRunning: false, dueAt })
+    this.wake()
+  }
+
+  /** Notes the beginning of a wait, or of an attempt. True for an attempt. */
+  #begin(open: Open): boolean {
+    const { kind, ms } = open.request
+    const stored = this.#stored(open)
+    if (this.#isCancelled(open) || kind === 'turn' || stored?.end !== undefined) return false
+    if (kind !== 'step') {
+      if (ms !== undefined && stored?.dueAt === undefined) this.#put(open, { dueAt: this.#now + ms })
+      else if (stored === undefined) this.#put(open, {})
+      return false
+    }
+    if (stored?.isRunning || (stored?.dueAt ?? 0) > this.#now || !this.#mayBeginSteps()) return false
+    const { n } = this.#parts.agenda.numberOf(stored) // F4
+    this.#put(open, { n, attempts: (stored?.attempts ?? 0) + 1, isRunning: true, dueAt: undefined })
+    return true
+  }
+
+  #attempt(open: Open): void {
+    const { closure, ms = 0 } = open.request
+    open.attempt = new Attempt(this.#parts, () => this.wake())
+    this.attempts.add(open.attempt)
+    open.attempt.run(this.#head, this.#stored(open)!, closure, ms).catch(() => {}) // The next object repeats it.
+  }
+
+  #finish(ending: Ending): void {
+    const { entry, log, agenda, services, events, warn } = this.#parts
+    const { id, key, method, args, cancellation } = this.#head
+    if ('result' in ending || (cancellation === 'thrown' && ending.error.code === 'WORKFLOW_CANCELLED')) {
+      this.#changedSteps.clear()
+      return this.#commit([['finished', id]])
+    }
+    // It may wait for weeks, and an open number makes other actors keep the results of all later calls.
+    const steps = [...new Map([...this.#steps, ...this.#changedSteps]).values()]
+    for (const step of steps) if (step.n > 0) this.#changedSteps.set(step.name, { ...step, n: 0 })
+    const error = this.#errorOf(ending.error)
+    const { key: actor, incarnation } = entry
+    const letter = services.deadLetter(agenda.numberOf(undefined).n, {
+      origin: { from: actor, workflow: [id, key] },
+      target: actor,
+      incarnation,
+      method,
+      args,
+      init: new Uint8Array(),
+      attempts: steps.findLast(({ end }) => end?.how === 'failed')?.attempts || 1,
+      ...causeOf(error),
+    })
+    this.#commit([['workflow', { ...this.#head, failure: this.#setback(ending.error) }], letter])
+    log.whenDurable(log.sequence).then(
+      () => {
+        warn(`the workflow "${id}" failed, and becomes a dead letter (see "mesh dead-letters")`, error)
+        events.workflowFailed?.({ actor, id, method, error })
+      },
+      () => {}, // It fails again at the next home.
+    )
+  }
+
+  #stored({ request: { name } }: Open): StepEntry | undefined {
+    return this.#changedSteps.get(name) ?? this.#steps.get(name)
+  }
+
+  #put(open: Open, fields: Partial<StepEntry>): void {
+    const { name, kind } = open.request
+    const stored = this.#stored(open) ?? {
+      name,
+      kind,
+      at: Math.floor(this.#now),
+      tick: ++this.#ticks,
+      attempts: 0,
+      n: 0,
+      isRunning: false,
+      errors: [],
+    }
+    this.#changedSteps.set(name, { ...stored, ...fields })
+  }
+
+  #commit(more: readonly AgendaChange[]): void {
+    const { id, method } = this.#head
+    const { patches, agenda = [] } = this.#change ?? {}
+    const steps = [...this.#changedSteps.values()].map((step): AgendaChange => ['step', id, step])
+    const changes = [...steps, ...agenda, ...more]
+    this.#changedSteps.clear()
+    this.#change = undefined
+    this.attempts.clear()
+    for (const { attempt } of this.#open) if (attempt !== undefined) this.attempts.add(attempt)
+    if (patches !== undefined || changes.length > 0)
+      this.#parts.commit(patches, changes, `#workflow ${method}`)
+  }
+
+  #errorOf(frame: ErrorFrame): Error {
+    return fromFrame(frame, this.#parts.services.makeRef)
+  }
+
+  #setback(error: ErrorFrame): Setback {
+    return { at: Math.floor(this.#now), text: causeOf(this.#errorOf(error)).cause }
+  }
+}
+
+const isMistake = ({ error, isMistake }: Extract<Ending, { readonly error: ErrorFrame }>): boolean =>
+  isMistake === true || (error.kind === 'mesh' && MISTAKES.has(error.code))
+
+const interrupted = (name: string): Error =>
+  new StepInterruptedError(
+    `the actor lost or left its host during the step "${name}", which may have had its effect. Ask the service, or allow more attempts and give it the step's key`,
+  )
+
+const tooManyNames = (): Error =>
+  new AgendaFullError(
+    `a workflow has ${MAX_NAMES} names, which is its limit. End a long loop with a turn that starts its successor: await flow.turn('next', () => this.workflows.start(flow.id, this._method, …))`,
+  )
+
+const otherKind = ({ name, kind }: NameRequest, before: string): Error =>
+  new BadInputError(
+    `"${name}" is a flow.${kind} now, but this workflow has it as a flow.${before}. Give it a new name`,
+  )
+
+const tooLarge = (name: string): Error =>
+  new TooLargeError(
+    `with "${name}", the results of an actor's workflows take over ${MAX_RESULT_BYTES} bytes. Return less: put large things into the state with update(() => …), or store them outside`,
+  )

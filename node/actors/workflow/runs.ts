@@ -1,0 +1,82 @@
+// Keeps one run for each open workflow in the agenda of a live actor.
+
+import { outside } from '../../api/running-call.ts'
+import { ending } from '../../runtime-events.ts'
+import type { WorkflowRunner } from '../agenda/agenda-runner.ts'
+import type { WorkflowParts } from './parts.ts'
+import { WorkflowRun } from './run.ts'
+
+/** An actor that has to move waits this long for its steps. Moves that are only suggested do not begin during one. */
+const LAST_STEPS_MS = 5000
+
+export class WorkflowRuns implements WorkflowRunner {
+  readonly #parts: WorkflowParts
+  readonly #runs = new Map<string, WorkflowRun>()
+  /** The keys of the workflows from before this object. */
+  readonly #resumed: ReadonlySet<string>
+  /** A test mesh holds back the waits that are due. */
+  #isHeld = false
+  #isMoving = false
+
+  constructor(parts: WorkflowParts, resumed: readonly { readonly key: string }[]) {
+    this.#parts = parts
+    this.#resumed = new Set(resumed.map(({ key }) => key))
+  }
+
+  get isQuiet(): boolean {
+    return [...this.#runs.values()].every(({ isQuiet }) => isQuiet)
+  }
+  get dueAt(): number {
+    return this.#isHeld ? Infinity : Math.min(...[...this.#runs.values()].map(({ dueAt }) => dueAt))
+  }
+  /** The running attempts of steps. */
+  get attempts(): readonly object[] {
+    return [...this.#runs.values()].flatMap(({ attempts }) => [...attempts])
+  }
+
+  follow(): void {
+    const { log, services } = this.#parts
+    for (const [id, run] of this.#runs) {
+      const head = log.agenda.workflows.get(id)?.head
+      if (head?.key === run.key && head.failure === undefined) run.follow(head)
+      else if (this.#runs.delete(id)) run.stop()
+    }
+    for (const workflow of log.agenda.workflows.all()) {
+      const { id, key, failure } = workflow.head
+      if (failure !== undefined || this.#runs.has(id)) continue
+      const run = new WorkflowRun(this.#parts, workflow, () => !this.#isMoving && !services.isLeaving())
+      this.#runs.set(id, run)
+      outside(() => run.start(this.#resumed.has(key)).catch(() => {})) // The next object continues it.
+    }
+  }
+
+  stateChanged(): void {
+    for (const run of this.#runs.values()) run.stateChanged()
+  }
+
+  ring(): void {
+    const { services, agenda } = this.#parts
+    const now = services.clock.wall()
+    if (this.dueAt > now) return
+    const held = services.holdAlarm?.(this.dueAt)
+    this.#isHeld = held !== undefined
+    void held?.then(() => {
+      this.#isHeld = false
+      agenda.ring()
+    })
+    if (!this.#isHeld) for (const run of this.#runs.values()) if (run.dueAt <= now) run.wake()
+  }
+
+  /** Begins no more steps, and waits for the running ones. A peer that leaves has done that already, within its own limit. */
+  async finishSteps(): Promise<void> {
+    const { clock, isLeaving } = this.#parts.services
+    this.#isMoving = true
+    await ending(clock, () => this.attempts.length === 0, LAST_STEPS_MS, isLeaving)
+  }
+
+  /** `isLost`: their thread is gone. */
+  stop(isLost = false): void {
+    for (const run of this.#runs.values()) run.stop(isLost)
+    this.#runs.clear()
+  }
+}

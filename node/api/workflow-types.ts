@@ -1,0 +1,109 @@
+// The types of `this.workflows`, and of what a workflow's method gets.
+
+import type { RetryOptions } from './actor-options.ts'
+
+/** The workflows of one actor. What a call starts and cancels is part of its change, and dropped if it throws. */
+export interface Workflows {
+  /**
+   * Runs `method(flow, ...args)` beside the actor's calls, until it has ended, whatever fails meanwhile. Returns false and
+   * does nothing if a workflow with that ID is open. It replaces one that has failed, and a workflow can replace itself in
+   * a turn. Throws BAD_INPUT, UNKNOWN_METHOD, AGENDA_FULL (100 per actor) or TOO_LARGE (64 KiB of arguments).
+   */
+  start<Args extends readonly unknown[]>(
+    id: string,
+    method: (flow: Workflow, ...args: Args) => unknown,
+    ...args: Args
+  ): boolean
+  /**
+   * Whatever the workflow waits for, or else its next name, throws WORKFLOW_CANCELLED. Later names run as usual. A failed
+   * workflow is removed. Returns false if there is none with that ID, or it was cancelled before.
+   */
+  cancel(id: string): boolean
+  /** Those that are open or have failed, the oldest first. Reads and watches can use it, too. */
+  list(): readonly WorkflowStatus[]
+}
+
+/** A workflow that has not ended. */
+export interface WorkflowStatus {
+  readonly id: string
+  readonly method: string
+  /** `cancelled`: it is still running, for example to undo its steps. */
+  readonly status: 'running' | 'cancelled' | 'failed'
+  /** Milliseconds since 1970. */
+  readonly startedAt: number
+  /** The name and the message of the error with which it has failed. */
+  readonly error?: string
+}
+
+/**
+ * The first argument of a workflow's method. That method runs again from its top whenever its actor starts, and finished
+ * names then give their stored results and errors. So everything that cannot be repeated belongs inside these functions.
+ * Each name is used once. Results are plain data, and errors arrive as they do from a call to an actor.
+ */
+export interface Workflow {
+  /** The ID with which it was started. */
+  readonly id: string
+  /** Works outside the actor, while that answers calls. It runs at least once, and never again once its result is durable. */
+  step<Result>(name: string, work: (step: Step) => Result, options?: StepOptions): Promise<Awaited<Result>>
+  /** Runs a synchronous function like a method, with the state, sends and alarms. It takes effect once. */
+  turn<Result>(name: string, work: () => Result, options?: TurnOptions): Promise<Result>
+  /**
+   * A turn that waits. While `look` gives `undefined`, `null` or `false`, its change is dropped, and it runs again after
+   * the state has changed. Resolves with undefined after `timeoutMs`.
+   */
+  until<Result>(name: string, look: () => Result): Promise<Exclude<Result, undefined | null | false>>
+  until<Result>(
+    name: string,
+    look: () => Result,
+    options: { readonly timeoutMs?: number },
+  ): Promise<Exclude<Result, null | false> | undefined>
+  /** Waits for that many milliseconds from the first time that it was reached, ten years at most. */
+  sleep(name: string, ms: number): Promise<void>
+}
+
+/** Options of a turn. */
+export interface TurnOptions {
+  /** False: a cancellation passes it by, and waits for the next name. For work that undoes or saves something. */
+  readonly cancellable?: boolean
+}
+
+/** Options of a step. Those for retries default to the `retry` of its class. A PublicError is never retried. */
+export interface StepOptions extends RetryOptions, TurnOptions {
+  /** An attempt fails with STEP_TIMEOUT after this many milliseconds. Default: ten minutes. */
+  readonly timeoutMs?: number
+}
+
+/** One attempt of a step. */
+export interface Step {
+  /** 32 hex digits, the same in every attempt: the idempotency key for the outside service. */
+  readonly key: string
+  /** Counts from 1. */
+  readonly attempt: number
+  /** Aborted at a cancellation, at the time limit, and when the actor leaves this peer. */
+  readonly signal: AbortSignal
+  /**
+   * Runs a synchronous function that changes the state, for progress or tokens. Updates run in order and before the step's
+   * outcome, and those of 50 ms share a turn. They are dropped once the attempt is over, and not undone if it fails.
+   */
+  readonly update: (change: () => void) => void
+}
+
+/** A workflow with its names, in the order in which they began. */
+export interface WorkflowTimeline extends WorkflowStatus {
+  readonly steps: readonly StepStatus[]
+}
+
+/** One name of a workflow. Times are milliseconds since 1970, by the clocks of its hosts. */
+export interface StepStatus {
+  readonly name: string
+  readonly kind: 'step' | 'turn' | 'until' | 'sleep'
+  readonly status: 'running' | 'waiting' | 'done' | 'failed' | 'cancelled'
+  /** Of a step; otherwise 0. */
+  readonly attempts: number
+  readonly startedAt: number
+  readonly endedAt?: number
+  /** When its next attempt begins, or its wait ends. */
+  readonly dueAt?: number
+  /** The last five. */
+  readonly errors: readonly { readonly at: number; readonly text: string }[]
+}

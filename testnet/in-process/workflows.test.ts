@@ -1,0 +1,394 @@
+// What apps do with workflows, on a test mesh. Each test gives the one class here its own code.
+
+import { describe, expect, onTestFinished, test } from 'vitest'
+import {
+  Actor,
+  type ActorOptionsInput,
+  type MeshError,
+  PublicError,
+  type Workflow,
+} from '../../node/index.ts'
+import { createTestMesh, everyCrash, type TestMesh } from './index.ts'
+
+const DAY = 86_400_000
+
+type Code = (flow: Workflow, job: Job, round: number) => Promise<unknown>
+let code: Code
+/** What has happened outside the mesh. */
+let world: string[]
+
+class Job extends Actor<{ notes: string[]; inbox: string[] }> {
+  static readonly options: ActorOptionsInput = { readOnly: ['notes', 'open', 'view'] }
+  override state = { notes: [] as string[], inbox: [] as string[] }
+  start(id = 'w', throws = false): boolean {
+    const isNew = this.workflows.start(id, this._work, 0)
+    if (throws) throw new Error('boom')
+    return isNew
+  }
+  cancel(): boolean {
+    return this.workflows.cancel('w')
+  }
+  post(text: string): void {
+    this.state.inbox.push(text)
+  }
+  note(text: unknown): number {
+    return this.state.notes.push(String(text))
+  }
+  noteIfPosted(text: string): void {
+    if (this.state.inbox.length === 0) throw new Error('not yet')
+    this.note(text)
+  }
+  async forward(to: string, text: string): Promise<void> {
+    await this.context.actor(Job, to).note(text)
+  }
+  notes(): string[] {
+    return this.state.notes
+  }
+  open(): string[] {
+    return this.workflows.list().map(({ status, error }) => error ?? status)
+  }
+  view(): string {
+    return `${this.notes()} ${this.open()}`
+  }
+  _work(flow: Workflow, round: number): Promise<unknown> {
+    return code(flow, this, round)
+  }
+}
+
+async function begin(first: Code) {
+  const lines: string[] = []
+  const mesh = await createTestMesh({ actors: { Job }, log: (line) => lines.push(line), patienceMs: 10 })
+  onTestFinished(() => mesh.close())
+  return { mesh, lines, job: await started(mesh, first) }
+}
+
+async function started(mesh: TestMesh, first: Code) {
+  code = first
+  world = []
+  const job = mesh.actor(Job, 'a')
+  expect(await job.start()).toBe(true)
+  await mesh.settle()
+  return job
+}
+
+const does = (what: string) => () => world.push(what)
+const fails = (what: string) => (): never => {
+  world.push(what)
+  throw new RangeError(`no ${what}`)
+}
+const hangs = ({ signal }: { signal: AbortSignal }): Promise<never> =>
+  new Promise(() => signal.addEventListener('abort', does('aborted')))
+const codeOf = (error: unknown): string => (error as MeshError).code
+const retryAll = async (mesh: TestMesh): Promise<void> => {
+  await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+  await mesh.settle()
+}
+
+describe('at every crash', () => {
+  test('run F1, F2: a finished step is not repeated, a turn counts once, and `catch` compensates', async () => {
+    await everyCrash({ actors: { Job } }, async (mesh, crash) => {
+      const keys = new Set<string>()
+      const job = await started(mesh, async (flow, job) => {
+        const seat = await flow.step('book', ({ key }) => {
+          keys.add(key)
+          world.push('book')
+          return new Map([['seat', 7]])
+        })
+        await flow.turn('booked', () => job.note(seat.get('seat')))
+        await flow.sleep('rest', DAY)
+        try {
+          await flow.step('pay', fails('pay'), { attempts: 1 })
+        } catch {
+          await flow.step('undo', ({ key }) => keys.add(key) && world.push('undo'))
+        } finally {
+          await flow.turn('end', () => job.note('end'))
+        }
+      })
+      await mesh.advance('2 days')
+      expect([await job.view(), keys.size]).toEqual(['7,end ', 2])
+      expect(world.join()).toMatch(
+        crash?.startsWith('before') ? /^(book,){1,2}pay(,undo){1,2}$/ : /^book,(pay,)?undo$/,
+      )
+    })
+  })
+
+  test('run F4: the calls of a step take effect once in all its attempts, and those that threw run again', async () => {
+    await everyCrash({ actors: { Job } }, async (mesh) => {
+      await started(mesh, (flow, { context }) =>
+        flow.step('call', async () => {
+          await context.actor(Job, 'b').note('direct')
+          await context.actor(Job, 'c').forward('b', 'forwarded')
+          await context.actor(Job, 'b').noteIfPosted('late')
+        }),
+      )
+      await mesh.actor(Job, 'b').post('now')
+      await mesh.advance('1h')
+      expect(await mesh.actor(Job, 'b').notes()).toEqual(['direct', 'forwarded', 'late'])
+    })
+  })
+
+  test('run F3: a workflow ends in the record of its last turn', async () => {
+    await everyCrash({ actors: { Job } }, async (mesh) => {
+      const job = await started(mesh, (flow, job) => flow.turn('end', () => job.note('end')))
+      const { records } = await job.history()
+      expect(await job.view()).toBe('end ')
+      expect(records.filter(({ kind }) => kind === 'workflow').length).toBeLessThanOrEqual(1)
+    })
+  })
+})
+
+test('a start belongs to the change of its call, and is refused while its ID is open', async () => {
+  const { mesh, job } = await begin((flow) => flow.sleep('rest', DAY))
+  await expect(job.start('other', true)).rejects.toThrow('boom')
+  expect([await job.start(), await job.open()]).toEqual([false, ['running']])
+  const views = job.watch.open()[Symbol.asyncIterator]()
+  await views.next()
+  await mesh.advance('25h')
+  expect([(await views.next()).value, await job.start()]).toEqual([[], true])
+  await Promise.all(Array.from({ length: 99 }, (_, n) => job.start(`${n}`)))
+  await expect(job.start('more')).rejects.toMatchObject({ code: 'AGENDA_FULL' })
+})
+
+test('`until` drops its change while it waits, wakes from passivation, and has a time-out', async () => {
+  const { mesh, job } = await begin(async (flow, job) => {
+    try {
+      for (const name of ['first', 'second']) {
+        const got = await flow.until(name, () => job.note('looked') && job.state.inbox.shift(), {
+          timeoutMs: DAY,
+        })
+        await flow.turn(`${name} seen`, () => job.note(got))
+      }
+    } finally {
+      world.push('finally')
+    }
+  })
+  mesh.on('actor:passivated', does('passivated'))
+  await mesh.advance('23h')
+  await job.post('yes')
+  await mesh.advance('23h')
+  expect(world).toEqual(['passivated', 'passivated'])
+  expect(await job.view()).toBe('looked,yes running')
+  await mesh.advance('2h')
+  expect(await job.view()).toBe('looked,yes,undefined ')
+})
+
+test('run F1: parallel names get their outcomes in the same order in every run', async () => {
+  const { mesh, job } = await begin(async (flow, job) => {
+    const order: number[] = []
+    await Promise.all([3, 1, 2].map((n) => flow.sleep(`${n}`, n * 60_000).then(() => order.push(n))))
+    await flow.sleep('long', DAY)
+    await flow.turn('end', () => job.note(order))
+  })
+  await mesh.advance('2 days')
+  expect(await job.notes()).toEqual(['1,2,3'])
+})
+
+test('a step has retries with pauses, and a time limit; a PublicError is final', async () => {
+  const times: number[] = []
+  const { mesh, job } = await begin(async (flow, job) => {
+    const errors = [
+      await flow
+        .step('flaky', () => times.push(Date.now()) && fails('luck')(), { attempts: 3 })
+        .catch(String),
+      await flow.step('slow', hangs, { attempts: 2, timeoutMs: 5000 }).catch(codeOf),
+      await flow
+        .step('refused', () => does('asked')() && Promise.reject(new PublicError('FULL')))
+        .catch(codeOf),
+    ]
+    await flow.turn('end', () => job.note(errors))
+  })
+  await mesh.advance('1h')
+  expect(await job.notes()).toEqual(['RangeError: no luck,STEP_TIMEOUT,FULL'])
+  expect(times.map((at) => Math.round((at - times[0]!) / 1000))).toEqual([0, 1, 5])
+  expect(world.slice(3)).toEqual(['aborted', 'aborted', 'asked'])
+})
+
+test('updates are in order, share records, come before the result, and end with their attempt', async () => {
+  const { job } = await begin(async (flow, job) => {
+    let late = (): void => {}
+    await flow.step('tokens', ({ update }) => {
+      for (let n = 0; n < 100; n++) update(() => job.note(n))
+      late = () => update(() => job.note('late'))
+    })
+    await flow.step('next', () => late())
+    await flow.turn('end', () => job.note('end'))
+  })
+  expect(await job.notes()).toEqual([...Array.from({ length: 100 }, (_, n) => `${n}`), 'end'])
+  expect((await job.history()).records.length).toBeLessThan(8)
+})
+
+describe('run F5', () => {
+  test('a cancellation aborts the step, is thrown once, and survives a crash', async () => {
+    const { mesh, job } = await begin(async (flow, job) => {
+      try {
+        await flow.step('model', (step) => {
+          step.update(() => job.note('half'))
+          return hangs(step)
+        })
+      } finally {
+        await flow.sleep('tidy', 60_000)
+        await flow.turn('end', () => job.note('end'))
+      }
+    })
+    expect([await job.view(), await job.cancel()]).toEqual(['half running', true])
+    await mesh.settle()
+    expect([world, await job.cancel()]).toEqual([['aborted'], false])
+    await mesh.crash(mesh.hostOf(job))
+    expect(await job.view()).toBe('half cancelled')
+    await mesh.advance('1h')
+    expect([await job.view(), await mesh.node.deadLetters()]).toEqual(['half,end ', []])
+  })
+
+  test('it passes by what is not cancellable, and hits the next name', async () => {
+    const refunded = Promise.withResolvers<string>()
+    const { mesh, job } = await begin(async (flow, job) => {
+      const first = await flow.step('refund', () => refunded.promise, { cancellable: false })
+      const second = await flow.step('mail', does('mail')).catch(codeOf)
+      await flow.turn('end', () => job.note([first, second]))
+    })
+    await job.cancel()
+    refunded.resolve('refunded')
+    await mesh.settle()
+    expect([await job.notes(), world]).toEqual([['refunded,WORKFLOW_CANCELLED'], []])
+  })
+})
+
+test('a leave waits for a running step, and begins no other', async () => {
+  const paid = Promise.withResolvers<void>()
+  const { mesh, job } = await begin(async (flow, job) => {
+    await flow.step('pay', () => paid.promise, { attempts: 1 })
+    const peer = await flow.step('ship', () => job.context.peer, { attempts: 1 })
+    await flow.turn('end', () => job.note(peer))
+  })
+  const host = mesh.peer(mesh.hostOf(job))
+  const left = host.leave()
+  await job.post('it answers meanwhile')
+  paid.resolve()
+  await left
+  await mesh.settle()
+  expect(await job.notes()).toEqual([job.status()!.peer!.peerId])
+  expect(await job.notes()).not.toEqual([host.peerId])
+})
+
+test('a loop starts its successor, and a forgotten `await` loses nothing', async () => {
+  const { job } = await begin(async (flow, job, round) => {
+    if (round < 3)
+      await flow.turn('next', () => job.note(round) && job.workflows.start(flow.id, job._work, round + 1))
+    else void flow.turn('end', () => job.note('end'))
+  })
+  expect(await job.view()).toBe('0,1,2,end ')
+})
+
+describe('a workflow that fails', () => {
+  const paying =
+    (pay: () => unknown): Code =>
+    async (flow, job) => {
+      await flow.step('book', does('book'))
+      await flow.step('pay', pay, { attempts: 2 })
+      await flow.turn('end', () => job.note('end'))
+    }
+
+  test('is reported and explained, and its retry continues at the failed step', async () => {
+    const { mesh, job } = await begin(paying(fails('pay')))
+    mesh.on('workflow:failed', ({ type, name, id }) => world.push(`${type}/${name} ${id}`))
+    await mesh.advance('1h')
+    const cause = 'RangeError: no pay'
+    expect(await mesh.node.deadLetters()).toMatchObject([
+      { kind: 'workflow', workflow: 'w', method: '_work', attempts: 2, cause },
+    ])
+    const steps = [
+      { name: 'book', status: 'done', attempts: 1 },
+      { name: 'pay', status: 'failed', attempts: 2, errors: [{ text: cause }, { text: cause }] },
+    ]
+    expect(await mesh.node.explainActor('Job', 'a')).toMatchObject({
+      answers: true,
+      workflows: [{ id: 'w', status: 'failed', steps }],
+    })
+    code = paying(does('paid'))
+    await retryAll(mesh)
+    expect([await job.view(), world]).toEqual(['end ', ['book', 'pay', 'pay', 'Job/a w', 'paid']])
+  })
+
+  test('does not go on after it has undone its work', async () => {
+    const undoing =
+      (pay: () => unknown): Code =>
+      (flow, ...rest) =>
+        paying(pay)(flow, ...rest).catch((error) =>
+          flow.step('undo', does('undo')).then(() => Promise.reject(error)),
+        )
+    const { mesh } = await begin(undoing(fails('pay')))
+    await mesh.advance('1h')
+    code = undoing(does('paid'))
+    await retryAll(mesh)
+    expect(world).toEqual(['book', 'pay', 'pay', 'undo'])
+    expect(await mesh.node.deadLetters()).toHaveLength(1)
+  })
+
+  test.each(['start', 'cancel', 'drop', 'delete'] as const)(
+    'goes with its dead letter by a %s',
+    async (how) => {
+      const { mesh, job } = await begin(async () => fails('luck')())
+      code = async () => {}
+      const [letter] = await mesh.node.deadLetters()
+      if (how === 'delete') await mesh.node.deleteActor('Job', 'a')
+      await (how === 'drop' || how === 'delete' ? mesh.node.dropDeadLetters([letter!.id]) : job[how]())
+      await mesh.advance('1h')
+      expect([await job.open(), await mesh.node.deadLetters()]).toEqual([[], []])
+    },
+  )
+})
+
+test.each<[string, Code]>([
+  ['can use this.state only in a turn. Write await flow.turn', async (_, job) => job.note('x')],
+  ['or update(() => …) inside it', (flow, job) => flow.step('s', () => job.note('x'))],
+  ['can call actors only in a step', (_, job) => job.context.actor(Job, 'b').note('x')],
+  [
+    'can send only in a turn',
+    (flow, job) => flow.step('s', () => job.context.actor(Job, 'b').send.note('x')),
+  ],
+  ['the name "first" is used twice', (flow) => flow.step('first', does('again'))],
+  ["which can't be stored", (flow) => flow.step('s', () => new URL('a:b'))],
+  ['is asynchronous', (flow, job) => flow.turn('t', async () => job.note('x'))],
+  ['returned a promise', (flow, job) => flow.turn('t', () => Promise.resolve(job.note('x')))],
+  ['"inner" is inside a step', (flow) => flow.step('s', () => flow.sleep('inner', 1))],
+  ['got no function', (flow) => flow.step('s', Promise.resolve() as never)],
+  ["can't be a name", (flow) => flow.sleep(5 as never, 5)],
+  ['give milliseconds', (flow) => flow.sleep('s', '1 day' as never)],
+  ['options.retries does not exist', (flow) => flow.step('s', () => {}, { retries: 1 } as never)],
+  ['Return less', (flow, job) => flow.turn('t', () => job.note('x') && new Uint8Array(17 << 20))],
+  [
+    'starts its successor',
+    async (flow) => {
+      for (let n = 0; ; n++) await flow.turn(`${n}`, () => {})
+    },
+  ],
+])('run F6: a mistake fails the workflow, is not caught, and loses nothing: %s', async (advice, wrong) => {
+  const around =
+    (middle: Code): Code =>
+    async (flow, ...rest) => {
+      await flow.step('first', does('first'))
+      await middle(flow, ...rest).catch(() => flow.step('undo', does('undo')))
+    }
+  const { mesh, job } = await begin(around(wrong))
+  expect(await job.open()).toEqual([expect.stringContaining(advice)])
+  code = around(async () => {})
+  await retryAll(mesh)
+  expect([await job.view(), world]).toEqual([' ', ['first']])
+})
+
+test('new code that has lost the method, or changed the kind of a name, loses nothing', async () => {
+  const right: Code = (flow) => flow.step('first', does('first')).then(() => flow.sleep('rest', DAY))
+  const { mesh, job } = await begin(right)
+  class Without extends Actor {}
+  for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Job: Without } })
+  await mesh.settle()
+  expect(await mesh.node.deadLetters()).toMatchObject([{ code: 'UNKNOWN_METHOD' }])
+  code = (flow) => flow.turn('first', () => {})
+  for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Job } })
+  await mesh.advance('1m')
+  expect(await job.open()).toEqual([expect.stringContaining('Give it a new name')])
+  code = right
+  await retryAll(mesh)
+  await mesh.advance('25h')
+  expect([await job.open(), world]).toEqual([[], ['first']])
+})
