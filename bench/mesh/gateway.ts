@@ -21,7 +21,7 @@ export async function serve(node: MeshNode): Promise<number> {
       Wall: expose(Wall, { allow, methods: { view: [] } }),
     },
     // One user stands for all, and a reader that stalls must stay to be measured.
-    limits: { maxConnectionsPerUser: 10_000, readTimeoutMs: 600_000 },
+    limits: { maxConnectionsPerUser: 10_000, maxBytesPerSecond: 2 ** 30, readTimeoutMs: 600_000 },
   }).attach(server)
   server.keepAliveTimeout = 0 // connections rest while other subjects are measured
   await once(server.listen(0, '127.0.0.1'), 'listening')

@@ -32,6 +32,15 @@ describe('a WebSocket of a gateway', () => {
     expect(await lobby.view()).toEqual(numbers.map((n) => `ada: ${n}`))
   })
 
+  it('lets a client wait that sends too fast, and loses none of its messages', async () => {
+    const { signIn } = await served({ limits: { maxBytesPerSecond: 20 * 1024 } })
+    const ada = await signIn()
+    const since = performance.now()
+    for (let n = 0; n < 40; n++) ada.call(n, 'say', 'hi')
+    for (let n = 0; n < 40; n++) expect(await ada.next()).toMatchObject({ kind: 'result' })
+    expect(performance.now() - since).toBeGreaterThan(900)
+  })
+
   it("repeats a session's results and public errors on a new connection, but not for another user", async () => {
     const { signIn } = await served()
     for (const [user, count] of [

@@ -8,6 +8,8 @@ import type { ExposedActors, UserOf } from './expose.ts'
 export interface GatewayLimits {
   /** Of a body or a message. A part that occurs twice counts twice. Default 1 MiB. */
   readonly maxMessageBytes: number
+  /** What is read from one WebSocket; more has to wait. A message counts as 1 KiB at least. Default 1 MiB. */
+  readonly maxBytesPerSecond: number
   /** Unanswered calls of one WebSocket. Default 64. */
   readonly maxCalls: number
   /** Watches and presences of one WebSocket. Default 100. */
@@ -48,6 +50,7 @@ export type Settings = Required<GatewayOptions> & { readonly limits: GatewayLimi
 
 const LIMITS: GatewayLimits = {
   maxMessageBytes: 2 ** 20,
+  maxBytesPerSecond: 2 ** 20,
   maxCalls: 64,
   maxWatches: 100,
   maxConnections: 10_000,

@@ -1,7 +1,8 @@
 // A WebSocket that holds little memory whatever its client does. It hands on one message at a time, and none while the
-// client does not read the answers. What it does not take waits in the network.
+// client does not read the answers or sends too fast. What it does not take waits in the network.
 
 import type { Duplex } from 'node:stream'
+import { setTimeout as sleep } from 'node:timers/promises'
 import type { WebSocket } from 'ws'
 import { MAX_LINE } from './decode.ts'
 import type { GatewayLimits } from './options.ts'
@@ -16,6 +17,10 @@ export interface SocketListener {
 
 /** Time for a client to read why its connection ends. */
 const CLOSE_MS = 1000
+/** A smaller message is no less work. */
+const LEAST_BYTES = 1024
+/** A client may be this far ahead of its rate, as when it repeats its calls on a new connection. */
+const BURST_MS = 1000
 
 export class PacedSocket {
   readonly closed: Promise<void>
@@ -23,14 +28,23 @@ export class PacedSocket {
   readonly #raw: Duplex
   readonly #listener: SocketListener
   readonly #timers: NodeJS.Timeout[]
+  readonly #msPerByte: number
   #room = Promise.withResolvers<void>()
   #last: Promise<void> | undefined
   #waiting = 0
+  /** When all messages so far would have arrived at the allowed rate. */
+  #paidAt = 0
 
   /** `raw`: the connection below the socket, which alone tells when it is full. */
-  constructor(socket: WebSocket, raw: Duplex, { readTimeoutMs }: GatewayLimits, listener: SocketListener) {
+  constructor(
+    socket: WebSocket,
+    raw: Duplex,
+    { readTimeoutMs, maxBytesPerSecond }: GatewayLimits,
+    listener: SocketListener,
+  ) {
     this.#socket = socket
     this.#raw = raw
+    this.#msPerByte = 1000 / maxBytesPerSecond
     this.#listener = listener
     const silence = setTimeout(() => socket.terminate(), readTimeoutMs)
     this.#timers = [
@@ -82,8 +96,16 @@ export class PacedSocket {
     this.#last = Promise.resolve(this.#last).then(async () => {
       await this.room()
       if (this.isOpen) await this.#listener.message(text)
+      if (this.isOpen) await this.#pace(text.length)
       if (--this.#waiting === 0) this.#socket.resume()
     })
+  }
+
+  /** A proxy can limit the rate of requests, but does not see messages. */
+  async #pace(bytes: number): Promise<void> {
+    const now = performance.now()
+    this.#paidAt = Math.max(this.#paidAt, now) + Math.max(bytes, LEAST_BYTES) * this.#msPerByte
+    if (this.#paidAt > now + BURST_MS) await sleep(this.#paidAt - now - BURST_MS, undefined, { ref: false })
   }
 
   /** It says who the client is. Until then, strangers could fill the memory with halves of large messages. */
