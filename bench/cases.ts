@@ -13,6 +13,7 @@ import { activation, spawn } from './cases/spawn.ts'
 import { start } from './cases/start.ts'
 import { strangers } from './cases/strangers.ts'
 import { watchers } from './cases/watchers.ts'
+import { workflows } from './cases/workflows.ts'
 import type { Case } from './harness/case.ts'
 import { program } from './harness/program.ts'
 import { peersCalls } from './peers/calls.ts'
@@ -26,6 +27,7 @@ export const CASES: readonly Case[] = [
   shapes,
   gateway,
   watchers,
+  workflows,
   spawn,
   activation,
   recovery,

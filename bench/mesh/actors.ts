@@ -1,6 +1,6 @@
 // The measured actors.
 
-import { Actor, type ActorOptionsInput } from '../../node/index.ts'
+import { Actor, type ActorOptionsInput, type Workflow } from '../../node/index.ts'
 
 /** Answers a remote call without a change, and without asking the keepers to confirm the host. */
 export class Echo extends Actor {
@@ -67,6 +67,20 @@ export class SyncedCounter extends Actor<{ count: number }> {
   override state = { count: 0 }
   increment(): number {
     return ++this.state.count
+  }
+}
+
+/** Runs workflows whose steps do nothing. */
+export class Stepper extends Actor {
+  static readonly options: ActorOptionsInput = { durability: 'synced', readOnly: ['isDone'] }
+  start(steps: number): void {
+    this.workflows.start('steps', this._steps, steps)
+  }
+  isDone(): boolean {
+    return this.workflows.list().length === 0
+  }
+  async _steps(flow: Workflow, steps: number): Promise<void> {
+    for (let n = 0; n < steps; n++) await flow.step(`step ${n}`, () => n)
   }
 }
 

@@ -65,6 +65,29 @@ export async function post(plan: {
   await Promise.all(posts)
 }
 
+/** Runs jobs of so many steps in a loop, each on a free actor: as workflows, or as calls in a row. */
+export function jobs(
+  plan: Plan & { readonly steps: number; readonly as: 'workflow' | 'calls' },
+): Promise<Measured> {
+  const free = Array.from({ length: plan.inFlight }, (_, n) => `job-${n}`)
+  const ways = {
+    async workflow(name: string) {
+      const stepper = running().actor(actors.Stepper, name)
+      await stepper.start(plan.steps)
+      for await (const isDone of stepper.watch.isDone()) if (isDone) return
+    },
+    async calls(name: string) {
+      const counter = running().actor(actors.SyncedCounter, name)
+      for (let n = 0; n < plan.steps; n++) await counter.increment()
+    },
+  }
+  return drive(async () => {
+    const name = free.pop()!
+    await ways[plan.as](name)
+    free.push(name)
+  }, plan)
+}
+
 /** What remains after a collection. Needs `--expose-gc`. */
 export function heldBytes(): number {
   gc!()

@@ -11,6 +11,10 @@ const Counter = restate.object({
       context.set('count', count)
       return count
     },
+    // As many as STEPS in ../../cases/workflows.ts.
+    async steps(context) {
+      for (let n = 0; n < 100; n++) await context.run(`step ${n}`, () => n)
+    },
   },
 })
 
