@@ -80,6 +80,17 @@ test('a presence keeps its ID through passivation and failover, and goes with it
   expect(await bo.ended).toMatchObject({ code: 'MESH_UNAVAILABLE' })
 })
 
+test('a rolling restart leaves no presences behind', async () => {
+  const { mesh, room } = await begin()
+  await room.setTopic('tea')
+  for (const peer of mesh.peers) {
+    await mesh.peer(peer).actor(Room, 'x').presence({ name: 'Bo' }).seen()
+    await mesh.restart(peer)
+    await mesh.advance('1s')
+    expect(await room.view()).toBe('tea: ')
+  }
+})
+
 test('watches and presences create no actor, meet each other all the same, and go on when it is created', async () => {
   const { mesh, room } = await begin()
   const watch = room.watch.view()

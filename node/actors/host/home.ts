@@ -105,7 +105,7 @@ export function makeHome(init: HomeInit): Home {
     makeRef: init.makeRef,
     admit: (frame) => host.admitWatch(frame),
     watchable: (entry) => host.watchable(entry),
-    isDead: (watcher) => mesh.registry?.boots.get(watcher)?.status === 'dead',
+    statusOf: (watcher) => mesh.registry?.boots.get(watcher)?.status,
   })
   const host: Host = new Host({
     watches,

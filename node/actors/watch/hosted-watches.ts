@@ -2,7 +2,7 @@
 // watched-actor.ts has the rules for what is sent.
 
 import type { ActorKey, BootId } from '../../../mesh/ids.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { ActorEntry, BootEntry } from '../../../mesh/registry/types.ts'
 import { OverloadedError } from '../../api/errors.ts'
 import type { Clock } from '../../ports.ts'
 import { Debounce } from '../../timing.ts'
@@ -40,13 +40,16 @@ export interface HostedWatchesInit extends FeedLimits {
   /** Returns the actor's entry, or why the watcher has to try again. Throws if the method cannot be watched. */
   readonly admit: (frame: WatchFrame) => ActorEntry | string
   readonly watchable: (entry: ActorEntry) => Watchable
-  readonly isDead: (watcher: BootId) => boolean
+  /** Undefined if the registry here does not have the boot yet, or not any more. */
+  readonly statusOf: (watcher: BootId) => BootEntry['status'] | undefined
 }
 
 export class HostedWatches {
   readonly #init: HostedWatchesInit
   readonly #actors = new Map<ActorKey, WatchedActor>()
   readonly #streams = new Map<string, Stream>()
+  /** Those whose watcher was in the registry. It can forget a boot before `check` has seen it dead. */
+  readonly #known = new WeakSet<Stream>()
   readonly #beats: Debounce
   #numbers = 0
 
@@ -79,8 +82,11 @@ export class HostedWatches {
 
   /** Ends the streams of actors that are not served here any more, and those of lost peers. */
   check(): void {
-    for (const stream of [...this.#streams.values()])
-      if (this.#init.isDead(stream.watcher)) stream.actor.remove(stream)
+    for (const stream of [...this.#streams.values()]) {
+      const status = this.#init.statusOf(stream.watcher)
+      if (status === 'live') this.#known.add(stream)
+      else if (status !== undefined || this.#known.has(stream)) stream.actor.remove(stream)
+    }
     for (const actor of [...this.#actors.values()]) actor.check()
   }
 
@@ -96,6 +102,7 @@ export class HostedWatches {
       const stream = actor.add(frame, { send, watcher })
       this.#actors.set(entry.key, actor)
       this.#streams.set(token, stream)
+      if (this.#init.statusOf(watcher) !== undefined) this.#known.add(stream)
       this.#beats.ask()
       actor.ask(stream, frame)
     } catch (error) {
