@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import type { MeshNode, NodeOptions } from './api/node.ts'
-import { Actor, createNode, restoreBackup } from './index.ts'
+import { Actor, createNode, restoreBackup, type Workflow } from './index.ts'
 
 const OPENING = 1000
 
@@ -399,4 +399,42 @@ test('an actor that was being deleted at the moment of a backup delivers its las
     expect(balance === OPENING + 5 || (await restored.deadLetters()).length === 1).toBe(true)
     expect(await payers(restored)).toEqual([])
   }, 20_000)
+})
+
+test('a workflow goes on in a restored mesh, and in a deleted actor that is restored twice', async () => {
+  const done: string[] = []
+  class Order extends Actor<{ isApproved: boolean }> {
+    override state = { isApproved: false }
+    place(): void {
+      this.workflows.start('order', this._fulfil)
+    }
+    approve(): void {
+      this.state.isApproved = true
+    }
+    async _fulfil(flow: Workflow): Promise<void> {
+      await flow.step('charge', () => done.push('charge'))
+      await flow.until('approval', () => this.state.isApproved)
+      await flow.step('ship', () => done.push('ship'))
+    }
+  }
+  const hasNames = (node: MeshNode, count: number): Promise<void> =>
+    vi.waitFor(async () => {
+      const { workflows } = await node.explainActor('Order', 'a')
+      expect(workflows?.[0]?.steps ?? []).toHaveLength(count)
+    }, 20_000)
+  const node = await start({ actors: { Order } })
+  await node.actor(Order, 'a').place()
+  await hasNames(node, 2)
+  const file = join(tempDir(), 'backup')
+  await node.backup(file)
+  await node.deleteActor('Order', 'a')
+  await node.restoreActor(file, 'Order', 'a')
+  await node.restoreActor(file, 'Order', 'a')
+  const dataDir = tempDir()
+  await restoreBackup(file, dataDir)
+  for (const each of [node, await start({ dataDir, actors: { Order } })]) {
+    await each.actor(Order, 'a').approve()
+    await hasNames(each, 0)
+  }
+  expect(done).toEqual(['charge', 'ship', 'ship'])
 })

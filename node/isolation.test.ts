@@ -5,7 +5,16 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { Doomed, Fields, FieldsHere, Here, Hollow, Isolated, Plain } from './actors/test-support/isolated.ts'
+import {
+  Doomed,
+  Fields,
+  FieldsHere,
+  Here,
+  Hollow,
+  Isolated,
+  Plain,
+  Working,
+} from './actors/test-support/isolated.ts'
 import { Shape as NewerShape } from './actors/test-support/isolated-newer.ts'
 import { Shape } from './actors/test-support/isolated-older.ts'
 import { Actor } from './api/actor.ts'
@@ -17,7 +26,10 @@ let node: MeshNode
 let dataDir: string
 beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'isolation-'))
-  node = await createNode({ dataDir, actors: [Isolated, Here, Plain, Doomed, Hollow, Fields, FieldsHere] })
+  node = await createNode({
+    dataDir,
+    actors: [Isolated, Here, Plain, Doomed, Hollow, Fields, FieldsHere, Working],
+  })
 })
 afterAll(async () => {
   await node.close()
@@ -310,6 +322,13 @@ test('passivated and stopped actors leave no thread behind, and onDeactivate may
   await node.stopActor('Isolated', 'short')
   await expect.poll(threads).toBe(before)
   expect(await plain('ends').add(0)).toBe(ends + 1)
+})
+
+test('a workflow in a worker is cancelled in all its branches, and survives a step that ends the thread', async () => {
+  const actor = node.actor(Working, 'a')
+  await actor.begin()
+  for await (const notes of actor.watch.notes()) if (notes.includes('end')) break
+  expect(await actor.notes()).toEqual(['attempt 2', 'end'])
 })
 
 test('a class that its module does not have, and one without a module', async () => {

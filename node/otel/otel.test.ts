@@ -20,6 +20,7 @@ import { afterAll, afterEach, beforeEach, expect, test } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Counter } from '../actors/test-support/types.ts'
 import { Actor } from '../api/actor.ts'
+import type { Workflow } from '../api/workflow-types.ts'
 import { served } from '../http/test-support/served.ts'
 import { offerMetrics } from '../metrics/offer.ts'
 import type { PeerState } from '../metrics/peer-state.ts'
@@ -50,6 +51,15 @@ class Front extends Actor<object> {
     this.schedule.after(1000, this.remember)
   }
   remember(): void {}
+  begin(): void {
+    this.workflows.start('work', this._work)
+  }
+  async _work(flow: Workflow): Promise<void> {
+    await flow.step('count', ({ attempt }) => {
+      if (attempt === 1) throw new Error('not yet')
+      return this.context.actor(Counter, 'steps').increment()
+    })
+  }
 }
 
 let end: () => void
@@ -113,6 +123,20 @@ test('a trace follows a call over three peers, into the methods and their own sp
   ])
   const attributes = { 'rpc.system.name': 'actor_mesh', 'rpc.method': 'Front/visit' }
   expect(spans.getFinishedSpans().find(({ name }) => name === 'Front/visit')!.attributes).toEqual(attributes)
+})
+
+test('each attempt of a step is a span, with a link to the call that has started its workflow', async () => {
+  const mesh = await peers('abc')
+  const { runtime, clock } = mesh.node('a')
+  await traced(mesh, async () => {
+    await runtime.ref(Front, 'one').begin()
+    await sleep(clock, 5000)
+  })
+  const named = (name: string) => spans.getFinishedSpans().filter((span) => span.name === name)
+  const links = [{ context: { spanId: named('Front/begin')[0]!.spanContext().spanId } }]
+  const attempts = named('Front/_work count')
+  expect(attempts).toMatchObject([{ links, attributes: { 'error.type': 'ACTOR_ERROR' } }, { links }])
+  expect(named('Counter/increment').at(-1)!.parentSpanContext).toEqual(attempts[1]!.spanContext())
 })
 
 test('after a failover, the second run belongs to the same call', async () => {

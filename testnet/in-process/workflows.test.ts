@@ -172,6 +172,16 @@ test('`until` drops its change while it waits, wakes from passivation, and has a
   expect(await job.view()).toBe('looked,yes,undefined ')
 })
 
+test('`until` sees that another workflow has ended', async () => {
+  const { mesh, job } = await begin(async (flow, job) => {
+    if (flow.id === 'child') return flow.sleep('rest', 10_000)
+    await flow.step('begin', ({ update }) => update(() => job.start('child')))
+    await flow.until('alone', () => job.open().length === 1)
+  })
+  await mesh.advance('1m')
+  expect(await job.open()).toEqual([])
+})
+
 test('run F1: parallel names get their outcomes in the same order in every run', async () => {
   const { mesh, job } = await begin(async (flow, job) => {
     const order: number[] = []
@@ -237,6 +247,20 @@ describe('run F5', () => {
     expect(await job.view()).toBe('half cancelled')
     await mesh.advance('1h')
     expect([await job.view(), await mesh.node.deadLetters()]).toEqual(['half,end ', []])
+  })
+
+  test('it reaches all parallel names of a workflow that was not in memory', async () => {
+    const { mesh, job } = await begin((flow) => {
+      const branch = async (awaits: number): Promise<void> => {
+        for (let n = 0; n < awaits; n++) await undefined
+        await flow.until(`after ${awaits}`, () => false)
+      }
+      return Promise.allSettled([branch(0), branch(50)])
+    })
+    await mesh.advance('1h')
+    await job.cancel()
+    await mesh.settle()
+    expect(await job.open()).toEqual([])
   })
 
   test('it passes by what is not cancellable, and hits the next name', async () => {

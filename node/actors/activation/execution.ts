@@ -390,9 +390,9 @@ export class Execution {
   #record(changes: readonly AgendaChange[], patches: Uint8Array | undefined, commit: () => void): void {
     const { agenda, executor, log, entry, services } = this.#init
     agenda.record(changes, commit)
-    if (patches !== undefined || changesWorkflows(changes)) services.watches.of(entry.key)?.changed()
-    if (patches === undefined) return
-    executor.changed(versionOf(log), patches)
+    if (patches !== undefined) executor.changed(versionOf(log), patches)
+    else if (!changesWorkflows(changes)) return
+    services.watches.of(entry.key)?.changed()
     this.#init.stateChanged()
   }
 

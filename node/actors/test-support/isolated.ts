@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ActorRef, OwnState } from '../../api/actor.ts'
 import type { ActorOptionsInput } from '../../api/actor-options.ts'
-import { Actor, wait } from '../../index.ts'
+import { Actor, type Workflow, wait } from '../../index.ts'
 
 const isolation = { worker: import.meta.url, unresponsiveMs: 500, memoryMb: 64 }
 
@@ -273,4 +273,25 @@ export class Fields extends Actor implements OwnState<Saved> {
 /** The same class in the peer's own thread, which it cannot end alone. */
 export class FieldsHere extends Fields {
   static override readonly options: ActorOptionsInput = { readOnly: ['look'] }
+}
+
+/** Its workflow is cancelled from the start, and then has a step that ends its thread once. */
+export class Working extends Actor<{ notes: string[] }> {
+  static readonly options: ActorOptionsInput = { isolation: { worker: import.meta.url }, readOnly: ['notes'] }
+  override state = { notes: [] as string[] }
+  begin(): void {
+    this.workflows.start('work', this._work)
+    this.workflows.cancel('work')
+  }
+  notes(): string[] {
+    return this.state.notes
+  }
+  async _work(flow: Workflow): Promise<void> {
+    await Promise.allSettled(['a', 'b', 'c'].map((name) => flow.until(name, () => false)))
+    await flow.step('exit', ({ attempt, update }) => {
+      if (attempt === 1) process.exit(1)
+      update(() => this.state.notes.push(`attempt ${attempt}`))
+    })
+    await flow.turn('end', () => this.state.notes.push('end'))
+  }
 }

@@ -63,7 +63,6 @@ interface Change {
 }
 
 export class WorkflowRun {
-  readonly key: string
   /** Those whose outcome is not recorded yet. */
   readonly attempts = new Set<Attempt>()
   readonly #parts: WorkflowParts
@@ -81,13 +80,13 @@ export class WorkflowRun {
   #phase: 'starting' | 'waiting' | 'queued' | 'in turn' = 'starting'
   /** Something has happened during the present turn. */
   #isWoken = false
+  #turns = 0
   #endTrial: ((isLost: boolean) => void) | undefined
   // The record that the present turn is making.
   readonly #changedSteps = new Map<string, StepEntry>()
   #change: Change | undefined
 
   constructor(parts: WorkflowParts, { head, steps }: WorkflowEntry, mayBeginSteps: () => boolean) {
-    this.key = head.key
     this.#parts = parts
     this.#head = head
     this.#steps = steps
@@ -130,6 +129,11 @@ export class WorkflowRun {
     )
     this.#ending ??= outcome
     this.wake()
+  }
+
+  /** The key cannot tell: a backup brings a workflow back under the same one, but with other steps. */
+  isOf({ steps }: WorkflowEntry): boolean {
+    return steps === this.#steps
   }
 
   /** Its entry in the agenda may have changed. */
@@ -212,6 +216,8 @@ export class WorkflowRun {
   }
 
   async #turn(): Promise<void> {
+    // The first name has asked for this turn, and those beside it may be on their way (F1, F5).
+    if (this.#turns++ === 0) await this.#letCodeRun()
     await this.#replay()
     await this.#update()
     const { cancellation } = this.#head
@@ -232,7 +238,6 @@ export class WorkflowRun {
 
   /** Gives the code all outcomes that it waits for, until it waits for something else (F1). */
   async #replay(): Promise<void> {
-    const { info, pause } = this.#parts
     const tickOf = (open: Open): number => this.#stored(open)?.end?.tick ?? Infinity
     while (this.#open.size > 0) {
       const first = [...this.#open].reduce((a, b) => (tickOf(b) < tickOf(a) ? b : a))
@@ -242,15 +247,15 @@ export class WorkflowRun {
       if (this.#hasFailed) continue // F6
       if (end.how === 'done') first.resolve(end.value)
       else first.reject(this.#errorOf(errorFrame(decode(end.value))))
-      await pause()
-      // A worker answers in order. So after an empty run, all that the code has asked for is here.
-      if (info.isolation !== undefined && !this.#isOver)
-        await invoke(
-          this.#parts,
-          { kind: 'read', method: this.#head.method, closure: 0, args: NO_ARGUMENTS },
-          {},
-        )
+      await this.#letCodeRun()
     }
+  }
+
+  /** Resolves when all that the code asks for next is here. A worker answers in order, so an empty run shows that. */
+  async #letCodeRun(): Promise<void> {
+    await this.#parts.pause()
+    if (this.#parts.info.isolation === undefined || this.#isOver) return
+    await invoke(this.#parts, { kind: 'read', method: this.#head.method, closure: 0, args: NO_ARGUMENTS }, {})
   }
 
   /** Runs the updates that are due, with a record for those of each step. */
@@ -318,7 +323,7 @@ export class WorkflowRun {
   /** Runs the function of a name like a method. Its change belongs to the present record. */
   async #runInTurn({ request: { closure } }: Open): Promise<Ending> {
     const agenda = this.#parts.agenda.draft(undefined)
-    agenda.workflows.own = this.key
+    agenda.workflows.own = this.#head.key
     let mistake: Ending | undefined
     const ask = (request: FlowRequest): Promise<Uint8Array> => {
       if (request.kind === 'mistake') mistake ??= { error: request.error, isMistake: true }

@@ -37,8 +37,8 @@ export class WorkflowRuns implements WorkflowRunner {
   follow(): void {
     const { log, services } = this.#parts
     for (const [id, run] of this.#runs) {
-      const head = log.agenda.workflows.get(id)?.head
-      if (head?.key === run.key && head.failure === undefined) run.follow(head)
+      const workflow = log.agenda.workflows.get(id)
+      if (workflow && run.isOf(workflow) && workflow.head.failure === undefined) run.follow(workflow.head)
       else if (this.#runs.delete(id)) run.stop()
     }
     for (const workflow of log.agenda.workflows.all()) {
