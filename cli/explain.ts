@@ -40,11 +40,13 @@ export function timeline(
   const width = Math.min(30, Math.max(0, ...steps.map(({ name }) => name.length)))
   const lines = steps.flatMap((step) => [
     `${since(step.startedAt)}  ${step.kind.padEnd(5)}  ${printable(step.name).padEnd(width)}  ${progress(step, now)}\n`,
-    ...step.errors.map(({ at, text }) => wrap(text, ' '.repeat(25), `${since(at)}${' '.repeat(11)}`)),
+    ...step.errors.map(({ at, text }) => wrap(text, ' '.repeat(23), `${since(at)}  error  `)),
   ])
   const title = `The workflow "${id}" (${method}) began at ${new Date(startedAt).toISOString()}, and ${error ? `has failed: ${error}` : `is ${status}.`}`
-  return wrap(title, '  ', '') + lines.join('')
+  return `\n${wrap(title, '  ', '')}${lines.join('')}`
 }
+
+const DUE = { step: 'next attempt', until: 'times out', sleep: 'ends', turn: 'runs' }
 
 function progress({ kind, status, attempts, startedAt, endedAt, dueAt }: StepStatus, now: number): string {
   const took = duration(Math.max(0, (endedAt ?? now) - startedAt))
@@ -53,6 +55,6 @@ function progress({ kind, status, attempts, startedAt, endedAt, dueAt }: StepSta
       ? status
       : `${status} ${endedAt === undefined ? 'for' : 'after'} ${took}`,
     ...(attempts > 1 ? [count(attempts, 'attempt')] : []),
-    ...(dueAt === undefined ? [] : [`until ${new Date(dueAt).toISOString()}`]),
+    ...(dueAt === undefined ? [] : [`${DUE[kind]} in ${duration(Math.max(0, dueAt - now))}`]),
   ].join(', ')
 }

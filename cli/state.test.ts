@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { cli, fakeNode } from './test-support/run-cli.ts'
 
 const CLEAR = '\u001b[2J'
@@ -71,4 +71,25 @@ test('explain: sentences, and what to do', async () => {
   expect(JSON.parse((await cli(['explain', 'Cart/ada', '--json'], { node })).out)).toMatchObject({
     answers: true,
   })
+})
+
+test('explain: a workflow is a time line, with errors and what is due', async () => {
+  const node = await fakeNode()
+  const errors = [{ at: 500, text: 'Error: overloaded' }]
+  const steps = [
+    { name: 'model', kind: 'step', status: 'done', attempts: 2, startedAt: 0, endedAt: 2000, errors },
+    { name: 'yes', kind: 'until', status: 'waiting', attempts: 0, startedAt: 2000, dueAt: 9000, errors: [] },
+  ] as const
+  const workflows = [{ id: 'answer', method: '_answer', status: 'running', startedAt: 0, steps }] as const
+  const explained = await node.explainActor('Cart', 'ada')
+  node.explainActor = async () => ({ ...explained, advice: [], workflows })
+  vi.setSystemTime(5000)
+  onTestFinished(() => void vi.useRealTimers())
+  expect((await cli(['explain', 'Cart/ada'], { node })).out).toBe(`Cart/ada answers calls.
+
+The workflow "answer" (_answer) began at 1970-01-01T00:00:00.000Z, and is running.
+         +0 ms  step   model  done after 2.0 s, 2 attempts
+       +500 ms  error  Error: overloaded
+        +2.0 s  until  yes    waiting for 3.0 s, times out in 4.0 s
+`)
 })

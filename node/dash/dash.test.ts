@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { type Browser, chromium, type Page } from 'playwright-core'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import type { MeshNode } from '../api/node.ts'
-import { Actor, createNode } from '../index.ts'
+import { Actor, createNode, type Workflow } from '../index.ts'
 import { CHROMIUM } from '../test-support/chromium.ts'
 
 /** For a browser on a busy machine. */
@@ -21,6 +21,13 @@ class Note extends Actor<{ text: string; edits: number }> {
   }
   remind(): void {
     this.schedule.after(3_600_000, this.fail)
+  }
+  publish(): void {
+    this.workflows.start('publish', this._publish)
+  }
+  async _publish(flow: Workflow): Promise<void> {
+    await flow.step('print', ({ attempt }) => attempt > 1 || this.fail(), { attempts: 2, delayMs: 1 })
+    await flow.until('approval', () => false, { timeoutMs: 3_600_000 })
   }
   fail(): void {
     throw new RangeError('no <b>ink</b>')
@@ -137,6 +144,18 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
       /call write of Note\/a.*restore record \d+ of Note\/a, asked from 127\.0\.0\.1/,
     )
     expect(changes.join()).not.toContain('second')
+    expect(wrong).toEqual([])
+  })
+
+  test('a workflow is a time line, with errors and what is due', PATIENCE, async () => {
+    await node.actor(Note, 'b').publish()
+    await open('Actors')
+    await page.getByRole('link', { name: 'Note/b' }).click()
+    await see('times out in')
+    expect(await page.locator('.timeline li').allTextContents()).toEqual([
+      expect.stringMatching(/^print step.*done .*2 attempts.*RangeError: no <b>ink<\/b>$/),
+      expect.stringMatching(/^approval until.*waiting /),
+    ])
     expect(wrong).toEqual([])
   })
 

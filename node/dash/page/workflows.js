@@ -4,6 +4,7 @@ import { html } from './html.js'
 import { duration, plural, time } from './words.js'
 
 const TONES = { done: 'good', failed: 'bad', cancelled: 'warn', running: 'active', waiting: 'soft' }
+const DUE = { step: 'next attempt', until: 'times out', sleep: 'ends' }
 
 /** Shows nothing while there are none. */
 export const Workflows = ({ workflows = [] }) =>
@@ -12,9 +13,9 @@ export const Workflows = ({ workflows = [] }) =>
     const end = Math.max(startedAt + 1, ...times, error ? 0 : Date.now())
     return html`<section key=${id}>
       <div class="row">
-        <h2>Workflow ${id}</h2>
+        <h2>Workflow "${id}"</h2>
         <span class=${TONES[status]}>${status}</span>
-        <span class="soft">${method}, since ${time(startedAt)}</span>
+        <span class="soft">method ${method}, began ${time(startedAt)}</span>
       </div>
       ${error && html`<p class="bad">${error}</p>`}
       <ol class="timeline">${steps.map((step) => html`<${Step} key=${step.name} ...${step} start=${startedAt} end=${end} />`)}</ol>
@@ -27,7 +28,7 @@ function Step({ name, kind, status, attempts, startedAt, start, end, endedAt = e
   const facts = [
     kind !== 'turn' && duration(tookMs),
     attempts > 1 && plural(attempts, 'attempt'),
-    dueAt && `until ${time(dueAt)}`,
+    dueAt && `${DUE[kind]} in ${duration(Math.max(0, dueAt - Date.now()))}`,
   ]
   return html`<li>
     <span><strong>${name}</strong> <span class="soft">${kind}</span></span>
@@ -35,6 +36,6 @@ function Step({ name, kind, status, attempts, startedAt, start, end, endedAt = e
       <span class=${TONES[status]} style=${{ marginLeft: share(startedAt - start), width: share(tookMs) }}></span>
     </span>
     <span><span class=${TONES[status]}>${status}</span> <span class="soft">${facts.filter(Boolean).join(', ')}</span></span>
-    ${errors.map(({ at, text }) => html`<small class="bad">${time(at)}: ${text}</small>`)}
+    ${errors.map(({ at, text }) => html`<small class=${status === 'done' ? 'soft' : 'bad'}>${time(at)}: ${text}</small>`)}
   </li>`
 }
