@@ -34,7 +34,7 @@ const LONG_SIDE_BY_SIDE = [
 /** Small meshes that start many processes or threads. Each start takes a second or two. */
 const LONG_MESHES = [
   'cli/{membership,node-http,process,rescue,testnet,testnet-background}.test.ts',
-  'examples/{basket,chat,examples}.test.ts',
+  'examples/{basket,chat,examples,workflows}.test.ts',
   'node/{backup,hostile-workers,isolation,type-names}.test.ts',
   'node/trust/trust.test.ts',
   'testnet/{agenda,backup,faults,history,isolation,kv,missing-links,testnet,upgrade}.test.ts',
@@ -57,6 +57,9 @@ const IN_CONTEXT = ['node/other-realm.test.ts']
 
 /** Replaces modules, which files that share a process have loaded already. */
 const WITH_MOCKS = ['checkpoint/store/write-ahead-file.test.ts']
+
+/** Examples that are projects have an `npm test` of their own, which examples/workflows.test.ts runs. */
+const OF_PROJECTS = ['examples/*/server.test.ts']
 
 const sideBySide = {
   // Files share a process: it starts, loads and compiles once.
@@ -86,7 +89,7 @@ const projects: ProjectConfig[] = [
   {
     name: 'small meshes',
     include: ['{node,cli,testnet,examples,bench}/**/*.test.ts'],
-    exclude: [...SIDE_BY_SIDE, ...LONG_MESHES, ...ALONE, ...IN_CONTEXT, '**/node_modules/**'],
+    exclude: [...SIDE_BY_SIDE, ...LONG_MESHES, ...ALONE, ...IN_CONTEXT, ...OF_PROJECTS, '**/node_modules/**'],
     ...smallMeshes,
   },
   {

@@ -1,0 +1,66 @@
+import { Actor, type Workflow } from 'actor-mesh'
+import { defineGateway, expose } from 'actor-mesh/http'
+import { z } from 'zod'
+import { type Part, suppliers } from './suppliers.ts'
+
+export type Summary = {
+  city?: string
+  status?: 'booking' | 'booked' | 'undoing' | 'cancelled'
+  failed?: Part
+} & { [part in Part]?: 'booked' | 'cancelled' }
+
+export class Trip extends Actor<{ day: string }> {
+  override state = { day: '' }
+
+  book(city: string) {
+    if (this.state.day) return // each trip is booked once
+    this.state.day = new Date().toISOString().slice(0, 10)
+    this.workflows.start('book', this._book, this.context.name, city)
+  }
+
+  async _book(flow: Workflow, trip: string, city: string) {
+    const show = (name: string, news: Summary) =>
+      flow.turn(name, () => void this.context.actor(Day, this.state.day).send.note(trip, news))
+
+    await show('booking', { city, status: 'booking' })
+    const tried: Part[] = []
+    try {
+      for (const part of ['flight', 'car', 'hotel'] as const) {
+        tried.push(part) // before the step: one that fails may have booked all the same
+        await flow.step(`book ${part}`, () => suppliers.book(part, trip, city))
+        await show(`${part} booked`, { [part]: 'booked' })
+      }
+      await show('booked', { status: 'booked' })
+    } catch {
+      await show('undoing', { status: 'undoing', failed: tried.at(-1) })
+      for (const part of tried.toReversed()) {
+        await flow.step(`cancel ${part}`, () => suppliers.cancel(part, trip), { attempts: Infinity })
+        await show(`${part} cancelled`, { [part]: 'cancelled' })
+      }
+      await show('cancelled', { status: 'cancelled' })
+    }
+  }
+}
+
+/** The index of one day's trips, by UTC. The sends of a trip arrive once, and in order. */
+export class Day extends Actor<{ trips: Map<string, Summary> }> {
+  static readonly options = { readOnly: ['latest'] }
+  override state = { trips: new Map<string, Summary>() }
+
+  note(trip: string, news: Summary) {
+    this.state.trips.set(trip, { ...this.state.trips.get(trip), ...news })
+  }
+  latest() {
+    return [...this.state.trips].slice(-100)
+  }
+}
+
+export const gateway = defineGateway({
+  user: () => ({ id: 'guest' }), // A real app checks its login here.
+  actors: {
+    Trip: expose(Trip, { allow: () => true, methods: { book: [z.string().trim().min(1).max(40)] } }),
+    Day: expose(Day, { allow: () => true, methods: { latest: [] } }),
+  },
+})
+
+export type Api = typeof gateway
