@@ -4,7 +4,7 @@ import { chromium, type Page } from 'playwright-core'
 import { expect, onTestFinished, test } from 'vitest'
 import { CHROMIUM } from '../node/test-support/chromium.ts'
 import { isWhole } from '../testnet/index.ts'
-import { startProject } from './test-support/project.ts'
+import { buildProjects, startProject } from './test-support/project.ts'
 
 /** Runs in a page, and notes each list of messages that it ever shows. */
 const RECORDER = `globalThis.shown = []
@@ -17,7 +17,7 @@ const shownBy = (page: Page) => page.evaluate<{ at: number; texts: string[] }[]>
 test.skipIf(CHROMIUM === undefined)(
   'two pages chat while the host of their room is killed, and then the peer of one page',
   async ({ annotate }) => {
-    const net = await startProject('chat')
+    const net = await startProject(await buildProjects(['chat'], onTestFinished), 'chat')
     const front = net.front!
     const browser = await chromium.launch({ executablePath: CHROMIUM!, args: ['--no-sandbox'] })
     onTestFinished(() => browser.close())

@@ -13,6 +13,7 @@ const LONG = [
   'testnet/history.test.ts',
   'node/type-names.test.ts',
   'examples/basket.test.ts',
+  'examples/workflows.test.ts',
 ]
 
 const isLong = ({ moduleId }: TestSpecification): boolean => LONG.some((path) => moduleId.endsWith(path))

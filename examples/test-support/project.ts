@@ -17,28 +17,42 @@ function dependenciesOf(folder: string): Record<string, string> {
   return { ...dependencies, ...devDependencies }
 }
 
-/** Checks its types, builds its page, and starts three peers behind `front.url`. */
-export async function startProject(name: string): Promise<Testnet> {
-  const app = realpathSync(mkdtempSync(join(tmpdir(), `${name}-`)))
-  onTestFinished(() => rmSync(app, { recursive: true, force: true }))
+/** Copies them into one folder, so that the package is packed once. Checks their types, and builds their pages. */
+export async function buildProjects(
+  names: readonly string[],
+  teardown: (remove: () => void) => void,
+): Promise<string> {
+  const folder = realpathSync(mkdtempSync(join(tmpdir(), 'examples-')))
+  teardown(() => rmSync(folder, { recursive: true, force: true }))
   const filter = (path: string): boolean => !MADE_BY_A_START.includes(basename(path))
-  cpSync(join(ROOT, 'examples', name), app, { recursive: true, filter })
 
-  // Tests have no registry, so the example gets our own copies of its packages.
-  const { 'actor-mesh': _, ...others } = dependenciesOf(app)
-  expect(dependenciesOf(ROOT)).toMatchObject(others)
-  const installed = await install(app, ROOT, Object.keys(others))
+  // Tests have no registry, so the examples get our own copies of their packages.
+  const packages = names.flatMap((name) => {
+    cpSync(join(ROOT, 'examples', name), join(folder, name), { recursive: true, filter })
+    const { 'actor-mesh': _, ...others } = dependenciesOf(join(folder, name))
+    expect(dependenciesOf(ROOT)).toMatchObject(others)
+    return Object.keys(others)
+  })
+  await install(folder, ROOT, [...new Set(packages)])
 
-  const run = (tool: string, ...args: string[]) =>
-    promisify(execFile)(process.execPath, [join(ROOT, 'node_modules/.bin', tool), ...args], { cwd: app })
-  await Promise.all([run('tsc'), run('vite', 'build')])
+  for (const name of names) {
+    const run = (tool: string, ...args: string[]) =>
+      promisify(execFile)(process.execPath, [join(ROOT, 'node_modules/.bin', tool), ...args], {
+        cwd: join(folder, name),
+      })
+    await Promise.all([run('tsc'), run('vite', 'build')])
+  }
+  return folder
+}
 
+/** Starts three peers behind `front.url`. */
+export async function startProject(folder: string, name: string): Promise<Testnet> {
   const testnet: { createTestnet: typeof createTestnet } = await import(
-    join(installed, 'dist/testnet/index.js')
+    join(folder, 'node_modules/actor-mesh/dist/testnet/index.js')
   )
   return testnet.createTestnet(3, {
-    actors: pathToFileURL(join(app, 'server.ts')).href,
-    http: { page: join(app, 'page/dist') },
+    actors: pathToFileURL(join(folder, name, 'server.ts')).href,
+    http: { page: join(folder, name, 'page/dist') },
     teardown: onTestFinished,
   })
 }
