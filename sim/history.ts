@@ -89,8 +89,13 @@ export class LedgerHistory {
       )
       if (own.length > 1 || own.some(({ runs }) => runs > 1))
         this.wrong.push(`${owed.what} became a dead letter twice`)
-      // Only these fail by themselves.
-      const isKept = own.some(({ method, code }) => method === 'addIfLucky' || code === 'SET_ASIDE')
+      // Only these fail by themselves. A `relay` does if, in both attempts, the ledger that it calls is waiting for it.
+      const isKept = own.some(
+        ({ method, code }) =>
+          method === 'addIfLucky' ||
+          code === 'SET_ASIDE' ||
+          (method === 'relay' && code === 'REENTRANT_CALL'),
+      )
       if (!isKept && !final.get(owed.to)?.tokens.includes(owed.what))
         this.wrong.push(`${owed.by} owes ${owed.to} the ${kind} ${owed.what}, and nothing is left of it`)
     }

@@ -39,12 +39,10 @@ test('20 seeds in which a minority of the disks is damaged at any moment', { tim
 test.each(FIXTURES)(
   'seed $seed, which found that $why',
   { timeout: 60_000 },
-  async ({ seed, agenda = false, asDrawn = false, damage = false }) => {
+  async ({ seed, agenda = false, asDrawn = false, damage = false, withAllWork = false }) => {
     const without = { kv: false, daemons: false, encrypted: false, looksBack: false, renews: false }
     await run([seed], () => ({
-      nested: false,
-      keys: false,
-      workflows: false,
+      ...(!withAllWork && { nested: false, keys: false, workflows: false }),
       ...(damage ? withDamage(seed) : asDrawn ? {} : { agenda, ...without }),
     }))
   },

@@ -3,6 +3,7 @@ import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-
 import { Actor, type ActorRef } from '../../api/actor.ts'
 import type { ActorOptionsInput } from '../../api/actor-options.ts'
 import { Counter } from '../test-support/types.ts'
+import { once } from './output-gate.ts'
 
 class Loose extends Actor<{ count: number }> {
   static readonly options: ActorOptionsInput = { checkpoint: 'manual', readOnly: ['get'] }
@@ -86,4 +87,14 @@ test('an unknown option is refused, however the call is made', async () => {
   expect(() => runtime.ref(Counter, 'x').with(options)).toThrow(refusal)
   expect(() => runtime.iterate('Loose', 'x', 'items', [], options)).toThrow(refusal)
   await expect(runtime.call('Counter', 'x', 'get', [], options)).rejects.toThrow(refusal)
+})
+
+test('a gate that nobody uses fails without an unhandled rejection', async () => {
+  const unhandled: unknown[] = []
+  const note = (error: unknown): void => void unhandled.push(error)
+  process.on('unhandledRejection', note)
+  once(Promise.reject(new Error('its host was fenced')))
+  await new Promise(setImmediate)
+  process.off('unhandledRejection', note)
+  expect(unhandled).toEqual([])
 })

@@ -12,10 +12,10 @@ import type { ActorParts } from './live-actor-init.ts'
 export type Gate = (open: () => void) => void
 
 export const OPEN: Gate = (open) => open()
-export const once =
-  (passed: Promise<void>): Gate =>
-  (open) =>
-    void passed.then(open, () => {})
+export function once(passed: Promise<void>): Gate {
+  passed.catch(() => {}) // The answer may take another gate after all.
+  return (open) => void passed.then(open, () => {})
+}
 
 /** The state that a read gets. */
 export interface ReadState {
@@ -88,7 +88,6 @@ export class OutputGate {
     }
     const base = versionOf(log)
     const passed = this.unchanged(frame, base.sequence)
-    passed.catch(() => {}) // whoever waits for it handles the error
     return { base, gate: once(passed), leave: () => this.confirmed(base.sequence) }
   }
 
