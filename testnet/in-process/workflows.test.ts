@@ -372,6 +372,14 @@ test.each<[string, Code]>([
   ],
   ['the name "first" is used twice', (flow) => flow.step('first', does('again'))],
   ["which can't be stored", (flow) => flow.step('s', () => new URL('a:b'))],
+  [
+    'Send less at a time',
+    (flow, job) =>
+      flow.turn(
+        't',
+        () => job.note('x') && void job.context.actor(Job, 'b').send.note(new Uint8Array(17 << 20)),
+      ),
+  ],
   ['is asynchronous', (flow, job) => flow.turn('t', async () => job.note('x'))],
   ['returned a promise', (flow, job) => flow.turn('t', () => Promise.resolve(job.note('x')))],
   ['"inner" is inside a step', (flow) => flow.step('s', () => flow.sleep('inner', 1))],

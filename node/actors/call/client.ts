@@ -288,16 +288,13 @@ export class Client {
    */
   async send(target: Target, method: string, args: Arguments, options: CallOptions = {}): Promise<void> {
     const scope = currentScope()
-    refuseDurability(options, `${target.key}.${method} was called by send, which returns nothing`)
-    refuseKey(
-      options,
-      `${target.key}.${method} was called by send, which could not tell you of a refusal`,
-      'Call the method with it, and await the answer',
-    )
-    if (scope !== undefined) {
-      this.#checkMethod(target, method, 'call')
-      return scope.changing('send').send(target, method, this.#encode(target, method, args))
-    }
+    if (scope !== undefined)
+      return scope.sending((agenda) => {
+        checkSendOptions(options, `${target.key}.${method}`)
+        this.#checkMethod(target, method, 'call')
+        agenda.send(target, method, this.#encode(target, method, args))
+      })
+    checkSendOptions(options, `${target.key}.${method}`)
     const prepared = this.#prepare(undefined, 'call', target, method, args, {
       ...options,
       timeoutMs: NO_LIMIT_MS,
@@ -494,6 +491,15 @@ function checkDurability({ durability }: CallOptions): void {
   if (durability === undefined || durability === 'replicated' || durability === 'synced') return
   throw new BadInputError(
     `durability is ${JSON.stringify(durability)}: give 'replicated' or 'synced', or leave it out`,
+  )
+}
+
+function checkSendOptions(options: CallOptions, method: string): void {
+  refuseDurability(options, `${method} was called by send, which returns nothing`)
+  refuseKey(
+    options,
+    `${method} was called by send, which could not tell you of a refusal`,
+    'Call the method with it, and await the answer',
   )
 }
 

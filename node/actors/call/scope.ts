@@ -177,6 +177,16 @@ export class CallScope implements RunningCall {
     return error
   }
 
+  /** Makes a send. A turn of a workflow cannot await that, so a refusal is a mistake there: otherwise the send would be lost. */
+  sending<T>(send: (agenda: AgendaView) => T): T | undefined {
+    try {
+      return send(this.changing('send'))
+    } catch (error) {
+      if (this.flow?.place !== 'turn') throw error
+      return void this.mistake(error)
+    }
+  }
+
   /** Aborted when the call is cancelled. */
   get signal(): AbortSignal {
     this.#cancellation.strayed = this.strayed

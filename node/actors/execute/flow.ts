@@ -117,7 +117,7 @@ function atOnce(name: string, work: () => unknown): () => unknown {
     if (!types.isPromise(result)) return result
     result.catch(() => {}) // nobody waits for it
     throw new StateError(
-      `the function of "${name}" returned a promise, but only that of a step may. Await things in flow.step. Put a send into braces: () => { ref.send.method() }`,
+      `the function of "${name}" returned a promise, but only that of a step may. Await things in flow.step. For a send, write () => void ref.send.method()`,
     )
   }
 }

@@ -174,8 +174,9 @@ export class PeerProxy {
           ? this.#iterate(target, method, args, options)
           : this.#call(target, method, args, options),
       send: async (method, args, options) => {
-        currentScope()?.changing('send')
-        await this.#await('send', target, method, args, options)
+        const send = () => this.#await('send', target, method, args, options)
+        const scope = currentScope()
+        await (scope === undefined ? send() : scope.sending(send))
       },
       watch: (method, args, options) => this.#watch(target, method, args, options),
       presence: refusePresence,
@@ -208,8 +209,8 @@ export class PeerProxy {
     return decodeUser(value!, this.makeRef)
   }
 
-  /** Removes the abort listener when the call has ended. */
-  async #await(
+  /** Throws at once for arguments that cannot be sent. Removes the abort listener when the call has ended. */
+  #await(
     t: 'call' | 'send' | 'member',
     target: Referent,
     method: string,
@@ -222,14 +223,12 @@ export class PeerProxy {
     this.#init.post({ t, ...calling } as FromWorker, [])
     if (signal?.aborted) abort()
     signal?.addEventListener('abort', abort, { once: true })
-    try {
-      return await answer
-    } catch (error) {
-      if (error instanceof CallCancelledError && signal?.aborted) error.cause = signal.reason
-      throw error
-    } finally {
-      signal?.removeEventListener('abort', abort)
-    }
+    return answer
+      .catch((error: unknown) => {
+        if (error instanceof CallCancelledError && signal?.aborted) error.cause = signal.reason
+        throw error
+      })
+      .finally(() => signal?.removeEventListener('abort', abort))
   }
 
   #watch(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Watch<unknown> {

@@ -302,9 +302,11 @@ export class WorkflowRun {
     const { name, kind } = open.request
     const stored = this.#stored(open)
     const isDue = (stored?.dueAt ?? Infinity) <= this.#now
-    if (kind === 'step') {
+    if (open.request.kind === 'step') {
       if (open.attempt !== undefined || stored?.isRunning !== true) return false
-      this.#attempted(open, { error: toFrame(interrupted(name)) })
+      this.#attempted(open, {
+        error: toFrame(interrupted(name, stored.attempts >= open.request.retry.attempts)),
+      })
       return true
     }
     if (kind !== 'sleep' && open.hasLooked !== true) {
@@ -474,9 +476,9 @@ export class WorkflowRun {
 const isMistake = ({ error, isMistake }: Extract<Ending, { readonly error: ErrorFrame }>): boolean =>
   isMistake === true || (error.kind === 'mesh' && MISTAKES.has(error.code))
 
-const interrupted = (name: string): Error =>
+const interrupted = (name: string, isLast: boolean): Error =>
   new StepInterruptedError(
-    `the actor lost or left its host during the step "${name}", which may have had its effect. Ask the service, or allow more attempts and give it the step's key`,
+    `the actor lost or left its host during the step "${name}", which may have had its effect${isLast ? ". Ask the service, or allow more attempts and give it the step's key" : ''}`,
   )
 
 const tooManyNames = (): Error =>
