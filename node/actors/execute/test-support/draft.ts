@@ -13,6 +13,8 @@ export const copy = <T>(value: T): T => decodeUser(encodeUser(value, 'value'), u
 /** Unlike `toEqual`, it shows holes and the order of keys. */
 export const exactly = (value: unknown): string =>
   inspect(value, { depth: null, maxArrayLength: null, maxStringLength: null, breakLength: Infinity })
+    // V8 remembers which function made an object, but no program can see that.
+    .replaceAll('[Plain: null prototype]', '[Object: null prototype]')
 
 /** Runs a method on a copy of the state. Returns its record, and the state that a replay of that gives. */
 export function recorded<State extends object>(state: State, method: (state: State) => unknown) {
