@@ -1,9 +1,6 @@
-// The memory of one actor, measured with 10,000 of them: at its host, idle or passivated, and its entry in the
-// registry, which every peer has. `npx node --expose-gc bench/actor-memory.ts`
+// The memory of one actor, measured with 10,000 of them: at its host, idle, or passivated in a recent journal.
+// `npx node --expose-gc bench/actor-memory.ts`
 
-import { decode, encode } from '../checkpoint/records/codec.ts'
-import { ActorTable } from '../mesh/registry/actor-table.ts'
-import type { ActorEntry } from '../mesh/registry/types.ts'
 import { Actor } from '../node/api/actor.ts'
 import type { ActorOptionsInput } from '../node/api/actor-options.ts'
 import { RuntimeMesh } from '../testnet/in-process/test-support/runtime-mesh.ts'
@@ -49,11 +46,5 @@ runtime.close()
 await mesh.clock.run(1000)
 const none = await heap()
 
-// A decoded copy, as other peers have it.
-const copy = ActorTable.of(decode(encode([...mesh.registry.actors.values()])) as ActorEntry[])
-const withCopy = await heap()
-
 const each = (bytes: number): string => `${Math.round((bytes - none) / ACTORS)} bytes each`
-process.stdout.write(
-  `${live} active and idle: ${each(active)}; ${passive} passivated: ${each(resting)}; ${copy.size} entries of the registry: ${each(withCopy)}\n`,
-)
+process.stdout.write(`${live} active and idle: ${each(active)}; ${passive} passivated: ${each(resting)}\n`)

@@ -1,13 +1,18 @@
-// `mesh actors`: lists every actor of the mesh with its host and its keepers.
+// `mesh actors`: lists every actor of the mesh with its host and its keepers. There may be millions, so each page
+// is printed when it comes.
 
 import { withNames } from '../mesh/peer-names.ts'
+import { LARGEST_PAGE } from '../node/api/actor-list.ts'
 import type { ActorStatus } from '../node/api/status.ts'
-import type { CommandSpec, CommonOptions } from './helpers/command.ts'
-import { type Column, table } from './helpers/output.ts'
+import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
+import { UsageError } from './helpers/errors.ts'
+import { EXIT } from './helpers/exit-codes.ts'
+import { type Column, table, wrap } from './helpers/output.ts'
 import { type NameOf, peerNames } from './helpers/peers.ts'
 
 interface Options extends CommonOptions {
   readonly type?: string
+  readonly prefix?: string
   readonly all: boolean
 }
 
@@ -17,22 +22,43 @@ export const actorsCommand: CommandSpec = {
   options: (command) => {
     command
       .option('--type <type>', 'only actors of this type')
+      .option('--prefix <text>', 'only names that begin with this text; needs --type')
       .option('--all', 'include stopped and dead actors', false)
   },
   async run(run) {
-    const { dataDir, type, all, verbose } = run.options<Options>()
-    const actors = (await run.services.control(dataDir).send('GET /v1/actors')).filter(
-      (actor) =>
-        (type === undefined || actor.type === type) && (all || !['stopped', 'dead'].includes(actor.status)),
-    )
-    const refs = actors.flatMap(({ peer, keepers }) => (peer === null ? keepers : [peer, ...keepers]))
-    const nameOf = await peerNames(run, refs)
-    const note = ({ cause = '' }: ActorStatus) => withNames(cause, nameOf)
-    run.print(actors, () =>
-      actors.length === 0 ? 'no actors\n' : table(actors, columns(nameOf), { isWide: verbose, note }),
-    )
-    return undefined
+    const { dataDir, type, prefix, all, json } = run.options<Options>()
+    if (prefix !== undefined && type === undefined)
+      throw new UsageError('--prefix is the beginning of names within one type: give --type, too')
+    const client = run.services.control(dataDir)
+    const unreadable = new Set<string>()
+    let isFirst = true
+    let after: string | undefined
+    do {
+      const page = await client.send('POST /v1/actors', { type, prefix, after, limit: LARGEST_PAGE })
+      after = page.next
+      for (const why of page.unreadable ?? []) unreadable.add(why)
+      const actors = page.actors.filter(({ status }) => all || !['stopped', 'dead'].includes(status))
+      if (actors.length === 0) continue
+      // All pages together are one JSON list.
+      if (json) run.io.out(`${isFirst ? '[' : ','}${JSON.stringify(actors, null, 2).slice(1, -2)}`)
+      else run.io.out(await tableOf(run, actors))
+      isFirst = false
+    } while (after !== undefined)
+    if (isFirst) run.print([], () => (unreadable.size === 0 ? 'no actors\n' : ''))
+    else if (json) run.io.out('\n]\n')
+    if (unreadable.size === 0) return EXIT.ok
+    const nameOf = await peerNames(run)
+    for (const why of unreadable)
+      run.io.err(wrap(`mesh: actors may be missing: ${withNames(why, nameOf)}`, '  ', ''))
+    return EXIT.unavailable
   },
+}
+
+async function tableOf(run: Run, actors: readonly ActorStatus[]): Promise<string> {
+  const refs = actors.flatMap(({ peer, keepers }) => (peer === null ? keepers : [peer, ...keepers]))
+  const nameOf = await peerNames(run, refs)
+  const note = ({ cause = '' }: ActorStatus) => withNames(cause, nameOf)
+  return table(actors, columns(nameOf), { isWide: run.options().verbose, note })
 }
 
 const columns = (nameOf: NameOf): readonly Column<ActorStatus>[] => [

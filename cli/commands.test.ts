@@ -104,6 +104,34 @@ test('actors: live ones, with --all also the others', async () => {
   expect(JSON.parse((await cli(['actors', '--json'], { node })).out)).toHaveLength(1)
 })
 
+test('actors: all pages are one list, and names are found by their beginning', async () => {
+  const node = await fakeNode()
+  node.currentActors = Array.from({ length: 2001 }, (_, n) => ({ ...node.currentActors[0]!, name: `n${n}` }))
+  const listed = async (...flags: string[]) =>
+    JSON.parse((await cli(['actors', '--json', ...flags], { node })).out)
+  expect(await listed()).toEqual(node.currentActors)
+  expect(await listed('--type', 'Counter', '--prefix', 'n200')).toMatchObject([
+    { name: 'n200' },
+    { name: 'n2000' },
+  ])
+  expect(await listed('--type', 'Basket')).toEqual([])
+  expect((await cli(['actors', '--prefix', 'n'], { node })).code).toBe(2)
+})
+
+test('actors: a list that may lack some says why, and exits with 10', async () => {
+  const node = await fakeNode()
+  node.actors = async () => ({
+    actors: node.currentActors,
+    next: undefined,
+    unreadable: ['no keeper answers'],
+  })
+  expect(await cli(['actors'], { node })).toMatchObject({
+    code: 10,
+    out: expect.stringContaining('Counter/visits'),
+    err: 'mesh: actors may be missing: no keeper answers\n',
+  })
+})
+
 test('call: arguments are JSON or bare words, the result is JSON', async () => {
   const node = await fakeNode()
   node.onCall = (type, name, method, args) => ({ type, name, method, args })

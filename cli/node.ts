@@ -12,7 +12,7 @@ import { loadGateway } from './helpers/load-gateway.ts'
 import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
 import { startingText, startText } from './helpers/node-text.ts'
-import { parseAddress, parseDuration, parseLabels, parseResources } from './helpers/parse.ts'
+import { parseAddress, parseCount, parseDuration, parseLabels, parseResources } from './helpers/parse.ts'
 import { readKeys, readSecret } from './helpers/secret-files.ts'
 import { untilStopped } from './helpers/shutdown.ts'
 
@@ -37,6 +37,7 @@ interface Options extends CommonOptions {
   readonly mdns: boolean
   readonly host: boolean
   readonly keep: boolean
+  readonly maxAwake?: number
   readonly metrics?: string
   readonly http?: string
 }
@@ -107,6 +108,9 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       .option('--mdns', 'find peers of the same mesh on the local network', false)
       .option('--no-host', 'run no actors here')
       .option('--no-keep', "keep no copies of other peers' actors here")
+      .option('--max-awake <n>', 'the most actors that stay in memory here (default: 20000)', (text) =>
+        parseCount(text, '--max-awake', 1, 100_000_000),
+      )
       .option(
         '--http <host:port>',
         'serve the gateway that the --actors module exports; a port alone is for this machine only',
@@ -158,6 +162,7 @@ function nodeOptions(options: Options, log: NodeLog, cwd: string): NodeOptions {
     mdns: options.mdns,
     host: options.host,
     keep: options.keep,
+    ...(options.maxAwake !== undefined && { maxAwake: options.maxAwake }),
     joinTimeoutMs: options.joinTimeout ?? Number.POSITIVE_INFINITY,
     settings: {
       leaveTimeoutMs: options.leaveTimeout ?? LEAVE_TIMEOUT_MS,

@@ -1,5 +1,6 @@
 // `mesh recover`: recovers a lost peer's actors although a majority of their copies is gone for good.
 
+import { isShard, parseActorKey } from '../mesh/ids.ts'
 import { withNames } from '../mesh/peer-names.ts'
 import type { RecoverOutcome } from '../node/api/node.ts'
 import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
@@ -37,9 +38,11 @@ function describe({ boot, peer, actors, waitingFor, done, reports }: RecoverOutc
   if (done) return describeReports(reports, nameOf, true)
   const more = actors.length > MAX_NAMED ? `, and ${actors.length - MAX_NAMED} more` : ''
   const named = actors.slice(0, MAX_NAMED).join(', ')
+  const shards = actors.map(parseActorKey).filter(isShard).length
+  const unnamed = shards > 0 ? ` and all others of ${count(shards, 'shard')}` : ''
   return [
     `${nameOf(peer.peerId)}${waitingFor === '' ? ' is to be recovered with loss' : `: ${waitingFor}`}`,
-    `${count(actors.length, 'actor')} concerned${actors.length > 0 ? `: ${named}${more}` : ''}`,
+    `${count(actors.length - shards, 'actor')}${unnamed} concerned${actors.length > 0 ? `: ${named}${more}` : ''}`,
     'Each would continue from its last record on a keeper that is here. Later calls are lost, acknowledged or not.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
     `Nothing was done. To proceed: mesh recover ${boot} --accept-loss`,

@@ -1,6 +1,7 @@
 // `mesh reports`: lists the actors of lost peers, and whether each was recovered.
 
 import { withNames } from '../mesh/peer-names.ts'
+import { actorsIn } from '../mesh/registry/reports.ts'
 import type { Report } from '../mesh/registry/types.ts'
 import type { CommandSpec, CommonOptions } from './helpers/command.ts'
 import { count, wrap } from './helpers/output.ts'
@@ -35,7 +36,7 @@ export const describeReports = (reports: readonly Report[], nameOf: NameOf, all:
 
 function describe(report: Report, nameOf: NameOf, all: boolean): string {
   const name = nameOf(report.boot.slice(0, report.boot.indexOf('/')))
-  const by = (outcome: string): number => report.actors.filter((actor) => actor.outcome === outcome).length
+  const by = (outcome: string): number => actorsIn(report.actors.filter((actor) => actor.outcome === outcome))
   const counts = (['recovered', 'waiting', 'stopped', 'dead'] as const)
     .filter((outcome) => by(outcome) > 0)
     .map((outcome) => `${by(outcome)} ${outcome}`)
@@ -48,7 +49,9 @@ function describe(report: Report, nameOf: NameOf, all: boolean): string {
   if (report.kind === 'rescue') return line(`${when}  rescue on ${name}: ${report.cause}`, '')
   return [
     line(`${when}  ${name} was lost: ${report.cause}`, ''),
-    line(`${count(report.actors.length + report.more, 'actor')}: ${counts.join(', ') || 'none'}${more}`),
-    ...listed.map(({ actor, outcome, detail }) => line(`${actor}: ${outcome}, ${detail}`)),
+    line(`${count(actorsIn(report.actors) + report.more, 'actor')}: ${counts.join(', ') || 'none'}${more}`),
+    ...listed.map(({ actor, count: unnamed, outcome, detail }) =>
+      line(`${unnamed ? `${count(unnamed, 'actor')} of ` : ''}${actor}: ${outcome}, ${detail}`),
+    ),
   ].join('')
 }

@@ -16,6 +16,10 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
   expect(refused.code).toBe(1)
   expect(refused.err).toMatch(/hears the head|has a new head/)
 
+  // With fewer, the two that stay could be a majority.
+  await net.waitUntil('all keep the registry', (views) =>
+    answering(views).every(({ seen }) => seen.status.registryKeepers === 5),
+  )
   await Promise.all([2, 3, 4].map((index) => net.kill(index)))
   for (const index of [2, 3, 4]) await net.noticed(index)
   await net.waitUntil(
@@ -60,8 +64,8 @@ test('mesh recover: a lost peer has one keeper left, and its actors continue fro
   for (const each of NAMES) await net.call(0, 'Ledger', each, 'add', ['before'], 60_000)
   const views = await net.settled()
   // The head's own journals have five keepers and survive the loss of two, so this loses a journal of another peer.
-  const chosen = answering(views)[0]!.seen.actors.find(({ keepers }) => keepers.length === 3)!
-  const host = net.hostOf(views, 'Ledger', chosen.name)
+  const chosen = answering(views)[0]!.seen.groups.find(({ keepers }) => keepers.length === 3)!
+  const host = net.hostOf(views, 'Ledger', chosen.names[0]!)
   const keepers = chosen.keepers.map(({ peerId }) => net.peers.findIndex((peer) => peer.peerId === peerId))
   const second = keepers.find((index) => index !== host)!
   const at = net.peers.findIndex(({ index }) => index !== host && !keepers.includes(index))
@@ -82,5 +86,5 @@ test('mesh recover: a lost peer has one keeper left, and its actors continue fro
   const done = await recover('--accept-loss')
   expect(done.err).toBe('')
   expect(done.out).toContain('possible loss: 1 of 3 keepers')
-  expect(await net.call(at, 'Ledger', chosen.name, 'tokens', [], 60_000)).toEqual(['before'])
+  expect(await net.call(at, 'Ledger', chosen.names[0]!, 'tokens', [], 60_000)).toEqual(['before'])
 })

@@ -39,6 +39,18 @@ test('unfulfilled conditions are explained, and the exit code is 10', async () =
   )
 })
 
+test('a large shard counts with all its members, and an empty one not at all', async () => {
+  const node = await healthy()
+  const bare = { ...node.groups()[0]!, keepers: [] }
+  node.groups = () => [
+    { ...bare, shard: { index: 7, of: 128 }, count: 5000 },
+    { ...bare, shard: { index: 8, of: 128 }, count: 0, names: [] },
+  ]
+  expect((await cli(['wait', '--for', 'replicas-ok', ...SOON], { node })).err).toContain(
+    '5000 of 5000 actors: Counter shard 7 with 5000 actors: 0 of 3 copies\n',
+  )
+})
+
 test('copies that are behind or damaged do not count', async () => {
   const node = await healthy()
   node.currentStatus = { ...node.currentStatus, unsoundCopies: ['shop-2 has damaged copies'] }

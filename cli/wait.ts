@@ -1,8 +1,10 @@
 // `mesh wait`: waits until the mesh is ready for the next step of a script.
 
 import { setTimeout as sleep } from 'node:timers/promises'
+import { shardKey } from '../mesh/ids.ts'
+import { actorsIn } from '../mesh/registry/reports.ts'
 import type { MemberStatus, NodeStatus } from '../node/api/node.ts'
-import type { ActorStatus } from '../node/api/status.ts'
+import type { GroupStatus } from '../node/api/status.ts'
 import { ControlError } from '../node/control/wire.ts'
 import { printable } from '../node/printable.ts'
 import { copiesOf, notWhole } from '../testnet/view.ts'
@@ -20,7 +22,7 @@ const MAX_LISTED = 3
 export interface MeshAnswers {
   readonly status: NodeStatus
   readonly members: readonly MemberStatus[]
-  readonly actors: readonly ActorStatus[]
+  readonly groups: readonly GroupStatus[]
 }
 
 export interface Condition {
@@ -88,13 +90,13 @@ async function lackingNow(run: Run, conditions: readonly Condition[]): Promise<r
   // Makes a new client each time, because a restarted node has another socket.
   const control = run.services.control(run.options().dataDir)
   try {
-    const [status, members, actors] = [
+    const [status, members, groups] = [
       await control.send('GET /v1/status'),
       await control.send('GET /v1/members'),
-      await control.send('GET /v1/actors'),
+      await control.send('GET /v1/groups'),
     ]
     return conditions.flatMap(({ name, lacks }) => {
-      const instead = lacks({ status, members, actors })
+      const instead = lacks({ status, members, groups })
       return instead === undefined ? [] : [{ name, lacks: instead }]
     })
   } catch (error) {
@@ -135,17 +137,24 @@ function headless({ status, members }: MeshAnswers): string | undefined {
   return liveness === 'alive' ? undefined : `the head ${head.name} is ${liveness}`
 }
 
-function lackingCopies({ status, members, actors }: MeshAnswers): string | undefined {
+function lackingCopies({ status, members, groups }: MeshAnswers): string | undefined {
   if (status.unsoundCopies.length > 0) return some(status.unsoundCopies, '; ')
-  const lacking = notWhole({ members, actors })
+  const lacking = notWhole({ members, groups })
   if (lacking.length === 0)
     return status.registrySafe ? undefined : 'the registry has fewer live keepers than it could'
-  const listed = lacking.map((actor) => {
-    const { type, name, status, keepersWanted, cause } = actor
-    const copies = `${copiesOf(actor, members)} of ${count(keepersWanted, 'copy', 'copies')}`
-    return `${type}/${name} ${status === 'running' ? copies : status}${cause === undefined ? '' : ` (${cause})`}`
+  const listed = lacking.flatMap((group) => {
+    const { type, names, shard, status, keepersWanted, cause } = group
+    const copies = `${copiesOf(group, members)} of ${count(keepersWanted, 'copy', 'copies')}`
+    const titles =
+      shard && group.count > names.length
+        ? [`${shardKey(type, shard.index)} with ${count(group.count, 'actor')}:`]
+        : names.map((name) => `${type}/${name}`)
+    return titles.map(
+      (title) =>
+        `${title} ${status === 'running' ? copies : status}${cause === undefined ? '' : ` (${cause})`}`,
+    )
   })
-  return `${lacking.length} of ${count(actors.length, 'actor')}: ${some(listed, '; ')}`
+  return `${actorsIn(lacking)} of ${count(actorsIn(groups), 'actor')}: ${some(listed, '; ')}`
 }
 
 function some(names: readonly string[], separator = ', '): string {

@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
 // In an app: from 'actor-mesh'
-import { type ActorClass, type ActorStatus, createNode, type MeshNode, type PeerRef } from '../node/index.ts'
+import { type ActorClass, createNode, type GroupStatus, type MeshNode, type PeerRef } from '../node/index.ts'
 
 export interface LocalMesh {
   readonly nodes: readonly MeshNode[]
@@ -45,16 +45,14 @@ export async function startLocalMesh(size: number, actors: readonly ActorClass[]
     async copied() {
       const isUp = (peer: PeerRef | null): boolean =>
         nodes.some((node) => !closed.has(node) && node.peerId === peer?.peerId)
-      const isCopied = ({ status, peer, keepers }: ActorStatus): boolean =>
+      const isCopied = ({ count, status, peer, keepers }: GroupStatus): boolean =>
+        count === 0 ||
         status === 'dead' ||
         status === 'stopped' ||
         (isUp(peer) && (keepers.filter(isUp).length - 1) * 2 > keepers.length)
-      const hasCopies = async (node: MeshNode, after?: string): Promise<boolean> => {
-        const { actors, next } = await node.actors({ after })
-        return actors.every(isCopied) && (next === undefined || hasCopies(node, next))
-      }
       for (const node of nodes)
-        while (!closed.has(node) && !(node.status().registrySafe && (await hasCopies(node)))) await sleep(20)
+        while (!closed.has(node) && !(node.status().registrySafe && node.groups().every(isCopied)))
+          await sleep(20)
     },
     async end() {
       await Promise.all(nodes.map((node) => node.close()))

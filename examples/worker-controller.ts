@@ -22,8 +22,8 @@ interface WorkerState {
 }
 type Task = readonly number[]
 
-/** Leaves time for a fault in the middle of a task. */
-const STEP_MS = 30
+/** Leaves time for a fault in the middle of a task. A kill takes two commits of the head. */
+const STEP_MS = 100
 
 /** Slowly adds up its part of each task. */
 export class Worker extends Actor<WorkerState> {

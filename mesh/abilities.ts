@@ -10,6 +10,8 @@ export interface Ability {
   readonly readOnly?: readonly string[]
   /** Each peer has an actor of this type. */
   readonly daemon?: true
+  /** The same for classes whose actors get the same options. */
+  readonly options?: number
 }
 
 /** By type. If a type is missing, its version is 0 and its methods are unknown. */
@@ -34,3 +36,5 @@ export const isReadOnly = (peer: Able, type: string, method: string): boolean =>
 export const needsActor = (peer: Able, type: string, method: string, isStream: boolean): boolean =>
   abilityOf(peer, type)?.daemon === true ||
   (!isStream && hasMethod(peer, type, method) && !isReadOnly(peer, type, method) && !method.startsWith('_'))
+
+export const optionsAt = (peer: Able, type: string): number | undefined => abilityOf(peer, type)?.options

@@ -6,6 +6,7 @@ import type { Abilities } from './abilities.ts'
 import { Addresses } from './addresses.ts'
 import { Admission } from './admission.ts'
 import { Apart } from './apart.ts'
+import { Archives } from './archives.ts'
 import type { Effect } from './effect.ts'
 import { type Codec, Env, type Random } from './env.ts'
 import { Leadership } from './head/leadership.ts'
@@ -60,6 +61,7 @@ export class MeshCore {
   readonly #found: boolean
   readonly #keeper: LogKeeper
   readonly #damage: Damage
+  readonly #archives: Archives
   readonly #leadership: Leadership
   readonly #journals: Journals
   readonly #leaving: Leaving
@@ -90,6 +92,7 @@ export class MeshCore {
     this.#env = env
     this.#parts = parts
     const repairs = new Repairs(env, logs)
+    this.#archives = new Archives(parts, repairs)
     this.#damage = new Damage(parts, repairs, {
       replace: (log) => (log === follower.log ? this.#leadership.renew() : this.#journals.roll(log)),
       changed: () => this.#describe(membership.self.description),
@@ -369,7 +372,7 @@ export class MeshCore {
       else if (effect.type === 'publish' || effect.type === 'relink') env.emit(effect)
       else if (effect.type === 'knock') env.emit({ ...effect, type: 'probe' })
       else {
-        this.#leadership.touch({ viewChanged: true })
+        this.#leadership.touch()
         const boot = this.#parts.membership.get(effect.peer)?.boot
         if (boot && effect.before !== effect.after)
           env.event({ kind: 'peer', peer: effect.peer, boot, before: effect.before, after: effect.after })
@@ -409,6 +412,7 @@ export class MeshCore {
     const old = env.boot
     this.#admission.renew()
     this.#journals.reset()
+    this.#archives.reset()
     this.#parts.issuer.reset()
     this.#leadership.reset()
     this.#member({ type: 'reboot', boot: env.boot, startedAt: env.wall })
@@ -440,6 +444,7 @@ export class MeshCore {
     this.#parts.issuer.tick()
     this.#journals.tick()
     this.#damage.tick()
+    this.#archives.tick()
     this.#leadership.tick(stalled)
     // A peer that is leaving and was recovered meanwhile has to be admitted again before it can say that it leaves (leaving L1).
     const hasToSaySo = !this.#leaving.isGone && this.#parts.follower.state?.peers.has(env.self)

@@ -12,7 +12,7 @@ export type StoreId = Brand<string, 'StoreId'>
 export type BootId = Brand<string, 'BootId'>
 /** The public key of a hypercore log, in hex: the hash of what the log is. */
 export type LogKey = Brand<string, 'LogKey'>
-/** `<type>/<name>` of an actor. */
+/** `<type>/<name>` of an actor. In the registry it can also be `<type> shard <n>`: no type has a space or a slash. */
 export type ActorKey = Brand<string, 'ActorKey'>
 /** One incarnation of an actor as a caller: its sends and alarms outlive the boots that run it. */
 export type ActorCaller = Brand<string, 'ActorCaller'>
@@ -27,7 +27,10 @@ export const parseBootId = (text: string): BootId => text as BootId
 export const peerOfBoot = (boot: BootId): PeerId => boot.slice(0, boot.indexOf('/')) as PeerId
 export const actorKey = (type: string, name: string): ActorKey => `${type}/${name}` as ActorKey
 export const parseActorKey = (text: string): ActorKey => text as ActorKey
-export const typeOfActor = (key: ActorKey): string => key.slice(0, key.indexOf('/'))
+export const shardKey = (type: string, n: number): ActorKey => `${type} shard ${n}` as ActorKey
+export const indexOfShard = (key: ActorKey): number => Number(key.slice(key.lastIndexOf(' ')))
+export const isShard = (key: ActorKey): boolean => !key.includes('/')
+export const typeOfActor = (key: ActorKey): string => key.slice(0, key.indexOf(isShard(key) ? ' ' : '/'))
 export const nameOfActor = (key: ActorKey): string => key.slice(key.indexOf('/') + 1)
 
 /** The caller ID of an actor's agenda: `actor:<incarnation>:<key>`. No peer ID contains a colon. */

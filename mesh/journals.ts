@@ -121,11 +121,20 @@ export class Journals {
     for (const [key, journal] of this.#written) {
       journal.writer.tick()
       // J4: if the majority is lost, the unacknowledged records are not waited for, but written again into the next journal.
-      const waited = this.#env.now - journal.drainingSince >= this.#env.settings.stepTimeoutMs
-      if (journal.state === 'draining' && (journal.writer.drained || waited)) this.#close(key, journal)
+      if (journal.state === 'draining' && (journal.writer.drained || this.#hasWaited(journal)))
+        this.#close(key, journal)
       else if (journal.state === 'current' && journal.lost.size > 0) this.roll(key)
       if (journal.state === 'current' && !journal.alive.known) this.#measure(key, journal)
     }
+  }
+
+  /** A shard that leaves answers nothing until its older journals are closed, so they get less time then. */
+  #hasWaited({ drainingSince }: Written): boolean {
+    const { now, settings, boot } = this.#env
+    const waitedMs = now - drainingSince
+    if (waitedMs >= settings.stepTimeoutMs) return true
+    const groups = waitedMs < settings.tickMs ? [] : this.#parts.follower.state!.actors.unusual()
+    return groups.some(({ census, home, status }) => census && home === boot && status.kind === 'moving')
   }
 
   reconnected(peer: PeerId): void {
@@ -224,14 +233,17 @@ export class Journals {
     for (const token of opening.tokens) env.emit({ type: 'journalOpened', token, key, class: entry.class })
   }
 
-  /** Once all earlier journals are retired, all live records have been copied into this one, so its size then limits theirs. */
+  /**
+   * Once all earlier journals are retired or archived, all that has to be copied is in this one, so its size limits
+   * that.
+   */
   #measure(key: LogKey, journal: Written): void {
     const { state } = this.#parts.follower
     const own = state?.journals.get(key)
     if (!state || !own) return
     const name = classKey(own.class)
-    for (const { boot, order, class: of } of state.journals.values())
-      if (boot === own.boot && order < own.order && classKey(of) === name) return
+    for (const { boot, order, class: of, archive } of state.journals.values())
+      if (boot === own.boot && order < own.order && archive === undefined && classKey(of) === name) return
     journal.alive = { size: sizeOf(journal), known: true }
   }
 

@@ -47,6 +47,8 @@ export interface MeshSettings {
   readonly journalMaxBytes: number
   /** …and beyond this many times its live size. At 2, half of it is history, and a copy costs as much as was written. */
   readonly journalGrowth: number
+  /** The shards of each type, and so the most hosts that share its actors. The founder's number counts, for ever. */
+  readonly shards: number
   /** A store forgets the names of retired logs once it has this many. That takes one sync; until then each costs some 200 bytes. */
   readonly retiredNames: number
   /** Commands in one registry block. */
@@ -88,6 +90,7 @@ export const defaultMeshSettings: MeshSettings = {
   journalMaxBlocks: 65_536,
   journalMaxBytes: 16 * 1024 * 1024,
   journalGrowth: 2,
+  shards: 128,
   retiredNames: 16,
   commandsPerBlock: 256,
   catchUpBytes: 1024 * 1024,

@@ -146,7 +146,7 @@ export type {
 } from './api/node.ts'
 export type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
 export { snapshot } from './api/snapshot.ts'
-export type { ActorName, ActorStatus, PeerRef, Risk } from './api/status.ts'
+export type { ActorName, ActorStatus, GroupStatus, PeerRef, Risk } from './api/status.ts'
 export { type Waited, type WaitOptions, wait } from './api/wait.ts'
 export type { Presence, Watch, WatchState } from './api/watch.ts'
 export type {

@@ -2,6 +2,7 @@
 
 import { randomBytes } from 'node:crypto'
 import { performance } from 'node:perf_hooks'
+import { getHeapStatistics } from 'node:v8'
 import type { Random } from '../mesh/env.ts'
 import type { Clock } from './ports.ts'
 
@@ -16,6 +17,15 @@ export const realClock: Clock = {
 
 /** Lets other work run, and no more. A timer would give up the processor, which can take long on a busy machine. */
 export const realPause = (): Promise<void> => new Promise((resolve) => setImmediate(resolve))
+
+/** Of the heap's limit, this much is for young objects only. */
+const YOUNG_BYTES = 192 * 1024 * 1024
+
+/** The share of the heap that is in use. Buffers are outside of it, but count as far as they may be those of states. */
+export function realHeapUsed(stateBytes: number): number {
+  const { used_heap_size: used, external_memory: external, heap_size_limit: limit } = getHeapStatistics()
+  return (used + Math.min(external, stateBytes)) / Math.max(limit - YOUNG_BYTES, limit / 3)
+}
 
 export const realRandom: Random = {
   id: () => randomBytes(16).toString('hex'),

@@ -14,6 +14,7 @@ export interface RuntimeEvents {
   }) => void
   /** An actor was loaded here. */
   readonly started?: (event: {
+    readonly incarnation: number
     readonly actor: ActorKey
     readonly epoch: number
     readonly restored: boolean

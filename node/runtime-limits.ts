@@ -13,6 +13,8 @@ export interface RuntimeLimits {
   readonly maxBytes: number
   /** An actor is passivated after this time without a call, unless its type says otherwise. 0: never. */
   readonly idleMs: number
+  /** If more actors are awake, those that were used least are passivated. */
+  readonly maxAwake: number
   /** States of about this size and more are written in slices, so that the event loop can continue… */
   readonly largeBytes: number
   /** …of about this size each. */
@@ -27,6 +29,8 @@ export const defaultLimits: RuntimeLimits = {
   maxBytes: 64 * 1024 * 1024,
   // A thousand times the cost of loading the actor again, and short enough that memory follows the actors in use.
   idleMs: 10 * 60_000,
+  // Small ones take some 150 MB together, and a survivor starts them all within seconds.
+  maxAwake: 20_000,
   // Encoding this much takes some milliseconds, as a slice does.
   largeBytes: 256 * 1024,
   sliceBytes: PIECE_BYTES,

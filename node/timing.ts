@@ -37,6 +37,15 @@ export class Signal {
     for (const wake of [...this.#waiting]) wake()
   }
 
+  /** Settles like `work`, or with undefined at the next {@link raise}. */
+  unless<Result>(work: Promise<Result>): Promise<Result | undefined> {
+    const { promise, resolve, reject } = Promise.withResolvers<Result | undefined>()
+    const wake = (): void => resolve(undefined)
+    this.#waiting.add(wake)
+    work.then(resolve, reject)
+    return promise.finally(() => this.#waiting.delete(wake))
+  }
+
   wait(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {

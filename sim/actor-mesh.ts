@@ -4,11 +4,22 @@
 import type { Cipher } from '../checkpoint/records/cipher.ts'
 import { anything } from '../checkpoint/shapes.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId, peerOfBoot } from '../mesh/ids.ts'
+import { namesIn } from '../mesh/registry/actor-table.ts'
 import type { ActorEntry, JournalEntry, RegistryState } from '../mesh/registry/types.ts'
 import type { MeshSettings } from '../mesh/settings.ts'
 import { KV_TYPE } from '../node/actors/kv/shard.ts'
 import type { Frame } from '../node/actors/messages/frames.ts'
-import { BLOCKS, FIND, HISTORY, LENGTH } from '../node/actors/messages/journal-questions.ts'
+import {
+  BLOCKS,
+  DUE,
+  FIND,
+  HISTORY,
+  LENGTH,
+  NAMES,
+  RANGE,
+  SUMMARY,
+  TRACES,
+} from '../node/actors/messages/journal-questions.ts'
 import { Runtime } from '../node/actors/runtime.ts'
 import { DEAD_LETTERS_TYPE } from '../node/actors/type/reserved.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
@@ -40,7 +51,17 @@ export interface ActorMeshOptions {
   readonly cipher?: (id: PeerId) => Cipher | readonly Cipher[] | undefined
 }
 
-const JOURNAL_QUESTIONS: ReadonlySet<object> = new Set([FIND, BLOCKS, LENGTH, HISTORY])
+const JOURNAL_QUESTIONS: ReadonlySet<object> = new Set([
+  FIND,
+  BLOCKS,
+  LENGTH,
+  HISTORY,
+  TRACES,
+  NAMES,
+  RANGE,
+  SUMMARY,
+  DUE,
+])
 const UNANSWERED = question('unanswered', anything, anything)
 
 export class ActorMesh {
@@ -55,7 +76,7 @@ export class ActorMesh {
   /** Called for every frame of a call before it is sent. Return false to drop it. */
   onFrame: (sent: SentFrame) => boolean = () => true
   /** Return false to leave a peer's question about journals unanswered. */
-  onRestore: (asker: PeerId) => boolean = () => true
+  onRestore: (asker: PeerId, question: object) => boolean = () => true
 
   private constructor(options: ActorMeshOptions, mesh: (self: ActorMesh) => SimMesh, peers: number) {
     this.#options = options
@@ -95,7 +116,12 @@ export class ActorMesh {
     return this.mesh.peers.get(at)!.driver.registry!
   }
   entry(name: string, at?: PeerId): ActorEntry | undefined {
-    return this.registry(at).actors.get(this.key(name))
+    return this.registry(at).actors.groupOf(this.key(name))
+  }
+  /** Whether the registry names the actor. It names the first few members of each shard. */
+  isNamed(name: string, at?: PeerId): boolean {
+    const group = this.entry(name, at)
+    return group !== undefined && namesIn(group).includes(this.key(name))
   }
   key(name: string): ActorKey {
     return name.startsWith('synced') ? actorKey('SyncedLedger', name) : actorKey('Ledger', name)
@@ -152,7 +178,7 @@ export class ActorMesh {
   async settled(name: string): Promise<void> {
     await this.mesh.until(
       `${name} is copied into its host's journal`,
-      () => this.entry(name)!.base > 0 || this.#wroteAtOnce(name),
+      () => this.entry(name)!.sources.length === 0 && this.journals(name).length > 0,
     )
   }
 
@@ -185,13 +211,8 @@ export class ActorMesh {
     this.mesh.peers.get(to)!.driver.service(from, boot, { service: 'call', body: frame })
   }
 
-  /** True if the actor was never anywhere else, so nothing has to be copied. */
-  #wroteAtOnce(name: string): boolean {
-    return this.entry(name)!.sources.length === 0 && this.journals(name).length > 0
-  }
-
   #isAt(name: string, peer: PeerId): boolean {
-    const entry = this.mesh.peers.get(peer)?.driver.registry?.actors.get(this.key(name))
+    const entry = this.mesh.peers.get(peer)?.driver.registry?.actors.groupOf(this.key(name))
     return entry?.home != null && peerOfBoot(entry.home) === peer && entry.status.kind === 'running'
   }
 
@@ -229,7 +250,7 @@ export class ActorMesh {
           }
         if (property === 'ask')
           return (to: PeerId, asked: Question<unknown, unknown>, body: unknown, timeoutMs: number) => {
-            const isHeld = JOURNAL_QUESTIONS.has(asked) && !this.onRestore(id)
+            const isHeld = JOURNAL_QUESTIONS.has(asked) && !this.onRestore(id, asked)
             return driver.ask(to, isHeld ? UNANSWERED : asked, body, timeoutMs)
           }
         const value: unknown = Reflect.get(target, property, target)

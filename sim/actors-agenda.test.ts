@@ -228,7 +228,7 @@ test('outbox S5: a repeated send to a deleted actor does not create another one'
   at.mesh.network.fate = undefined
   await at.recovered(boot)
   await at.mesh.clock.run(15_000)
-  expect(at.entry('c')).toBeUndefined()
+  expect(at.isNamed('c')).toBe(false)
   expect(at.failed.map(({ error }) => (error as { code: string }).code)).toEqual(['ACTOR_DIED'])
   await at.call(zero, 'a', 'post', 's2', 'Ledger', 'c')
   await quiet(at)

@@ -18,6 +18,7 @@ class Kept extends Ledger {
 const ref = (at: ActorMesh, from: PeerId, name: string) => at.runtimes.get(from)!.ref('Ledger', name)
 const history = (at: ActorMesh, from: PeerId, name = 'a'): Promise<ActorHistory> =>
   at.mesh.await(ref(at, from, name).history())
+const isReserved = (at: ActorMesh, peer: PeerId): boolean => at.registry(peer).actors.has(at.key('copy'))
 const numbers = ({ records }: ActorHistory): readonly number[] => records.map(({ record }) => record)
 
 test('guarantees R10: an unacknowledged record is in no history, and its number goes to another record', async () => {
@@ -111,7 +112,7 @@ test('fork-state N1: hosts of a copy die while it is made: nobody sees it with a
     const origin = await at.call<Listed>(zero, 'a', 'all')
     const forking = at.mesh.await(ref(at, zero, 'a').fork('copy'), 90_000)
     forking.catch(() => {})
-    await at.mesh.until('the copy has a home', () => at.entry('copy', zero)?.home != null)
+    await at.mesh.until('the copy is in the registry', () => isReserved(at, zero))
     const early = at.send(zero, 'copy', 'all')
     await at.mesh.clock.run(moment * 3)
     const home = at.home('copy', zero)
@@ -130,7 +131,7 @@ test('fork-state N2: a copy without its creator is abandoned at its home, and ke
   ref(at, one, 'a')
     .fork('copy')
     .catch(() => {})
-  await at.mesh.until('the copy is in the registry', () => at.entry('copy', one) !== undefined)
+  await at.mesh.until('the copy is in the registry', () => isReserved(at, one))
   at.mesh.kill(one)
   expect(await code(at.mesh.await(at.send(zero, 'copy', 'all', [], 2000)))).toBe('ACTOR_UNAVAILABLE')
   await at.mesh.until('it is given up', () => at.entry('copy')?.status.kind === 'dead', 120_000)
@@ -147,7 +148,7 @@ test('trials B1: a copy that waits for its state is not blamed for the loss of i
   at.onFrame = ({ frame }) => !(isHeld && 'method' in frame && frame.method === BECOME)
   const forking = ref(at, zero, 'a').with({ timeoutMs: 90_000 }).fork('copy')
   forking.catch(() => {})
-  await at.mesh.until('the copy is in the registry', () => at.entry('copy') !== undefined)
+  await at.mesh.until('the copy is in the registry', () => isReserved(at, zero))
   const reading = at.send(zero, 'copy', 'all')
   for (let losses = 0; losses < 4; losses++) {
     if (at.home('copy') === zero) await at.move('copy', at.others(zero)[0]!)
@@ -179,8 +180,12 @@ async function expectAll(at: ActorMesh, from: PeerId, tokens: readonly string[])
 test('history-carrier C1: hosts die one after the other while a promised history is copied: all of it survives', async () => {
   for (let moment = 0; moment < 6; moment++) {
     const at = await meshOf(6, { seed: moment + 1, types: [Kept, SyncedLedger] })
-    const [zero, one] = at.ids as [PeerId, PeerId]
-    await at.place('a', one, 'a1')
+    const [zero] = at.ids as [PeerId]
+    // A former host would have a journal already, which could lose two keepers at once.
+    await at.call(zero, 'a', 'add', 'a1')
+    if (at.home('a') === zero) await at.move('a', at.ids[1]!)
+    await at.settled('a')
+    const one = at.home('a')
     const tokens = ['a1']
     const add = async (token: string): Promise<void> => {
       await at.call(zero, 'a', 'add', token)

@@ -175,7 +175,7 @@ test('outgoing-call C4 believeAnOldEnd: a caller with an old registry asks the h
 })
 
 test('copier T1: old data survives a power failure after a move, because old journals are retired only when the copy is synced', async () => {
-  const at = await meshOf(12)
+  const at = await meshOf(12, { seed: 4 })
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
   const { pointer } = at.mesh.peers.get(at.head)!.driver
@@ -383,6 +383,24 @@ describe('actor-log A9: a record lies in a journal that no keeper answers, and t
     const { at, zero } = await withSilentJournal()
     await beginMove(at, 'a', zero)
     await expectAfterRoll(at, () => at.home('a') === zero)
+    expect(await at.tokens(zero, 'a')).toEqual(['a1'])
+  })
+
+  test('a shard that moves meanwhile takes its sleepers in that journal along', async () => {
+    const { at, zero } = await withSilentJournal({ idleMs: 100, settings: { shards: 1 } })
+    const { network, clock } = at.mesh
+    const { fate } = network
+    network.fate = undefined
+    await clock.run(1000)
+    network.fate = (from, to, message) =>
+      message.kind === 'cmd' && message.issued.command.kind === 'close' ? 'lost' : fate!(from, to, message)
+    const call = at.send(zero, 'b', 'add', ['b1'])
+    await beginMove(at, 'a', zero)
+    await roll(at, 'a')
+    await clock.run(AT_ONCE_MS)
+    network.fate = undefined
+    await at.mesh.until('it has moved', () => at.home('a') === zero)
+    await at.mesh.await(call)
     expect(await at.tokens(zero, 'a')).toEqual(['a1'])
   })
 

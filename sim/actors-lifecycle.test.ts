@@ -101,7 +101,7 @@ test('passive P2: a late copy of a call that threw gets the old answer after a p
 })
 
 test('passive P2: a passivated actor is copied into the next journal with its answers to calls that threw', async () => {
-  const at = await meshOf(5, { idleMs: IDLE_MS, settings: { journalMaxBlocks: 8 } })
+  const at = await meshOf(5, { idleMs: IDLE_MS, settings: { journalMaxBytes: 200_000 } })
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   await at.place('busy', one, 'b0')
@@ -113,7 +113,8 @@ test('passive P2: a passivated actor is copied into the next journal with its an
   expect(await code(at.mesh.await(at.send(three, 'a', 'addThenThrow', ['never'])))).toBe('ACTOR_ERROR')
   await asleep(at, 'a')
   const wholeIn = at.journals('a').map(({ key }) => key)
-  for (let n = 1; n <= 60; n++) await at.call(zero, 'busy', 'add', `b${n}`)
+  // Beside such records, the sleeper is not worth an archive.
+  for (let n = 1; n <= 12; n++) await at.call(zero, 'busy', 'add', `b${n}`.repeat(20_000))
   await at.mesh.clock.run(8000)
   await asleep(at, 'a')
   expect(at.journals('a').filter(({ key }) => wholeIn.includes(key))).toEqual([])
@@ -399,20 +400,21 @@ test('apply A7 delete: a late call to a deleted actor has no effect, and the nam
     return true
   }
   expect(await code(at.mesh.await(at.send(three, 'a', 'addThenThrow', ['never'])))).toBe('ACTOR_ERROR')
-  const before = at.entry('a')!
+  const life = () => at.mesh.await(at.runtimes.get(zero)!.directory.entryOf(at.key('a')))
+  const before = await life()
   await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a'))
-  expect(at.entry('a', zero)).toBeUndefined()
+  expect(at.isNamed('a', zero)).toBe(false)
   const again = { ...late!, frame: { ...late!.frame, method: 'add' } as SentFrame['frame'] }
   for (const id of at.ids) at.repeat(again, id)
   await at.mesh.clock.run(4000)
-  expect(at.entry('a')).toBeUndefined()
+  expect(at.isNamed('a')).toBe(false)
   // A call creates a missing actor, as if it had never existed.
-  await at.mesh.until('one knows it', () => at.entry('a', one) === undefined)
+  await at.mesh.until('one knows it', () => !at.isNamed('a', one))
   await at.place('a', one, 'new')
   for (const id of at.ids) at.repeat(again, id)
   await at.mesh.clock.run(4000)
   expect(await at.tokens(two, 'a')).toEqual(['new'])
-  const after = at.entry('a')!
+  const after = await life()
   expect(after.incarnation).toBeGreaterThan(before.incarnation)
   expect(after.epoch).toBeGreaterThan(before.epoch)
   const boot = at.boot(one)
@@ -437,7 +439,7 @@ test('delete: a caller that waits for items does not create the actor again', as
   await at.mesh.clock.run(500)
   await at.mesh.await(at.runtimes.get(two)!.delete('Ledger', 'a'))
   await at.mesh.clock.run(5000)
-  expect(at.entry('a')).toBeUndefined()
+  expect(at.isNamed('a')).toBe(false)
   expect(await at.mesh.await(first)).toBe('ACTOR_DIED')
 })
 
@@ -451,7 +453,7 @@ test('apply A5: a peer that was cut off does not repeat the creation of an actor
   }
   at.mesh.network.fate = (_from, to, { kind }) =>
     to === one && (kind === 'done' || kind === 'records') ? 'lost' : 0
-  const created = code(at.runtimes.get(one)!.create('Ledger', 'a'))
+  const created = code(at.runtimes.get(one)!.create('Ledger', 'a', { options: { maxRestarts: 77 } }))
   await at.mesh.until('it is made', () => at.entry('a') !== undefined)
   at.split([one], at.others(one))
   at.mesh.network.fate = undefined
@@ -502,7 +504,7 @@ test('apply A1: delete while the host is cut off: the name is not free before th
   await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', 60_000), 60_000)
   expect(at.registry(zero).boots.get(boot)?.status).toBe('dead')
   expect(write.settled).toBe(false)
-  await at.mesh.until('two knows it', () => at.entry('a', two) === undefined)
+  await at.mesh.until('two knows it', () => !at.isNamed('a', two))
   await at.call(two, 'a', 'add', 'new')
   at.mesh.network.heal()
   await at.mesh.until('the old host has a new boot', () => {
@@ -524,12 +526,12 @@ test.each([3, 5, 6])(
     const early = code(at.send(three, 'a', 'add', ['early']))
     await at.mesh.clock.run(500)
     // Created again at the same home, so only the numbers of its life distinguish the two.
-    await at.mesh.until('one knows it', () => at.entry('a', one) === undefined)
+    await at.mesh.until('one knows it', () => !at.isNamed('a', one))
     await at.place('a', one, 'new')
     const late = code(at.send(three, 'a', 'add', ['late']))
     const read = code(at.send(three, 'a', 'all'))
     await at.mesh.clock.run(2000)
-    expect(at.entry('a', three)!.incarnation).toBe(1)
+    expect(at.registry(three).forgotten.names.size).toBe(0)
     expect(await at.tokens(two, 'a')).toEqual(['new'])
     at.mesh.network.fate = undefined
     expect(await at.mesh.await(Promise.all([early, late, read]))).not.toContain('ACTOR_DIED')
@@ -562,7 +564,7 @@ test('outgoing-call C9: a call after a deletion creates the actor, also if later
   const call = at.send(behind, 'a', 'add', ['new'])
   await at.call(behind, 'b', 'add', 'later')
   at.mesh.network.fate = undefined
-  await at.mesh.until('it has heard', () => at.entry('a', behind) === undefined)
+  await at.mesh.until('it has heard', () => !at.isNamed('a', behind))
   at.onFrame = () => true
   await at.mesh.await(call)
   expect(await at.tokens(behind, 'a')).toEqual(['new'])
@@ -598,7 +600,7 @@ test('outgoing-call C9: a call that the deleted actor has run is not run by a ne
   await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a'))
   at.onFrame = () => true
   expect(await at.mesh.await(call)).toBe('ACTOR_DIED')
-  expect(at.entry('a')).toBeUndefined()
+  expect(at.isNamed('a')).toBe(false)
 })
 
 test('a call that waits for an actor while that is deleted gets an error, and creates nothing', async () => {
@@ -619,7 +621,7 @@ test('a call that waits for an actor while that is deleted gets an error, and cr
   await at.mesh.await(deleting)
   for (const call of [slow, behind]) expect(await code(at.mesh.await(call))).toBe('ACTOR_DIED')
   await at.mesh.clock.run(4000)
-  expect(at.entry('a')).toBeUndefined()
+  expect(at.isNamed('a')).toBe(false)
 })
 
 test('a start that throws at every home is retried, shows its cause meanwhile, and works once it is repaired', async () => {
@@ -781,7 +783,7 @@ test('apply A7, outbox S5: a send to a free name does not reach a later actor of
     if (isAnswer) lost++
     return !isAnswer
   }
-  await at.mesh.until('one knows that it is free', () => at.entry('b', one) === undefined)
+  await at.mesh.until('one knows that it is free', () => !at.isNamed('b', one))
   await at.call(zero, 'a', 'post', 's', 'Ledger', 'b')
   await at.mesh.until(
     'it has arrived, and nobody knows',

@@ -80,7 +80,9 @@ test('only the new home opens a journal: an empty one would hold up the recovery
 })
 
 test('a new home reports its journal as empty while the state is on its way', async () => {
-  const { at, host } = await withActor()
+  const at = await meshOf(5)
+  await at.call(at.head, 'a', 'add', 'first') // without a move, so that no other peer has a journal
+  const host = at.home('a')
   const keepers = at.keepers('a').filter((peer) => peer !== host)
   for (const peer of keepers)
     vi.spyOn(at.mesh.peers.get(peer)!.store, 'read').mockReturnValue(new Promise(() => {}))

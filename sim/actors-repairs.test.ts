@@ -1,6 +1,6 @@
 // Restores and forks of actors whose code cannot start on their present state.
 
-import { beforeEach, expect, test } from 'vitest'
+import { beforeEach, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { Actor, type ActorClass } from '../node/api/actor.ts'
 import type { ActorOptionsInput } from '../node/api/actor-options.ts'
@@ -253,8 +253,14 @@ test('repairs F1: a restore that waited for a start is left to the object, also 
   const { Dawdling, goOn } = dawdling()
   const { at, from, ref } = await spoiled('odd', Dawdling, IDLE_MS)
   await asleep(at)
-  const calls = Promise.all([ref.slowly!('slow'), ref.restore({ record: 2 }), ref.add!('after')])
+  const restored = vi.fn()
+  const calls = Promise.all([
+    ref.slowly!('slow'),
+    ref.restore({ record: 2 }).then(restored),
+    ref.add!('after'),
+  ])
   await at.mesh.clock.run(2000)
+  expect(restored).not.toHaveBeenCalled()
   goOn()
   await at.mesh.await(calls)
   expect(await at.tokens(from, 'a')).toEqual(['good', 'after'])

@@ -144,7 +144,7 @@ test('release-acknowledged-then-head-dies: the actor is moved by the next head, 
   }
   expect(at.head).toBe(zero)
   const { driver } = at.mesh.peers.get(zero)!
-  await at.mesh.await(driver.command({ kind: 'move', actor: at.key('a'), epoch, to: two }))
+  await at.mesh.await(driver.command({ kind: 'move', actor: at.entry('a')!.key, epoch, to: two }))
   await at.mesh.until('the head is dead', () => dead)
   expect(await at.tokens(three, 'a')).toEqual(['a1'])
   await at.mesh.until('it moved', () => at.entry('a', three)!.epoch > epoch && at.home('a', three) === two)
@@ -164,7 +164,7 @@ test('release-acknowledged-then-its-host-dies: recovery reads the release', asyn
     at.mesh.kill(one)
   }
   const { driver } = at.mesh.peers.get(zero)!
-  await at.mesh.await(driver.command({ kind: 'move', actor: at.key('a'), epoch, to: two }))
+  await at.mesh.await(driver.command({ kind: 'move', actor: at.entry('a')!.key, epoch, to: two }))
   await at.mesh.until('the host is dead', () => dead)
   expect(await at.tokens(three, 'a')).toEqual(['a1'])
 })
@@ -703,7 +703,8 @@ test('moveWithoutDrain: a release waits for the method that runs, so nothing is 
   const { driver } = at.mesh.peers.get(zero)!
   let released = false
   at.mesh.network.trace = (_from, _to, message) => {
-    if (message.kind === 'cmd' && message.issued.command.kind === 'released') released = true
+    if (message.kind === 'cmd' && message.issued.command.kind === 'released')
+      released ||= message.issued.command.actors.some((each) => each.actor === at.entry('a')!.key)
   }
   await at.mesh.await(driver.command({ kind: 'move', actor, epoch, to: three }))
   await at.mesh.until('the host knows', () => at.entry('a', one)?.status.kind === 'moving')
@@ -735,7 +736,7 @@ test('retireEarly: an old journal remains a source until the copy of its actor i
   await at.mesh.await(driver.command({ kind: 'move', actor, epoch, to: host }))
   await at.mesh.until('it is there', () => at.entry('a')!.home === at.boot(host))
   await at.mesh.clock.run(800)
-  expect(at.entry('a')).toMatchObject({ base: 0, epoch: epoch + 1 })
+  expect(at.entry('a')).toMatchObject({ epoch: epoch + 1 })
   expect(at.entry('a')!.sources.length).toBeGreaterThan(0)
   at.mesh.kill(host)
   at.mesh.network.heal()

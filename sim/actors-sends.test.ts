@@ -157,7 +157,7 @@ test('when the target is deleted, each send has run or is a dead letter, and non
   const letters = await at.mesh.await(runtime.deadLetters.list())
   expect(letters.length).toBeGreaterThan(0)
   expect([...runs, ...letters.map(({ args }) => args[0])]).toEqual(tokensUpTo(80))
-  expect(at.entry('b')).toBeUndefined()
+  expect(at.isNamed('b')).toBe(false)
 })
 
 test.each([

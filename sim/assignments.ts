@@ -10,6 +10,7 @@
 
 import type { PeerId } from '../mesh/ids.ts'
 import type { Pointer } from '../mesh/log-types.ts'
+import { namesIn } from '../mesh/registry/actor-table.ts'
 import type { ActorEntry, BootEntry, PeerEntry, RegistryState } from '../mesh/registry/types.ts'
 import { overcommitted } from './room.ts'
 
@@ -112,10 +113,13 @@ export class Assignments {
     if (before === undefined || before === 'dead' || status !== 'dead') return
     const report = reports.find((each) => each.boot === boot && each.kind === 'lost')
     if (!report) return this.#fail(`${peer}: guarantees G6 there is no report of ${boot}`)
-    for (const { key, home, epoch, restarts } of last.actors.values()) {
-      const isNamed = report.more > 0 || report.actors.some(({ actor }) => actor === key)
+    for (const group of last.actors.values()) {
+      const { key, home, epoch, restarts } = group
       // This process may have missed an earlier release. Only a recovery or a kill counts as a restart.
       const now = actors.get(key)
+      const stayed = namesIn(group).filter((name) => now !== undefined && namesIn(now).includes(name))
+      const isNamed =
+        report.more > 0 || stayed.every((name) => report.actors.some(({ actor }) => actor === name))
       const isRecovered =
         now?.epoch === epoch + 1 && now.restarts === restarts + 1 && !this.#killed.has(`${key} ${epoch}`)
       if (home === boot && isRecovered && !isNamed)

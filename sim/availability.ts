@@ -144,7 +144,7 @@ export class Availability {
     const { contact } = this.#mesh.network
     const from = call.from.id
     if (driver.pointer!.term === 0 || this.#isStretched(from)) call.served = now
-    const entry = driver.registry?.actors.get(call.actor)
+    const entry = driver.registry?.actors.groupOf(call.actor)
     if (!entry) return
     const home = entry.home && peerOfBoot(entry.home)
     const journals = this.#journals(
@@ -156,7 +156,7 @@ export class Availability {
       Math.max(0, ...journals.map((keepers) => contact.majority(id, keepers)))
     const writes = home !== null && this.#mayWrite(driver, entry) && reaches(home) < NEVER
     const { registry: known, admitted } = call.from.driver
-    const knows = admitted && known?.actors.get(call.actor)?.epoch === entry.epoch
+    const knows = admitted && known?.actors.groupOf(call.actor)?.epoch === entry.epoch
     const { key, keepers, writer } = driver.pointer!
     const registry = keepers.map(({ peer }) => peer)
     const headed = writes && registry.length === 1 ? contact.majority(home, registry) : 0

@@ -65,7 +65,8 @@ const homes = (at: ActorMesh): string[] =>
 test('without a key, the disks of keepers contain readable data of actors', async () => {
   const at = await meshOf(5, { types })
   await fill(at)
-  expect(new Set(holding(at, MARKER).map((path) => path.split(':')[0])).size).toBe(5)
+  const keepers = ['created', 'full', 'other'].flatMap((name) => at.keepers(name))
+  expect(holding(at, MARKER).map((path) => path.split(':')[0])).toEqual(expect.arrayContaining(keepers))
 })
 
 test('with a key, no disk contains readable data, even after moves, kills and failed starts', async () => {

@@ -498,6 +498,7 @@ test.each([
   expect(isAnswered).toBe(false)
   network.fate = () => 0
   network.reset(host, keeper)
+  network.maintain() // the redial
   await clock.run(AT_ONCE_MS)
   expect(isAnswered).toBe(true)
 })

@@ -216,7 +216,7 @@ test('an actor whose creation crosses the change of the key is created with the 
   await restart(others.at(-1)!, NEW, old)
   await at.mesh.until('the change has begun', () => status().keyId === NEW.keyId)
   const created = at.runtimes.get(creator)!.create(Kept, 'a', { init: ['first'] })
-  expect(old.tags.length).toBe(1)
+  expect(old.tags).not.toEqual([])
   at.mesh.thaw(creator)
   await at.mesh.await(created)
   expect(await at.call(KEYLESS, 'a', 'word')).toBe('first')

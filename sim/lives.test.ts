@@ -1,6 +1,5 @@
 import { describe, expect, test } from 'vitest'
-import { actorKey, logKey } from '../mesh/ids.ts'
-import { emptyRegistry } from '../mesh/registry/state.ts'
+import { actorKey } from '../mesh/ids.ts'
 import type { ListOperation } from '../testnet/check/linearizability.ts'
 import { Lives } from './lives.ts'
 
@@ -9,23 +8,7 @@ const key = actorKey('Ledger', 'a')
 /** The lives of one name, whose incarnations began in these epochs. */
 function lives(...epochs: readonly number[]): Lives {
   const made = new Lives()
-  for (const [index, epoch] of epochs.entries()) {
-    const state = emptyRegistry(logKey('log-0'))
-    const options = { maxRestarts: -1, class: { level: 'replicated', keepers: 3 }, labels: {} } as const
-    state.actors.set(key, {
-      key,
-      incarnation: index + 1,
-      epoch,
-      options,
-      init: new Uint8Array(),
-      home: null,
-      sources: [],
-      base: 0,
-      restarts: 0,
-      status: { kind: 'running' },
-    })
-    made.watch(state)
-  }
+  for (const [index, epoch] of epochs.entries()) made.started({ actor: key, incarnation: index + 1, epoch })
   return made
 }
 const read = (life: number, start: number, end = start + 1): ListOperation => ({
@@ -53,13 +36,8 @@ describe('lives of a name', () => {
 
   test('a second first state in the same incarnation is found', () => {
     const of = lives(1)
-    const state = emptyRegistry(logKey('log-0'))
-    const first = { incarnation: 1, epoch: 2 }
     of.asked(key)
-    const entry = { key, ...first, home: null, sources: [], base: 0, restarts: 0 } as const
-    const options = { maxRestarts: -1, class: { level: 'replicated', keepers: 3 }, labels: {} } as const
-    state.actors.set(key, { ...entry, options, init: new Uint8Array(), status: { kind: 'running' } })
-    of.watch(state)
+    of.started({ actor: key, incarnation: 1, epoch: 2 })
     expect(of.check(key, [read(1, 0), read(2, 5)]).join()).toContain(
       'incarnation 1 began in epoch 1 and again',
     )
@@ -75,7 +53,7 @@ describe('lives of a name', () => {
       lives(1)
         .check(key, [read(3, 0)])
         .join(),
-    ).toContain('no registry had it under epoch 3')
+    ).toContain('no host had it under epoch 3')
   })
 
   test('a deleted life that is seen again is found', () => {

@@ -1,15 +1,15 @@
 // Checks to which life an answer belongs if names are deleted or stopped, and created again (apply A7, guarantees G1,
 // outgoing-call C3).
 //
-//  1. Each life of a ledger, as its state names it, belongs to one incarnation in the registry, and each incarnation to
+//  1. Each life of a ledger, as its state names it, belongs to one incarnation at its hosts, and each incarnation to
 //     one life. A second life in one incarnation would have lost acknowledged calls.
 //  2. A name has at most one life more than somebody has requested ends.
 //  3. After the answer to a deletion, nobody sees a life that was seen before the request.
 //  4. A read finds no actor only before its first life or between two lives (absence A2).
-//  5. No registry has a name that is only read (absence A1).
+//  5. No host starts a name that is only read (absence A1).
 
 import type { ActorKey } from '../mesh/ids.ts'
-import type { ActorEntry, RegistryState } from '../mesh/registry/types.ts'
+import type { LifeNumbers } from '../mesh/registry/types.ts'
 import type { ListOperation } from '../testnet/check/linearizability.ts'
 import { ABSENT } from './ledger.ts'
 
@@ -24,7 +24,7 @@ interface Deletion {
 export class Lives {
   /** Incarnations by name and first epoch. */
   readonly #incarnations = new Map<string, number>()
-  readonly #seen = new Map<ActorKey, ActorEntry>()
+  readonly #seen = new Set<ActorKey>()
   readonly #asked = new Map<string, number>()
   readonly #deletions = new Map<string, Deletion[]>()
 
@@ -33,15 +33,10 @@ export class Lives {
     return this.#asked.size
   }
 
-  /** Receives each registry that a process has applied. */
-  watch({ actors }: RegistryState): void {
-    for (const entry of actors.values()) {
-      // Each process has its own entry objects.
-      const seen = this.#seen.get(entry.key)
-      if (seen?.epoch === entry.epoch && seen.incarnation === entry.incarnation) continue
-      this.#seen.set(entry.key, entry)
-      this.#incarnations.set(`${entry.key} ${entry.epoch}`, entry.incarnation)
-    }
+  /** Hears of each object that a host has started. */
+  started({ actor, incarnation, epoch }: LifeNumbers & { readonly actor: ActorKey }): void {
+    this.#seen.add(actor)
+    this.#incarnations.set(`${actor} ${epoch}`, incarnation)
   }
 
   mayHaveEnded(actor: string): boolean {
@@ -82,7 +77,7 @@ export class Lives {
     for (const life of new Set(placed.map((each) => each.life))) {
       const incarnation = this.#incarnations.get(`${actor} ${life}`)
       if (incarnation === undefined) {
-        wrong.push(`${actor}: no registry had it under epoch ${life}, with which a life of it began`)
+        wrong.push(`${actor}: no host had it under epoch ${life}, with which a life of it began`)
         continue
       }
       const other = lifeOf.get(incarnation)

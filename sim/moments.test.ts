@@ -19,7 +19,7 @@ function tokensIn(at: ActorMesh, { registry, lengths }: Moment, name: string): r
     keeper: { peer: at.ids[0]!, store: storeId('new') },
     ends: new Map([...lengths].map(([log, length]) => [log, { length, hash: '' }])),
   })
-  const { incarnation, sources } = table.actors.get(at.key(name))!
+  const { incarnation, sources } = table.actors.groupOf(at.key(name))!
   for (const { journal, length, epoch } of sources) {
     const copies = [...at.mesh.disks.values()].map((disk) => disk.writtenLogs.get(journal) ?? [])
     const blocks = copies.find((copy) => copy.length >= length)!.slice(0, length)

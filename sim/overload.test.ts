@@ -135,7 +135,7 @@ test('trials B1: a record that was late, but is committed, lets no later work be
     await new Promise<void>((resolve) => time.set(takesMs, resolve))
     if (kind === 'trying') committed++
   }
-  const mesh = { command, registry: { actors: new Map([['T/a', entry]]) } }
+  const mesh = { command, registry: { actors: { groupOf: () => entry } } }
   const trials = new Trials({ clock: new PeerClock(time, (run) => run(), 0), boot: 'p/1', mesh } as never)
   trials.expect(entry, () => START)
   await time.run(2000)
@@ -195,11 +195,14 @@ describe('large-messages L1: a large message without an answer is repeated only 
     await at.mesh.await(at.send(host, 'a', 'add', ['small']), 1000)
   })
 
+  /** An actor with options of its own has its arguments in the registry. */
+  const OWN = { maxRestarts: 77 }
+
   test('a newcomer gets a large registry with its first question', async () => {
     const at = await meshOf(3)
     const init = [LARGE.repeat(5)]
     for (let n = 0; n < 6; n++)
-      await at.mesh.await(at.runtimes.get(at.head)!.create('Ledger', `${n}`, { init }))
+      await at.mesh.await(at.runtimes.get(at.head)!.create('Ledger', `${n}`, { init, options: OWN }))
     for (const n of [3, 4]) {
       await at.mesh.start(at.mesh.name(n), false)
       await at.mesh.clock.run(300)
@@ -213,7 +216,7 @@ describe('large-messages L1: a large message without an answer is repeated only 
   ] as const)('the answer to %s', async (question, answer) => {
     const at = await meshOf(3)
     const { driver } = at.mesh.peers.get(at.head)!
-    await at.mesh.await(at.runtimes.get(at.head)!.create('Ledger', 'a', { init: [LARGE] }))
+    await at.mesh.await(at.runtimes.get(at.head)!.create('Ledger', 'a', { init: [LARGE], options: OWN }))
     const asker = at.mesh.peers.get(at.others(at.head)[0]!)!
     const lost = losing(at, (message) => message.kind === answer && 'from' in message && message.from === 0)
     const log = driver.pointer!.key

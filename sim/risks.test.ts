@@ -2,7 +2,9 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { groupStatuses, memberStatuses } from '../node/observe/node-status.ts'
 import { risksOf, unsoundCopiesOf } from '../node/observe/risks.ts'
+import { notWhole } from '../testnet/view.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 
@@ -102,4 +104,31 @@ test('the last peer is a single one once those that have left are expelled', asy
     await at.mesh.await(driver.command({ kind: 'expel', peer, at: 0, secret, graceEndsAt: 0 }))
   }
   expect(risksOf(driver)).toMatchObject([{ intended: true }])
+})
+
+test('an archive counts with the types that sleep in it, until its lost copy is made again', async () => {
+  const at = await meshOf(4, { idleMs: 400, settings: { shards: 1, journalMaxBytes: 32 * 1024 } })
+  const [head, home] = at.ids as [PeerId, PeerId]
+  await at.place('a', home, 'first')
+  for (let n = 0; n < 80; n++) {
+    await at.call(head, `n${n}`, 'add', `${n}`.padEnd(600, '.'))
+    await at.mesh.clock.run(50)
+  }
+  const archive = () =>
+    [...at.registry().journals.values()].find(({ archive }) => archive?.whole.length === 3)
+  await at.mesh.until('there is an archive', () => archive() !== undefined)
+  await allSay(at, undefined)
+  const isWhole = (): boolean => {
+    const { driver } = at.live[0]!
+    const groups = groupStatuses(driver, at.runtimes.get(head)!)
+    return notWhole({ members: memberStatuses(driver), groups }).length === 0
+  }
+  at.mesh.network.fate = (_from, _to, { kind }) => (kind === 'fetched' ? 'lost' : 0)
+  at.mesh.kill(archive()!.keepers.find(({ peer }) => peer !== head && peer !== home)!.peer)
+  await at.mesh.clock.run(15_000) // the open journals have new keepers by then
+  await allSay(at, /would stop Ledger actors: \S+ is lost. The mesh is making new copies/)
+  expect(isWhole()).toBe(false)
+  at.mesh.network.fate = undefined
+  await allSay(at, undefined)
+  await at.mesh.until('all copies are there', isWhole)
 })

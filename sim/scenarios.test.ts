@@ -449,12 +449,12 @@ test('head H2 commandOfAnOldBoot: a late command of a dead process is not execut
   on.mesh.kill(id)
   await on.mesh.until('its boot is recovered', () => on.registry.boots.get(boot)?.status === 'dead')
   await on.start(id)
-  const { incarnation } = on.registry.actors.get(actor)!
+  const { incarnation } = on.registry.actors.groupOf(actor)!
   await on.mesh.await(on.driver(head).command({ kind: 'stop', actor, incarnation }))
   await on.mesh.clock.run(1000)
   on.driver(head).message(id, on.driver(id).boot, late!)
   await on.mesh.clock.run(2000)
-  expect(on.registry.actors.get(actor)?.incarnation).toBe(incarnation)
+  expect(on.registry.actors.groupOf(actor)?.incarnation).toBe(incarnation)
   await on.whole()
 })
 

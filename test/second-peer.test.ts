@@ -30,7 +30,7 @@ test('a peer that was written from the documentation joins, reads the registry, 
   const [snapshot, ...others] = (await peer.follow(pointer.key)).map((block) => values.decode(block))
   expect(values.decode(snapshot.data)).toMatchObject({ meshId: pointer.key, actors: [] })
   const commands = others.flatMap((block) => block.commands).map(({ command }) => command.kind)
-  expect(commands).toEqual(expect.arrayContaining(['admit', 'create', 'open']))
+  expect(commands).toEqual(expect.arrayContaining(['admit', 'shard', 'open']))
 
   const { id, boot } = peer
   const about = {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { createNode } from '../node/index.ts'
 import { createTestnet, type Testnet } from './testnet.ts'
-import { answering, isWhole, survivesHeadAndOther } from './view.ts'
+import { answering, groupOf, isWhole, survivesHeadAndOther } from './view.ts'
 
 const NAMES = Array.from({ length: 12 }, (_, i) => `ledger-${i}`)
 
@@ -188,8 +188,8 @@ test('a graceful leave hands every actor over without a restart', async () => {
   await net.leave(leaving)
   await addToAll(net, 'after', running(net))
   await expectTokens(net, ['before', 'after'], anyRunning(net))
-  const { actors } = await net.status(anyRunning(net))
-  expect(actors.map((actor) => actor.restarts)).toEqual(NAMES.map(() => 0))
+  const seen = await net.status(anyRunning(net))
+  expect(NAMES.map((name) => groupOf(seen, 'Ledger', name)?.restarts)).toEqual(NAMES.map(() => 0))
 })
 
 test('a stopped actor is gone, and its name can be used again', async () => {

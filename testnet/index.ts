@@ -20,6 +20,7 @@ export {
 export {
   aliveIn,
   answering,
+  groupOf,
   isSettled,
   isWhole,
   notWhole,

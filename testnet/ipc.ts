@@ -4,7 +4,7 @@
 import type { Report } from '../mesh/registry/types.ts'
 import { BadInputError, type Executed } from '../node/api/errors.ts'
 import type { MemberStatus, NodeEvents, NodeOptions, NodeStatus } from '../node/api/node.ts'
-import type { ActorStatus } from '../node/api/status.ts'
+import type { GroupStatus } from '../node/api/status.ts'
 import type { WireError } from '../node/control/wire.ts'
 import type { DrivePlan, OperationEvent } from './chaos/workload.ts'
 import type { Route } from './links/redirect.ts'
@@ -48,7 +48,7 @@ export interface LoadReport {
 export interface PeerSnapshot {
   readonly status: NodeStatus
   readonly members: readonly MemberStatus[]
-  readonly actors: readonly ActorStatus[]
+  readonly groups: readonly GroupStatus[]
   readonly reports: readonly Report[]
 }
 

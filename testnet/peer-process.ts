@@ -6,7 +6,6 @@ import { createServer } from 'node:http'
 import { flushCompileCache } from 'node:module'
 import { pino } from 'pino'
 import { importActors } from '../node/actors-module.ts'
-import { allActors } from '../node/api/actor-list.ts'
 import type { MeshNode, NodeEvents } from '../node/api/node.ts'
 import { errorToWire } from '../node/control/wire.ts'
 import { listenAt, placeOf } from '../node/http-listening.ts'
@@ -96,10 +95,9 @@ async function serve({ actors }: { readonly actors: string }): Promise<number> {
   return Number(new URL(await listenAt(server, placeOf('the gateway', '0'))).port)
 }
 
-async function snapshot(): Promise<PeerSnapshot> {
+function snapshot(): PeerSnapshot {
   const it = running()
-  const actors = await allActors(it)
-  return { status: it.status(), members: it.members(), actors, reports: it.reports() }
+  return { status: it.status(), members: it.members(), groups: it.groups(), reports: it.reports() }
 }
 
 async function unload(): Promise<undefined> {

@@ -26,7 +26,7 @@ import { ProxiedLinks } from './links/proxied.ts'
 import { packetsHere } from './packets/available.ts'
 import { RoutedLinks } from './packets/routed.ts'
 import { Peer } from './peer.ts'
-import { aliveIn, answering, dumpView, isSettled, type PeerView } from './view.ts'
+import { aliveIn, answering, dumpView, groupOf, isSettled, type PeerView } from './view.ts'
 
 /** Ledger and Counter: enough for most tests. */
 export const DEMO_ACTORS = entryUrl('demo-actors')
@@ -312,9 +312,7 @@ export class Testnet {
 
   /** The index of the running peer that hosts an actor, according to a majority of the answering peers. */
   hostOf(views: readonly PeerView[], type: string, name: string): number {
-    const votes = answering(views).map(
-      ({ seen }) => seen.actors.find((actor) => actor.type === type && actor.name === name)?.peer?.peerId,
-    )
+    const votes = answering(views).map(({ seen }) => groupOf(seen, type, name)?.peer?.peerId)
     return this.#elected(votes, `host of ${type}/${name}`)
   }
 

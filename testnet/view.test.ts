@@ -1,8 +1,10 @@
 import { expect, test } from 'vitest'
 import type { MemberStatus } from '../node/api/node.ts'
-import { FAKE_ACTORS, FAKE_MEMBERS, FAKE_STATUS } from '../node/control/test-support/fake-node.ts'
+import { FAKE_ACTORS, FAKE_MEMBERS, FAKE_STATUS, groupOfOne } from '../node/control/test-support/fake-node.ts'
 import type { PeerSnapshot } from './ipc.ts'
 import { dumpView, isSettled, isWhole, type PeerView } from './view.ts'
+
+const GROUPS = FAKE_ACTORS.map(groupOfOne)
 
 const members = (
   ids: readonly string[],
@@ -12,7 +14,7 @@ const members = (
 const seen = (ids: readonly string[], head = 'A'): PeerSnapshot => ({
   status: { ...FAKE_STATUS, head: { peerId: head, name: head } },
   members: members(ids),
-  actors: [],
+  groups: [],
   reports: [],
 })
 const view = (peerId: string, snapshot: PeerSnapshot | undefined, process = 'running'): PeerView => ({
@@ -45,16 +47,16 @@ test('not settled: a peer does not know yet that the others have replaced it', (
 
 test('whole: every actor runs on a live peer and has its keepers on live peers', () => {
   const peer = (peerId: string) => ({ peerId, name: peerId })
-  const actor = { ...FAKE_ACTORS[0]!, peer: peer('A'), keepers: ['A', 'B', 'C'].map(peer) }
-  const whole: PeerSnapshot = { ...seen(['A', 'B', 'C']), actors: [actor] }
+  const actor = { ...GROUPS[0]!, peer: peer('A'), keepers: ['A', 'B', 'C'].map(peer) }
+  const whole: PeerSnapshot = { ...seen(['A', 'B', 'C']), groups: [actor] }
   expect(isWhole(whole)).toBe(true)
   expect(isWhole({ ...whole, members: members(['A', 'B']) })).toBe(false)
-  expect(isWhole({ ...whole, actors: [{ ...actor, keepers: actor.keepers.slice(1) }] })).toBe(false)
-  expect(isWhole({ ...whole, actors: [{ ...actor, status: 'waiting', peer: null }] })).toBe(false)
+  expect(isWhole({ ...whole, groups: [{ ...actor, keepers: actor.keepers.slice(1) }] })).toBe(false)
+  expect(isWhole({ ...whole, groups: [{ ...actor, status: 'waiting', peer: null }] })).toBe(false)
   const daemon = { ...actor, status: 'waiting', peer: null, daemonOf: 'D' } as const
-  expect(isWhole({ ...whole, actors: [daemon] })).toBe(true)
-  expect(isWhole({ ...whole, actors: [{ ...daemon, daemonOf: 'B' }] })).toBe(false)
-  expect(isWhole({ ...whole, actors: [{ ...actor, status: 'stopped', peer: null, keepers: [] }] })).toBe(true)
+  expect(isWhole({ ...whole, groups: [daemon] })).toBe(true)
+  expect(isWhole({ ...whole, groups: [{ ...daemon, daemonOf: 'B' }] })).toBe(false)
+  expect(isWhole({ ...whole, groups: [{ ...actor, status: 'stopped', peer: null, keepers: [] }] })).toBe(true)
   expect(isWhole({ ...whole, status: { ...whole.status, registrySafe: false } })).toBe(false)
   expect(isWhole({ ...whole, status: { ...whole.status, unsoundCopies: ['B is behind'] } })).toBe(false)
 })
@@ -63,7 +65,7 @@ test('whole: as many copies as are asked for, or as there are live peers that ke
   const peer = (peerId: string) => ({ peerId, name: peerId })
   const withCopies = (keepers: readonly string[], keepersWanted: number): PeerSnapshot => ({
     ...seen(['A', 'B', 'C']),
-    actors: [{ ...FAKE_ACTORS[0]!, peer: peer('A'), keepers: keepers.map(peer), keepersWanted }],
+    groups: [{ ...GROUPS[0]!, peer: peer('A'), keepers: keepers.map(peer), keepersWanted }],
   })
   expect(isWhole(withCopies(['A'], 1))).toBe(true)
   expect(isWhole(withCopies(['A'], 3))).toBe(false)
@@ -76,7 +78,7 @@ test('whole: as many copies as are asked for, or as there are live peers that ke
 test('a dump shows what a peer sees, or why it sees nothing', () => {
   expect(dumpView(view('peerAAAAAA', undefined, 'SIGKILL'))).toBe('peer 0 (AAAAAA): SIGKILL')
   expect(dumpView(view('peerAAAAAA', undefined))).toContain('does not answer')
-  const text = dumpView(view('peerAAAAAA', { ...seen(['peerAAAAAA']), actors: FAKE_ACTORS }))
+  const text = dumpView(view('peerAAAAAA', { ...seen(['peerAAAAAA']), groups: GROUPS }))
   expect(text).toContain('members AAAAAA:alive*')
   expect(text).toContain('running@eerTwo×1 stopped@nobody×1')
 })

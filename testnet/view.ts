@@ -1,6 +1,9 @@
 // The views of a testnet's peers, as values for conditions, and as text for the dump of a condition that was not met.
 
-import type { ActorStatus } from '../node/api/status.ts'
+import { actorKey } from '../mesh/ids.ts'
+import { shardIndexOf } from '../mesh/registry/actor-table.ts'
+import { actorsIn } from '../mesh/registry/reports.ts'
+import type { GroupStatus } from '../node/api/status.ts'
 import type { PeerSnapshot } from './ipc.ts'
 
 /** One peer: its process, and what it knows when it answers. */
@@ -62,28 +65,38 @@ export function isSettled(views: readonly PeerView[]): boolean {
 }
 
 /** What one peer knows of members and actors. */
-export type SeenMesh = Pick<PeerSnapshot, 'members' | 'actors'>
+export type SeenMesh = Pick<PeerSnapshot, 'members' | 'groups'>
+
+/** Where the actor lives, or would live. A shard does not name all its members. */
+export function groupOf({ groups }: SeenMesh, type: string, name: string): GroupStatus | undefined {
+  const alike = groups.filter((group) => group.type === type)
+  return (
+    alike.find(({ names }) => names.includes(name)) ??
+    alike.find(({ shard }) => shard && shard.index === shardIndexOf(actorKey(type, name), shard.of))
+  )
+}
 
 /**
- * The actors that lack something, as one peer sees it: they should run but have no live host, or have fewer live copies
+ * The groups that lack something, as one peer sees it: they should run but have no live host, or have fewer live copies
  * than they ask for and could have, or so few that no other copy may be lost. Daemons whose peer is away do not count.
  */
-export function notWhole({ members, actors }: SeenMesh): readonly ActorStatus[] {
+export function notWhole({ members, groups }: SeenMesh): readonly GroupStatus[] {
   const there = members.filter(({ liveness }) => liveness === 'alive')
   const alive = new Set(there.map(({ peerId }) => peerId))
   const able = there.filter(({ keep }) => keep).length
-  const isKept = (actor: ActorStatus): boolean => {
-    const { keepers, keepersWanted } = actor
-    const present = copiesOf(actor, members)
+  const isKept = (group: GroupStatus): boolean => {
+    const { keepers, keepersWanted } = group
+    const present = copiesOf(group, members)
     const spare = present === keepers.length || present - 1 > keepers.length / 2
     return present >= Math.min(keepersWanted, able) && spare
   }
-  return actors.filter(
-    (actor) =>
-      actor.status !== 'stopped' &&
-      actor.status !== 'dead' &&
-      !(actor.daemonOf !== undefined && !alive.has(actor.daemonOf)) &&
-      !(actor.status === 'running' && actor.peer !== null && alive.has(actor.peer.peerId) && isKept(actor)),
+  return groups.filter(
+    (group) =>
+      group.count > 0 &&
+      group.status !== 'stopped' &&
+      group.status !== 'dead' &&
+      !(group.daemonOf !== undefined && !alive.has(group.daemonOf)) &&
+      !(group.status === 'running' && group.peer !== null && alive.has(group.peer.peerId) && isKept(group)),
   )
 }
 /** No copy of an actor or the registry is missing, behind or damaged, so the mesh can recover from the loss of another peer. */
@@ -94,14 +107,14 @@ export const isWhole = ({ status, ...seen }: Pick<PeerSnapshot, keyof SeenMesh |
 export const isWholeNow = (views: readonly PeerView[]): boolean =>
   isSettled(views) && answering(views).every(({ seen }) => isWhole(seen))
 
-/** Live peers that keep the actor. */
-export const copiesOf = ({ keepers }: ActorStatus, members: SeenMesh['members']): number =>
+/** Live peers that keep the group. */
+export const copiesOf = ({ keepers }: Pick<GroupStatus, 'keepers'>, members: SeenMesh['members']): number =>
   keepers.filter(({ peerId }) => members.some((each) => each.peerId === peerId && each.liveness === 'alive'))
     .length
 
-/** A majority of the actor's keepers remains without these peers, so it can be recovered while they are away. */
-export const recoversWithout = (actor: ActorStatus, lost: readonly (string | undefined)[]): boolean =>
-  actor.keepers.filter(({ peerId }) => !lost.includes(peerId)).length * 2 > actor.keepers.length
+/** A majority of the group's keepers remains without these peers, so it can be recovered while they are away. */
+export const recoversWithout = (group: GroupStatus, lost: readonly (string | undefined)[]): boolean =>
+  group.keepers.filter(({ peerId }) => !lost.includes(peerId)).length * 2 > group.keepers.length
 
 /** As one peer sees it: if the head and any other peer are lost at the same moment, every actor comes back. */
 export function survivesHeadAndOther(seen: PeerSnapshot): boolean {
@@ -111,7 +124,9 @@ export function survivesHeadAndOther(seen: PeerSnapshot): boolean {
     alive.length >= 5 &&
     seen.status.registryKeepers >= 5 &&
     isWhole(seen) &&
-    alive.every((other) => seen.actors.every((actor) => recoversWithout(actor, [head, other])))
+    alive.every((other) =>
+      seen.groups.every((group) => group.count === 0 || recoversWithout(group, [head, other])),
+    )
   )
 }
 
@@ -121,11 +136,11 @@ const end = (id: string | undefined): string => (id === undefined ? 'unknown' : 
 export function dumpView(view: PeerView): string {
   const title = `peer ${view.index} (${end(view.peerId)}): ${view.process}`
   if (view.seen === undefined) return view.process === 'running' ? `${title}, does not answer` : title
-  const { status, members, actors, reports } = view.seen
+  const { status, members, groups, reports } = view.seen
   const homes = new Map<string, number>()
-  for (const actor of actors) {
-    const home = `${actor.status}@${actor.peer === null ? 'nobody' : end(actor.peer.peerId)}`
-    homes.set(home, (homes.get(home) ?? 0) + 1)
+  for (const group of groups) {
+    const home = `${group.status}@${group.peer === null ? 'nobody' : end(group.peer.peerId)}`
+    homes.set(home, (homes.get(home) ?? 0) + group.count)
   }
   return [
     title,
@@ -134,7 +149,7 @@ export function dumpView(view: PeerView): string {
     `  actors ${[...homes].map(([home, n]) => `${home}×${n}`).join(' ') || 'none'}`,
     ...reports.map(
       (report) =>
-        `  report ${report.id}: boot ${end(report.boot.split('/')[0])}, ${report.cause}, ${report.actors.length} actors`,
+        `  report ${report.id}: boot ${end(report.boot.split('/')[0])}, ${report.cause}, ${actorsIn(report.actors) + report.more} actors`,
     ),
     ...status.warnings.map((warning) => `  warning: ${warning}`),
   ].join('\n')

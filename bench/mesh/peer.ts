@@ -1,7 +1,6 @@
 // The jobs of a process that is one peer of a mesh and calls its actors.
 
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
-import { allActors } from '../../node/api/actor-list.ts'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import { type BlockAppended, createNode } from '../../node/index.ts'
 import { makeInstruments } from '../../node/metrics/instruments.ts'
@@ -206,9 +205,10 @@ export async function kept({
           .filter(({ liveness }) => liveness === 'alive')
           .map(({ name }) => name),
       )
-      return (await allActors(running()))
-        .filter((actor) => actor.type === type)
-        .every((actor) => actor.keepers.filter(({ name }) => alive.has(name)).length >= keepers)
+      return running()
+        .groups()
+        .filter((group) => group.type === type && group.count > 0)
+        .every((group) => group.keepers.filter(({ name }) => alive.has(name)).length >= keepers)
     },
     120_000,
   )

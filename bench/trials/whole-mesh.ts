@@ -38,7 +38,7 @@ async function killAll(
   await sleep(LOAD_MS)
   const views = await net.waitUntil('registry and journals are on enough peers', survivesBoth, 60_000)
   // Wipes a keeper that is not the actor's host, so that the lost copy matters.
-  const entry = answering(views)[0]?.seen.actors[0]
+  const entry = answering(views)[0]?.seen.groups[0]
   const keeper = entry?.keepers.find(({ peerId }) => peerId !== entry.peer?.peerId)
   const victim = net.peers.findIndex(({ peerId }) => peerId === keeper?.peerId)
   await Promise.all(net.peers.map((peer) => peer.kill()))

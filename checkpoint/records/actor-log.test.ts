@@ -114,6 +114,10 @@ const noise = (sequence: number): RecordPart => ({
   bytes: new Uint8Array(3),
 })
 
+/** The blocks of the actor's state. Undefined if the journal is not that long. */
+const neededIn = async (index: JournalIndex, length: number): Promise<readonly number[] | undefined> =>
+  (await index.read(length, life.actor)) ? (index.traces(life.actor, length)[0]?.blocks ?? []) : undefined
+
 describe('actor log', () => {
   test.each([
     ['at once', undefined, undefined],
@@ -159,9 +163,9 @@ describe('actor log', () => {
             const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '00' })
             const journal = await store.createLog()
             for (const block of blocks) await store.append(journal, block)
-            const index = new JournalIndex(journal, store)
+            const index = new JournalIndex(journal, store, async () => {})
             for (const length of [blocks.length, seed % (blocks.length + 1), blocks.length]) {
-              const needed = await index.find(life, length)
+              const needed = await neededIn(index, length)
               const restored = replay(
                 life,
                 needed!.map((at) => blocks[at]!),
@@ -176,7 +180,7 @@ describe('actor log', () => {
             }
             const last = replay(
               life,
-              (await index.find(life, blocks.length))!.map((at) => blocks[at]!),
+              (await neededIn(index, blocks.length))!.map((at) => blocks[at]!),
               undefined,
               cipher,
             )
@@ -371,12 +375,10 @@ describe('actor log', () => {
     await write()
     void log.writeSnapshot()
     await write()
-    const index = new JournalIndex(journal, store)
-    expect(await index.find(life, 2)).toEqual([1])
-    expect(await index.find(life, 1)).toEqual([0])
-    expect(await index.find({ ...life, epoch: 2 }, 2)).toEqual([])
-    expect(await index.find({ ...life, incarnation: 2 }, 2)).toEqual([])
-    expect(await index.find(life, 3)).toBe(undefined)
+    const index = new JournalIndex(journal, store, async () => {})
+    expect(await neededIn(index, 2)).toEqual([1])
+    expect(await neededIn(index, 1)).toEqual([0])
+    expect(await neededIn(index, 3)).toBe(undefined)
   })
 
   test('A3: the first record in another journal is a snapshot of everything; chains end before they get long', () => {

@@ -6,7 +6,8 @@
 //  A3 The first record in a journal is a snapshot of everything.
 //  A4 A log is whole if its newest record is an acknowledged snapshot with everything in it, including the floors of
 //     callers. Then the log can leave memory, and return from this one record. The record of a call never counts as
-//     whole, so that the next home can tell whether the actor had an object.
+//     whole, so that the next home can tell whether the actor had an object. A whole record says until when the actor
+//     sleeps. After any other, the next home starts it at once.
 //  A5 A change can be put off: it is written with the next one that is not, or when somebody wants it durable. So
 //     nobody waits for a record that is never written.
 //  A6 A snapshot that is made in slices also shows one moment: changes that come meanwhile follow it as deltas.
@@ -37,6 +38,7 @@ import {
   PART_BYTES,
   type RecordHead,
   type RecordKind,
+  type Tags,
 } from './records.ts'
 import type { MakeRef } from './reference.ts'
 import type { StoredState } from './replay.ts'
@@ -91,6 +93,7 @@ interface Snapshot {
   readonly calls: number
   readonly unrecorded: number
   readonly folded: readonly FoldedChange[]
+  readonly tags: Tags | undefined
 }
 
 /** A large snapshot. Without parts it is not finished yet. */
@@ -119,6 +122,10 @@ export interface ActorLogOptions {
   /** Answers of calls that changed nothing, if the snapshot has them. */
   readonly unrecorded?: CallTable
   readonly keys?: KeyTable | undefined
+  /** The encoded arguments of the constructor, if there are any. */
+  readonly init?: Uint8Array | undefined
+  /** Defined if it sleeps. */
+  readonly wakeAt?: number | undefined
   /** Default: an empty one. */
   readonly agenda?: Agenda
   /** Sequence of the record from which the state was restored; 0 for a new actor, whose state is not written yet. */
@@ -152,10 +159,17 @@ const NOTHING = new Uint8Array()
 export class ActorLog implements RecordSource {
   readonly calls: CallTable
   readonly agenda: Agenda
-  /** Answers of calls that changed nothing. They are no part of the state, and only {@link writeWhole} writes them. */
+  /** Answers of calls that changed nothing. They are no part of the state, and are written only while it sleeps. */
   unrecorded: CallTable | undefined
   /** Undefined until it is needed: most actors never get a call with a key. */
   keys: KeyTable | undefined
+  readonly init: Uint8Array | undefined
+  /** Set by its owner when the actor falls asleep, and cleared when it wakes up or changes (A4). */
+  wakeAt: number | undefined
+  /** Set before the first record of a shard's member. */
+  birth: Tags['birth']
+  /** That of the newest snapshot. */
+  #wakeAtWritten: number | undefined
   readonly #options: Pick<
     ActorLogOptions,
     'life' | 'isGone' | 'makeRef' | 'cipher' | 'mark' | 'slicing' | 'onChange'
@@ -185,7 +199,6 @@ export class ActorLog implements RecordSource {
   #callsWritten = -1
   /** The same for {@link unrecorded}; -1 if the snapshot has none of it. */
   #unrecordedWritten = 0
-  #withUnrecorded = false
   /** About the size of the state. Grows with each change, until a snapshot measures it. */
   #stateBytes: number
   #making: Making | undefined
@@ -203,6 +216,8 @@ export class ActorLog implements RecordSource {
       unrecorded,
       keys,
       snapshot,
+      init,
+      wakeAt,
       bytes = 0,
       ...rest
     } = options
@@ -211,6 +226,9 @@ export class ActorLog implements RecordSource {
     this.agenda = agenda ?? new Agenda()
     this.unrecorded = unrecorded
     this.keys = keys
+    this.init = init
+    this.wakeAt = wakeAt
+    this.#wakeAtWritten = wakeAt
     this.#copies = new StateCopies(state)
     this.#version = version
     this.#fields = fields
@@ -246,6 +264,11 @@ export class ActorLog implements RecordSource {
   get bytes(): number {
     return this.#stateBytes
   }
+  /** Its last record is made, and may still be on its way (A7). */
+  get isReleased(): boolean {
+    return this.#released
+  }
+
   /** The last acknowledged sequence. */
   get durable(): number {
     return this.#durable
@@ -265,6 +288,7 @@ export class ActorLog implements RecordSource {
     if (this.#position === undefined || !isWritten || !this.#chain.isEmpty) return undefined
     if (this.#callsWritten !== this.calls.changes || this.#failure !== undefined) return undefined
     if ((this.unrecorded?.changes ?? 0) !== this.#unrecordedWritten) return undefined
+    if (this.wakeAt === undefined || this.wakeAt !== this.#wakeAtWritten) return undefined
     return { ...this.#position, bytes: this.#chain.snapshotBytes }
   }
 
@@ -283,6 +307,7 @@ export class ActorLog implements RecordSource {
     key?: SettledKey,
   ): void {
     const change = { patches: patches ?? NO_PATCH, call, agenda, method, key }
+    this.wakeAt = undefined
     this.#copies.apply(change.patches, this.#options.makeRef, this.#stateBytes)
     this.#stateBytes += change.patches.length
     this.#options.onChange?.(this.#options.life.actor, method, (resolve) =>
@@ -300,6 +325,7 @@ export class ActorLog implements RecordSource {
   /** Replaces the state by its migrated form, in a record of its own that contains everything. */
   migrate({ state, version, fields }: StoredState): void {
     this.#fields = fields
+    this.wakeAt = undefined
     this.#copies.replace(state)
     this.#version = version
     this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' })
@@ -322,13 +348,6 @@ export class ActorLog implements RecordSource {
     this.#push({ sequence: this.#sequence + 1, kind: 'release' })
     while (this.#durable < this.#sequence) await this.whenDurable(this.#sequence)
     return this.#position!
-  }
-
-  /** A snapshot with all answers of calls, so that a restore from this record lacks nothing (A4). */
-  writeWhole(): Promise<void> {
-    this.unrecorded?.forget(this.#options.isGone)
-    this.#withUnrecorded = true
-    return this.writeSnapshot()
   }
 
   /** A9. Pending changes and an unfinished snapshot do that anyway, because they go into the next journal (A3). */
@@ -397,9 +416,16 @@ export class ActorLog implements RecordSource {
     if (pending.length === 1 || this.#stateBytes >= (slicing?.largeBytes ?? Number.POSITIVE_INFINITY))
       return undefined
     const head: RecordHead = { ...life, sequence: 1, kind: 'snapshot' }
-    const tables = { calls: [], agenda: new Agenda().toData(), unrecorded: undefined, version, fields }
+    const tables = {
+      calls: [],
+      agenda: new Agenda().toData(),
+      unrecorded: undefined,
+      version,
+      fields,
+      init: this.init,
+    }
     const body = this.#encrypted(head, encodeSnapshot({ state: encode(state), ...tables }))
-    const snapshot: Snapshot = { head, calls: 0, unrecorded: 0, folded: [] }
+    const snapshot: Snapshot = { head, calls: 0, unrecorded: 0, folded: [], tags: this.#tags(undefined) }
     this.#wrote(snapshot, body.length, journal)
     const deltas = this.#deltas(pending.slice(1))
     return deltas && [recordOf(snapshot, body), ...deltas]
@@ -420,18 +446,20 @@ export class ActorLog implements RecordSource {
   #takeSnapshot(head: RecordHead, pending: readonly Pending[], journal: LogKey): readonly EncodedRecord[] {
     this.calls.forget(this.#options.isGone)
     const { slicing, cipher } = this.#options
+    const isAsleep = this.wakeAt !== undefined
+    if (isAsleep) this.unrecorded?.forget(this.#options.isGone)
     const unrecorded =
-      this.#withUnrecorded && this.unrecorded !== undefined && this.unrecorded.size > 0
+      isAsleep && this.unrecorded !== undefined && this.unrecorded.size > 0
         ? this.unrecorded.toData()
         : undefined
-    const hasUnrecorded = this.#withUnrecorded || (this.unrecorded?.size ?? 0) === 0
-    this.#withUnrecorded = false
+    const hasUnrecorded = isAsleep || (this.unrecorded?.size ?? 0) === 0
     const snapshot: Snapshot = {
       head,
       calls: pending.at(-1)?.change?.call === undefined ? this.calls.changes : -1, // A4
       unrecorded: hasUnrecorded ? (this.unrecorded?.changes ?? 0) : -1,
       // Keepers of encrypted records must not learn which methods were called.
       folded: cipher === undefined ? foldedOf(pending) : [],
+      tags: this.#tags(this.wakeAt),
     }
     const tables = {
       calls: this.calls.toData(),
@@ -440,6 +468,7 @@ export class ActorLog implements RecordSource {
       version: this.#version,
       fields: this.#fields,
       keys: this.keys?.toData(),
+      init: this.init,
     }
     if (slicing !== undefined && this.#stateBytes >= slicing.largeBytes) {
       const copy = this.copy.hold() // A6
@@ -491,7 +520,13 @@ export class ActorLog implements RecordSource {
     return [made, ...deltas]
   }
 
-  #wrote({ calls, unrecorded }: Snapshot, bytes: number, journal: LogKey): void {
+  #tags(wakeAt: number | undefined): Tags | undefined {
+    const birth = this.#durable === 0 ? this.birth : undefined
+    return (wakeAt ?? birth) === undefined ? undefined : { wakeAt, birth }
+  }
+
+  #wrote({ calls, unrecorded, tags }: Snapshot, bytes: number, journal: LogKey): void {
+    this.#wakeAtWritten = tags?.wakeAt
     this.#journal = journal
     this.#callsWritten = calls
     this.#unrecordedWritten = unrecorded
@@ -584,8 +619,9 @@ function foldedOf(pending: readonly Pending[]): readonly FoldedChange[] {
 const sizeOf = ({ change }: Pending): number =>
   change === undefined ? 0 : change.patches.length + (change.call?.result.length ?? 0)
 
-const recordOf = ({ head, folded }: Snapshot, body: Uint8Array): EncodedRecord => ({
+const recordOf = ({ head, folded, tags }: Snapshot, body: Uint8Array): EncodedRecord => ({
   head,
   body,
   ...(folded.length > 0 && { note: folded }),
+  ...(tags && { tags }),
 })

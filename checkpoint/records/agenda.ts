@@ -65,10 +65,7 @@ export type Rhythm = number | readonly [cron: string, timeZone: string]
 export interface SendEntry extends SendExtras {
   readonly n: number
   readonly target: ActorKey
-  /**
-   * The only incarnation of the target that may get it. 0: the target did not exist, and the call may create its first;
-   * -1: its second…
-   */
+  /** Names the only life of the target that may get it, which need not exist yet. */
   readonly incarnation: number
   readonly method: string
   /** Encoded. */

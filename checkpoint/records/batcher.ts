@@ -23,6 +23,8 @@ export interface BlockLog {
 
 /** One actor's queue of changes. */
 export interface RecordSource {
+  /** Its records belong to so many bytes that have to be in one journal. */
+  readonly room?: number
   /** Returns all pending changes as records for this journal (B1). They go into the block that is being formed. */
   take(journal: LogKey): readonly EncodedRecord[]
   /** All records up to this sequence are acknowledged. The last one is in block `index`, which has that size. */
@@ -186,7 +188,11 @@ export class Batcher {
     )
     const since = clock.now()
     const { part } = pieces[0]! // a part of a large record fills its block
-    journal.append(block, part.parts * part.bytes.length).then(
+    const room = pieces.reduce(
+      (most, { done }) => Math.max(most, done?.source.room ?? 0),
+      part.parts * part.bytes.length,
+    )
+    journal.append(block, room).then(
       (index) => {
         if (this.#current === journal) {
           this.#inFlight--

@@ -1,6 +1,5 @@
 // Reads one actor's history from a journal, newest record first. It reads backwards, block by block, from a length that
-// the caller guarantees. There is no index, because people look at histories rarely, and every index would have to be
-// kept for that.
+// the caller guarantees. In an archive it reads only the blocks that the index names.
 //
 // A journal can also carry copies of an actor's older records, from other journals.
 //
@@ -59,6 +58,7 @@ export async function historyOf(
   store: LogStore,
   journal: LogKey,
   question: HistoryQuestion,
+  only?: readonly number[],
 ): Promise<readonly HistoryLine[] | undefined> {
   const { actor, incarnation, length, before, limit } = question
   if ((await store.length(journal)) < length) return undefined
@@ -78,17 +78,28 @@ export async function historyOf(
       if (entry.part === 0) found.push(lineOf(entry, now.bytes, block))
     }
   }
-  let to = length
-  while (to > 0 && lines.length < limit) {
-    const blocks = await pageBefore(store, journal, to)
-    if (blocks.length === 0) return undefined
-    for (const block of blocks.toReversed()) {
-      look(block, lines)
-      for (const older of carriedIn([block], question).toReversed()) look(older, carried)
-    }
-    to -= blocks.length
+  for await (const [, block] of newestFirst(store, journal, length, only)) {
+    if (block === undefined) return undefined
+    look(block, lines)
+    for (const older of carriedIn([block], question).toReversed()) look(older, carried)
+    if (lines.length >= limit) break
   }
   return [...lines, ...carried].sort((a, b) => b.sequence - a.sequence).slice(0, limit)
+}
+
+/** All blocks below `length` with their indexes, or `only` those. A block is missing if the log was deleted meanwhile. */
+async function* newestFirst(
+  store: LogStore,
+  journal: LogKey,
+  length: number,
+  only: readonly number[] | undefined,
+): AsyncGenerator<readonly [number, Uint8Array | undefined]> {
+  for (const at of only?.toReversed() ?? []) yield [at, (await store.read(journal, at, at + 1))[0]]
+  let page: Uint8Array[] = []
+  for (let at = length - 1; only === undefined && at >= 0; at--) {
+    if (page.length === 0) page = await pageBefore(store, journal, at + 1)
+    yield [at, page.pop()]
+  }
 }
 
 /** The last few blocks below `to` (R10); none if the log was deleted meanwhile. */
@@ -133,6 +144,7 @@ export async function blocksUpTo(
   journal: LogKey,
   life: { readonly actor: ActorKey; readonly incarnation: number; readonly epoch: number },
   { length, sequence }: { readonly length: number; readonly sequence: number },
+  only?: readonly number[],
 ): Promise<readonly number[] | undefined> {
   if ((await store.length(journal)) < length) return undefined
   const wanted: number[] = []
@@ -143,10 +155,7 @@ export async function blocksUpTo(
     entry.incarnation === life.incarnation &&
     entry.epoch === life.epoch &&
     entry.sequence <= sequence
-  let page: Uint8Array[] = []
-  for (let at = length - 1; at >= 0; at--) {
-    if (page.length === 0) page = await pageBefore(store, journal, at + 1)
-    const block = page.pop()
+  for await (const [at, block] of newestFirst(store, journal, length, only)) {
     if (block === undefined) return undefined
     for (const older of carriedIn([block], life))
       for (const entry of readHeader(older)) if (isOwn(entry)) carried.push({ at, entry })

@@ -6,7 +6,7 @@ import { openMemoryStore } from '../store/memory-store.ts'
 import { JournalIndex } from './journal-index.ts'
 import { cut, encodeBlock, type RecordPart } from './records.ts'
 
-const lifeOf = (name: number) => ({ actor: actorKey('T', `${name % 2}`), incarnation: 1, epoch: name })
+const lifeOf = (name: number) => ({ actor: actorKey('T', `${name}`), incarnation: 1, epoch: name })
 
 /** A record of 0 parts is a delta. */
 const partsOf = ([name, parts]: readonly [number, number], sequence: number): readonly RecordPart[] =>
@@ -19,7 +19,13 @@ async function indexOf(blocks: readonly (readonly RecordPart[])[]) {
   const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => '00' })
   const journal = await store.createLog()
   for (const parts of blocks) await store.append(journal, encodeBlock(parts))
-  return { store, index: new JournalIndex(journal, store) }
+  const index = new JournalIndex(journal, store, async () => {})
+  const find = async (name: number, length: number): Promise<readonly number[]> => {
+    const { actor } = lifeOf(name)
+    await index.read(length, actor)
+    return index.traces(actor, length)[0]?.blocks ?? []
+  }
+  return { store, index, find }
 }
 
 /** The answer of somebody who reads everything. */
@@ -46,11 +52,11 @@ test('guarantees R10: wherever an index begins, and in whatever order it is aske
     fc.asyncProperty(records, fc.integer({ min: 1, max: 3 }), questions, async (written, perBlock, asked) => {
       const parts = written.flatMap(partsOf)
       const blocks = [...Map.groupBy(parts, (_, n) => Math.floor(n / perBlock)).values()]
-      const { index } = await indexOf(blocks)
+      const { find } = await indexOf(blocks)
       await Promise.all(
         asked.map(async ([name, at]) => {
           const length = at % (blocks.length + 1)
-          expect(await index.find(lifeOf(name), length)).toEqual(needed(blocks.slice(0, length), name))
+          expect(await find(name, length)).toEqual(needed(blocks.slice(0, length), name))
         }),
       )
     }),
@@ -58,10 +64,27 @@ test('guarantees R10: wherever an index begins, and in whatever order it is aske
 })
 
 test('the history before the snapshots that somebody needs is not read', async () => {
-  const { store, index } = await indexOf(
+  const { store, find } = await indexOf(
     Array.from({ length: 1000 }, (_, n) => partsOf([0, n % 20 ? 0 : 1], n)),
   )
   const read = vi.spyOn(store, 'read')
-  expect(await index.find(lifeOf(0), 1000)).toHaveLength(20)
+  expect(await find(0, 1000)).toHaveLength(20)
   expect(Math.min(...read.mock.calls.map(([, from]) => from))).toBeGreaterThan(950)
+})
+
+test('each life of a name has a trace of its own, and one that was cut off in its first record has none', async () => {
+  const { actor } = lifeOf(0)
+  const records = [
+    [1, 1],
+    [1, 0],
+    [2, 2],
+    [2, 0],
+    [3, 2],
+  ] as const
+  const { index } = await indexOf(records.flatMap(partsOf).map((part) => [{ ...part, actor }]))
+  await index.read(7)
+  expect(index.traces(actor, 6)).toMatchObject([
+    { epoch: 2, sequence: 3, blocks: [2, 3, 4] },
+    { epoch: 1, sequence: 1, blocks: [0, 1] },
+  ])
 })

@@ -53,6 +53,7 @@ describe('large snapshots', () => {
             unrecorded: undefined,
             version: 3,
             fields: ['state'],
+            init: Uint8Array.of(7),
             keys: [['name', 9, 0, [[0, 'digest', Uint8Array.of(1), false, 2]]]] as const,
           }
           const parts = atOnce(encodeLarge(whole, piece, part))

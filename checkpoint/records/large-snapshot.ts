@@ -19,13 +19,15 @@ export type LargeSnapshot = Omit<SnapshotBody, 'state'> & { readonly state: obje
 
 /** Each step is a slice of work; returns the parts. */
 export function* encodeLarge(
-  { state, calls, agenda, unrecorded, version, fields = [], keys }: LargeSnapshot,
+  { state, calls, agenda, unrecorded, version, fields = [], keys, init }: LargeSnapshot,
   pieceBytes = PIECE_BYTES,
   partBytes = PART_BYTES,
 ): Generator<undefined, readonly Uint8Array[]> {
   const writer = new PartWriter(partBytes)
   writer.write(Uint8Array.of(FORMAT))
-  writer.frame(encode([calls, agenda ?? null, unrecorded ?? null, version, fields, keys ?? null]))
+  writer.frame(
+    encode([calls, agenda ?? null, unrecorded ?? null, version, fields, keys ?? null, init ?? null]),
+  )
   yield undefined
   for (const piece of encodePieces(state, pieceBytes)) {
     writer.frame(piece)
@@ -43,7 +45,7 @@ export function* decodeLarge(
 ): Generator<undefined, LargeSnapshot> {
   const reader = new PartReader(parts)
   reader.read(1)
-  const [calls, agenda, unrecorded, version, fields, keys] = head(decode(reader.frame()))
+  const [calls, agenda, unrecorded, version, fields, keys, init] = head(decode(reader.frame()))
   const builder = new Builder(makeRef, reader.left)
   while (!reader.isAtEnd) {
     yield undefined
@@ -58,6 +60,7 @@ export function* decodeLarge(
     version: version ?? 0,
     fields: fields ?? undefined,
     keys: keys ?? undefined,
+    init: init ?? undefined,
   }
 }
 

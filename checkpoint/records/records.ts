@@ -8,9 +8,10 @@
 // cut in the middle of a record ends before it.
 //
 // A carried record contains the records that one actor had written into a block of an older journal, unchanged. Only
-// the actor's history uses it; no state is restored from it.
+// the actor's history uses it; no state is restored from it. A tombstone has no body. It says that the earlier records
+// of its name are those of deleted actors.
 
-import type { ActorKey, CallerId } from '../mesh-types.ts'
+import type { ActorKey, Births, CallerId } from '../mesh-types.ts'
 import {
   bytes,
   count,
@@ -30,13 +31,24 @@ import { type CallTableData, callTableData, type SettledCall } from './call-tabl
 import { decode, encode } from './codec.ts'
 import { type KeyTableData, keyTableData, type SettledKey } from './key-table.ts'
 
-const VERSION = 3
+const VERSION = 4
 const PREFIX_BYTES = 5
 /** Small enough for other records to pass between the parts of a large snapshot, large enough that there are few parts. */
 export const PART_BYTES = 1024 * 1024
 
 /** A `release` is a snapshot after which the actor writes nothing more in this epoch. */
 export type RecordKind = 'snapshot' | 'delta' | 'release'
+
+/** The time of an actor that sleeps until it is called. */
+export const NEVER = Number.MAX_SAFE_INTEGER
+
+/** What an index needs to know of a snapshot. It is in the header, because keepers need not have the key. */
+export interface Tags {
+  /** The actor sleeps, and has to be awake at this time of the wall clock. */
+  readonly wakeAt?: number | undefined
+  /** It is a new member of a shard: the shard's epoch, and its running number among those born in it. */
+  readonly birth?: Births | undefined
+}
 
 export interface RecordHead {
   readonly actor: ActorKey
@@ -64,6 +76,8 @@ export interface SnapshotBody {
   readonly fields?: readonly string[] | undefined
   /** Idempotency keys and sessions, if it has any. */
   readonly keys?: KeyTableData | undefined
+  /** The encoded arguments of its constructor, if it has any. */
+  readonly init?: Uint8Array | undefined
 }
 
 /** A call with its change, or a change of the agenda without a call. */
@@ -83,11 +97,12 @@ export type Note = string | readonly FoldedChange[]
 
 /** A record ready to be put into a block. */
 export interface EncodedRecord {
-  readonly head: Omit<RecordHead, 'kind'> & { readonly kind: RecordKind | 'carried' }
+  readonly head: Omit<RecordHead, 'kind'> & { readonly kind: RecordKind | 'carried' | 'tombstone' }
   readonly body: Uint8Array
   /** Replaces the body if the record was made in parts. */
   readonly parts?: readonly Uint8Array[]
   readonly note?: Note | undefined
+  readonly tags?: Tags | undefined
 }
 
 /** One entry of a block: a record, or part `part` of `parts` of one. */
@@ -99,12 +114,31 @@ export interface BlockEntry extends RecordHead {
   readonly length: number
   /** Only on the first part. */
   readonly note: Note | undefined
+  readonly tags: Tags | undefined
   /** When its host formed the block, in wall-clock milliseconds; 0: unknown. */
   readonly at: number
 }
 
-type HeaderLine = [ActorKey, number, number, number, number, number, number, number, Note?]
-const KINDS: readonly EncodedRecord['head']['kind'][] = ['snapshot', 'delta', 'release', 'carried']
+type HeaderLine = [
+  ActorKey,
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+  number,
+  (Note | null)?,
+  (number | null)?,
+  Births?,
+]
+const KINDS: readonly EncodedRecord['head']['kind'][] = [
+  'snapshot',
+  'delta',
+  'release',
+  'carried',
+  'tombstone',
+]
 
 // Most actors do not have the last fields, which are left out then.
 
@@ -116,6 +150,7 @@ export function encodeSnapshot({
   version,
   fields,
   keys,
+  init,
 }: SnapshotBody): Uint8Array {
   const rest = [
     agenda ?? null,
@@ -123,6 +158,7 @@ export function encodeSnapshot({
     version === 0 ? null : version,
     fields?.length ? fields : null,
     keys ?? null,
+    init ?? null,
   ]
   while (rest.at(-1) === null) rest.pop()
   return encode([state, calls, ...rest], state.length)
@@ -136,6 +172,7 @@ export type Besides = [
   (number | null)?,
   (readonly string[] | null)?,
   (KeyTableData | null)?,
+  (Uint8Array | null)?,
 ]
 export const BESIDES = [
   callTableData,
@@ -144,12 +181,13 @@ export const BESIDES = [
   optional(nullable(number)),
   optional(nullable(list(text()))),
   optional(nullable(keyTableData)),
+  optional(nullable(bytes)),
 ]
 const snapshotFields = tuple<[Uint8Array, ...Besides]>(bytes, ...BESIDES)
 
 /** Throws on other bytes. */
 export function decodeSnapshot(bytes: Uint8Array): SnapshotBody {
-  const [state, calls, agenda, unrecorded, version, fields, keys] = snapshotFields(decode(bytes))
+  const [state, calls, agenda, unrecorded, version, fields, keys, init] = snapshotFields(decode(bytes))
   return {
     state,
     calls,
@@ -158,6 +196,7 @@ export function decodeSnapshot(bytes: Uint8Array): SnapshotBody {
     version: version ?? 0,
     fields: fields ?? undefined,
     keys: keys ?? undefined,
+    init: init ?? undefined,
   }
 }
 
@@ -218,10 +257,11 @@ export type RecordPart = EncodedRecord['head'] & {
   readonly parts: number
   readonly bytes: Uint8Array
   readonly note?: Note | undefined
+  readonly tags?: Tags | undefined
 }
 
 export function cut(
-  { head, body, parts, note }: EncodedRecord,
+  { head, body, parts, note, tags }: EncodedRecord,
   partBytes = PART_BYTES,
 ): readonly RecordPart[] {
   const all = parts ?? slices(body, partBytes)
@@ -237,6 +277,7 @@ export function cut(
     parts: all.length,
     bytes,
     note: part === 0 ? note : undefined,
+    tags,
   }))
 }
 
@@ -257,6 +298,7 @@ function lineOf({
   parts,
   bytes,
   note,
+  tags,
 }: RecordPart): HeaderLine {
   const line: HeaderLine = [
     actor,
@@ -268,7 +310,8 @@ function lineOf({
     parts,
     bytes.length,
   ]
-  if (note !== undefined) line.push(note)
+  if (tags !== undefined) line.push(note ?? null, tags.wakeAt ?? null, ...(tags.birth ? [tags.birth] : []))
+  else if (note !== undefined) line.push(note)
   return line
 }
 
@@ -292,7 +335,10 @@ export class UnreadableBlock extends Error {
   override name = 'UnreadableBlock'
 }
 
-/** Returns the records of a block without decoding their bodies, and without carried ones. Throws {@link UnreadableBlock}. */
+/**
+ * Returns the records of a block without decoding their bodies, and without carried ones and tombstones. Throws
+ * {@link UnreadableBlock}.
+ */
 export function readHeader(block: Uint8Array): readonly BlockEntry[] {
   return readEntries(block).filter(isRecord)
 }
@@ -354,14 +400,27 @@ function blockOf(block: Uint8Array, own: readonly BlockEntry[]): Uint8Array {
   return encodeBlock(parts, own[0]!.at)
 }
 
-type AnyEntry = Omit<BlockEntry, 'kind'> & EncodedRecord['head']
-const isRecord = (entry: AnyEntry): entry is BlockEntry => entry.kind !== 'carried'
+export type AnyEntry = Omit<BlockEntry, 'kind'> & EncodedRecord['head']
+const isRecord = (entry: AnyEntry): entry is BlockEntry =>
+  entry.kind !== 'carried' && entry.kind !== 'tombstone'
 
 const folded = list(tuple(number, text(), nullable(text())))
 const note: Reader<unknown> = (value) => (typeof value === 'string' ? value : folded(value))
 const kind = where((value) => typeof value === 'number' && value in KINDS, 'a kind of record')
 const headerLines = list(
-  tuple<HeaderLine>(text(), number, number, number, kind, count, count, count, optional(note)),
+  tuple<HeaderLine>(
+    text(),
+    number,
+    number,
+    number,
+    kind,
+    count,
+    count,
+    count,
+    optional(nullable(note)),
+    optional(nullable(count)),
+    optional(tuple(count, count)),
+  ),
 )
 const timed = tuple<[number, ...unknown[]]>(number)
 
@@ -374,7 +433,7 @@ function decodeHeader(header: Uint8Array): readonly [at: number, readonly Header
   }
 }
 
-/** Returns everything in a block, including carried records. Throws {@link UnreadableBlock}. */
+/** Returns everything in a block, including carried records and tombstones. Throws {@link UnreadableBlock}. */
 export function readEntries(block: Uint8Array): readonly AnyEntry[] {
   const version = block[0] ?? 0
   if (version !== VERSION)
@@ -387,7 +446,7 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
   if (offset > block.length) throw new UnreadableBlock('a block shorter than its header')
   const [at, lines] = decodeHeader(block.subarray(PREFIX_BYTES, offset))
   const entries = lines.map((line): AnyEntry => {
-    const [actor, incarnation, epoch, sequence, kind, part, parts, length, note] = line
+    const [actor, incarnation, epoch, sequence, kind, part, parts, length, note, wakeAt, birth] = line
     const entry = {
       actor,
       incarnation,
@@ -398,7 +457,8 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
       parts,
       offset,
       length,
-      note,
+      note: note ?? undefined,
+      tags: wakeAt === undefined ? undefined : { wakeAt: wakeAt ?? undefined, birth },
       at,
     }
     offset += length

@@ -6,6 +6,7 @@ import { CallTable } from './call-table.ts'
 import { isEncryptedPart } from './cipher.ts'
 import { decodePatch, decodeUser } from './codec.ts'
 import { type ActorLife, headerOf } from './journal-index.ts'
+import { kept } from './kept.ts'
 import { KeyTable } from './key-table.ts'
 import type { Keys } from './keyring.ts'
 import { decodeLarge, isLarge, type LargeSnapshot } from './large-snapshot.ts'
@@ -34,6 +35,10 @@ export interface Replayed extends StoredState {
   /** Sequence of the last record. */
   readonly sequence: number
   readonly kind: RecordKind
+  /** The encoded arguments of its constructor, if it has any. */
+  readonly init?: Uint8Array | undefined
+  /** Defined if it sleeps; see {@link Tags.wakeAt}. */
+  readonly wakeAt?: number | undefined
   /** The last record has the change of a call, as far as it tells. So the actor had an object then (actor-log A4). */
   readonly endsWithCall: boolean
   /** Approximate size of the encoded state. */
@@ -119,6 +124,8 @@ export function* replaying(
     fields: snapshot.fields ?? [],
     sequence: last.sequence,
     kind: last.kind,
+    init: snapshot.init && kept(snapshot.init),
+    wakeAt: last.tags?.wakeAt,
     endsWithCall,
     bytes,
   }

@@ -27,12 +27,12 @@ export async function findActor(
     isCalled({ peer: peerId, name }, actor.name),
   )
   if (meant.length === 0) return actor
-  const daemons = (await client.send('GET /v1/actors')).filter(
+  const daemons = (await client.send('GET /v1/groups')).filter(
     ({ type, daemonOf }) => type === actor.type && meant.some(({ peerId }) => peerId === daemonOf),
   )
   if (daemons.length > 1)
     throw new UsageError(
       `${daemons.length} peers are called ${actor.name}: write ${actor.type}/ and the ID of one`,
     )
-  return daemons[0] ?? actor
+  return { ...actor, name: daemons[0]?.names[0] ?? actor.name }
 }

@@ -210,8 +210,8 @@ export class Leadership {
   }
 
   /** The registry or the view has changed, so the head looks for work. */
-  touch(how?: { readonly viewChanged: boolean }): void {
-    this.#steward.touch(how)
+  touch(): void {
+    this.#steward.touch()
   }
 
   reconnected(peer: PeerId): void {

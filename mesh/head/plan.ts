@@ -3,13 +3,14 @@
 
 import { hasMethod, versionAt } from '../abilities.ts'
 import type { Env } from '../env.ts'
-import { type ActorKey, type BootId, type PeerId, type StoreId, typeOfActor } from '../ids.ts'
+import { type ActorKey, type BootId, type LogKey, type PeerId, type StoreId, typeOfActor } from '../ids.ts'
 import type { JournalClass, Keeper } from '../log-types.ts'
 import type { Membership } from '../membership/membership.ts'
 import { namesOf } from '../peer-names.ts'
 import { keyIdsOf } from '../placement/candidates.ts'
 import { isOpen, suits } from '../placement/fit.ts'
 import {
+  archiveKeepers,
   chooseKeepers,
   chooseRegistryKeepers,
   type HostCandidate,
@@ -125,6 +126,18 @@ export class Plan {
     return (journal) => {
       candidates ??= this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
       return this.#needsRoll(state, journal, candidates)
+    }
+  }
+
+  /** The archives that should have other keepers, with those. */
+  *rekeeping(state: RegistryState): Iterable<readonly [LogKey, readonly Keeper[]]> {
+    let candidates: KeeperCandidate[] | undefined
+    for (const { key, class: spec, archive } of state.journals.values()) {
+      if (archive === undefined) continue
+      candidates ??= this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
+      const next = archiveKeepers(candidates, spec, archive.wanted, key)
+      const isWanted = ({ store }: Keeper): boolean => archive.wanted.some((each) => each.store === store)
+      if (next.length !== archive.wanted.length || !next.every(isWanted)) yield [key, next]
     }
   }
 
@@ -269,7 +282,7 @@ export class Plan {
   /** Why the actor has no home, in words; empty if it has one, or is about to get one. */
   whyNoHome(key: ActorKey): string {
     const { state } = this.#follower
-    const actor = state?.actors.get(key)
+    const actor = state?.actors.groupOf(key)
     if (!state || actor?.home !== null || actor.status.kind !== 'running') return ''
     return whyNoHome(hostActorOf(actor), this.#hostCandidates(state), namesOf(state.peers.values()))
   }
@@ -277,7 +290,7 @@ export class Plan {
   /** Another peer that can run the actor and has the method; undefined if there is none. */
   homeWith(key: ActorKey, method: string): PeerId | undefined {
     const { state } = this.#follower
-    const actor = state?.actors.get(key)
+    const actor = state?.actors.groupOf(key)
     if (!state || !actor) return undefined
     const able = this.#hostCandidates(state).filter((peer) => hasMethod(peer, typeOfActor(key), method))
     if (able.length === 0) return undefined
@@ -291,7 +304,7 @@ export class Plan {
   /** If no other home can read the actor's state: the newest version of its class among them. */
   olderHome(key: ActorKey): number | undefined {
     const { state } = this.#follower
-    const actor = state?.actors.get(key)
+    const actor = state?.actors.groupOf(key)
     if (!state || !actor) return undefined
     const asked = hostActorOf(actor)
     const others = this.#hostCandidates(state).filter(

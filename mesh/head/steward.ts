@@ -12,6 +12,7 @@ import { neededJournals } from '../registry/apply.ts'
 import { isMisplaced, needsHome } from '../registry/homes.ts'
 import { isRewritten, nextKey } from '../registry/keys.ts'
 import { journalsToEnd, needsRecovery } from '../registry/recover.ts'
+import { freshShard } from '../registry/shards.ts'
 import type { ActorEntry, BootEntry, Command, KeyChange, RegistryState } from '../registry/types.ts'
 import { Balancer, hasToFollow } from './balancer.ts'
 import type { Candidate } from './candidate.ts'
@@ -28,9 +29,6 @@ export interface StewardParts extends Parts {
 
 /** A registry log is compacted when at least half of it is history. */
 const REGISTRY_GROWTH = 2
-
-/** The least time between two checks, for each 1,000 actors. A check may visit all of them, in about a twentieth of that time. */
-const REST_MS = 10
 
 /** A term stops all commands until its keepers have the snapshot, which takes seconds with a lossy one. */
 const TRY_AGAIN_MS = 10_000
@@ -65,7 +63,6 @@ export class Steward {
   /** When a term was last begun with each boot as a keeper, unless it has become one. */
   readonly #tried = new Map<BootId | undefined, number>()
   #dirty = true
-  #viewChanged = false
   #checkedAt = Number.NEGATIVE_INFINITY
 
   constructor(parts: StewardParts) {
@@ -74,10 +71,9 @@ export class Steward {
     this.#cutOff = new CutOffHosts(parts)
   }
 
-  /** The registry or the view has changed, so everything is checked after a rest. A new view may begin a recovery at once. */
-  touch({ viewChanged = false } = {}): void {
+  /** The registry or the view has changed, so everything is checked. */
+  touch(): void {
     this.#dirty = true
-    this.#viewChanged ||= viewChanged
   }
 
   reset(): void {
@@ -150,18 +146,23 @@ export class Steward {
           epoch: 0,
           home: null,
           sources: [],
-          base: 0,
           restarts: 0,
           status: { kind: 'running' },
         }
         return { ...command, home: homes.place([fresh]).get(key) ?? null }
       }
+      case 'shard': {
+        const shard = freshShard(state, command)
+        return state.actors.has(shard.key)
+          ? command
+          : { ...command, home: homes.place([shard]).get(shard.key) ?? null }
+      }
       case 'released': {
-        const moving = command.actors.flatMap(({ actor, epoch, version }) => {
+        const moving = command.actors.flatMap(({ actor, epoch, version, options }) => {
           const entry = state.actors.get(actor)
           const isMoving = entry?.home === command.boot && entry.epoch === epoch
           return isMoving && entry.status.kind === 'moving'
-            ? { ...entry, version: version ?? entry.version ?? 0 }
+            ? { ...entry, version: version ?? entry.version ?? 0, options: options ?? entry.options }
             : []
         })
         const chosen = homes.place(moving)
@@ -215,12 +216,7 @@ export class Steward {
     this.#settleRecoveries()
     // Some work becomes due only because time passes, so check from time to time.
     const state = follower.state
-    const restMs = this.#dirty ? REST_MS * Math.floor(state.actors.size / 1000) : env.settings.heartbeatMs
-    const isDue = env.now - this.#checkedAt >= Math.min(restMs, env.settings.heartbeatMs)
-    const viewChanged = this.#viewChanged
-    this.#viewChanged = false
-    if (isDue) this.#check(state)
-    else if (viewChanged) this.#recoverLostBoots(state)
+    if (this.#dirty || env.now - this.#checkedAt >= env.settings.heartbeatMs) this.#check(state)
   }
 
   #check(state: RegistryState): void {
@@ -232,6 +228,7 @@ export class Steward {
     this.#rebalance(state)
     this.#rollJournals(state)
     this.#retireJournals(state)
+    this.#rekeepArchives(state)
     this.#changeKey(state)
     const next = this.#successor(state)
     // If this head is leaving, its successor will choose the keepers. A new term before that would only take time.
@@ -414,6 +411,15 @@ export class Steward {
     const needed = neededJournals(state)
     const journals = [...state.journals.values()].filter(({ key }) => !needed.has(key)).map(({ key }) => key)
     if (journals.length > 0) this.#issue('retire', { kind: 'retire', journals })
+  }
+
+  /** A new head first gives the keepers time to be heard of. */
+  #rekeepArchives(state: RegistryState): void {
+    const { env, head, plan, membership } = this.#parts
+    const isEarly = env.now - head.startedAt < env.settings.keeperLostAfterMs
+    if (isEarly && [...state.peers.keys()].some((peer) => !membership.get(peer))) return
+    for (const [journal, keepers] of plan.rekeeping(state))
+      this.#issue(`rekeep ${journal}`, { kind: 'rekeep', journal, keepers })
   }
 
   #changeKey(state: RegistryState): void {

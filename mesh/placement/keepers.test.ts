@@ -2,7 +2,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { peerId, storeId } from '../ids.ts'
 import type { JournalClass, Keeper } from '../log-types.ts'
-import { chooseKeepers, type KeeperCandidate, keepersNeedChange } from './keepers.ts'
+import { archiveKeepers, chooseKeepers, type KeeperCandidate, keepersNeedChange } from './keepers.ts'
 
 const candidate = (peer: string, change: Partial<KeeperCandidate> = {}): KeeperCandidate => ({
   peer: peerId(peer),
@@ -232,4 +232,22 @@ describe('keepersNeedChange', () => {
     if (typeof expected === 'boolean') expect(reason).toBe(expected)
     else expect(reason).toMatch(expected)
   })
+})
+
+test.each([
+  ['stays while it is well', {}, 'd', 'abc'],
+  ['is replaced when it is lost', { live: false }, 'd', 'abd'],
+  ['stays when it is lost and has no successor', { live: false }, '', 'abc'],
+  ['is replaced when it may keep no more', { canKeep: false }, 'd', 'abd'],
+  ['can leave without a successor', { leaving: true }, '', 'ab'],
+])('the keeper of an archive %s', (_, change, spares, wanted) => {
+  const all = [candidate('c', change), ...[...`ab${spares}`].map((peer) => candidate(peer))]
+  expect(peersOf(archiveKeepers(all, spec(3), [...'abc'].map(keeper), 'seed')).join('')).toBe(wanted)
+})
+
+test('an archive never gives up its last keeper, and takes a new disk for another keeper', () => {
+  const after = (change: Partial<KeeperCandidate>) =>
+    archiveKeepers([candidate('a', change)], spec(3), [keeper('a')], 'seed')
+  expect(after({ leaving: true })).toEqual([keeper('a')])
+  expect(after({ store: storeId('new') })).toEqual([{ peer: 'a', store: 'new' }])
 })

@@ -84,6 +84,24 @@ export function chooseKeepers(question: KeeperQuestion & { readonly seed: string
   return takeSpread(chosen, others, wanted).map(asKeeper)
 }
 
+/** Those that stay, and others in the place of those that leave or are lost. A lost one stays until it has a successor. */
+export function archiveKeepers(
+  candidates: readonly KeeperCandidate[],
+  spec: JournalClass,
+  keepers: readonly Keeper[],
+  seed: string,
+): readonly Keeper[] {
+  const staying = keepers.flatMap(
+    (keeper) => candidates.find((each) => isSame(each, keeper) && !each.leaving) ?? [],
+  )
+  const fit = staying.filter((each) => each.live && mayKeep(each, spec))
+  const spares = candidates.filter((each) => isEligible(each, spec) && !staying.includes(each))
+  const chosen = takeSpread(fit, byScore(seed, spares), spec.keepers)
+  if (chosen.length === 0) return keepers
+  const others = staying.filter((each) => !fit.includes(each))
+  return [...chosen, ...others.slice(0, Math.max(0, spec.keepers - chosen.length))].map(asKeeper)
+}
+
 /**
  * Why a journal should continue in a new one with other keepers, or false. A keeper that is only away is replaced by
  * another one, but never just dropped, because it may return with its copy. The exception: a smaller set of present

@@ -26,7 +26,6 @@ const entry = fc
       epoch: 1,
       home,
       sources: [],
-      base: 0,
       restarts: 0,
       status: { kind: 'running' },
     }),
@@ -43,18 +42,17 @@ function counted(entries: readonly ActorEntry[], boot: BootId) {
   }
 }
 
-test('after any changes the sums and the order are those of the entries, and of a copy made of them', () => {
+test('after any changes the sums are those of the entries, and of a copy made of them', () => {
   fc.assert(
     fc.property(
       fc.array(fc.oneof({ weight: 4, arbitrary: entry }, fc.integer({ min: 0, max: 5 }))),
       (changes) => {
-        const table = new ActorTable()
-        table.inOrder('', undefined, 1) // from now on, it has to keep the order
+        const table = new ActorTable(1)
         for (const change of changes)
           if (typeof change === 'number') table.delete(actorKey('Counter', `${change}`))
           else table.set(change.key, change)
         const entries = [...table.values()]
-        for (const each of [table, ActorTable.of(entries)])
+        for (const each of [table, new ActorTable(1, entries)])
           for (const boot of boots) {
             const there = each.at(boot)
             expect({ load: there.load, slots: there.used('slots'), shuns: there.shuns('Clock') }).toEqual(
@@ -62,12 +60,6 @@ test('after any changes the sums and the order are those of the entries, and of 
             )
           }
         expect(new Set(table.unusual())).toEqual(new Set(entries.filter(({ home }) => home === null)))
-        const keys = [...table.keys()].sort()
-        for (const each of [table, ActorTable.of(entries)])
-          for (const after of [undefined, 'A', 'Counter/2', 'Counter/25'])
-            expect(each.inOrder('Counter/', after, 3).map(({ key }) => key)).toEqual(
-              keys.filter((key) => key > (after ?? '')).slice(0, 3),
-            )
         table.clear()
         expect(table.unusual()).toEqual([])
         expect(boots.map((boot) => table.at(boot).load)).toEqual([0, 0, 0])

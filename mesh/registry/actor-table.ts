@@ -1,8 +1,9 @@
 // The registry's actors, and the resources that they use on each boot. The sums are updated with every change, so that
 // a command that gives an actor a home knows what is left there, however large the mesh is. So is the list of the few
-// actors that regular checks have to look at, and the order of all keys.
+// actors that regular checks have to look at.
 
-import { type ActorKey, type BootId, typeOfActor } from '../ids.ts'
+import { type ActorKey, type BootId, isShard, shardKey, typeOfActor } from '../ids.ts'
+import { hash53 } from '../placement/hash.ts'
 import { Occupancy, type Occupant } from '../placement/occupancy.ts'
 import type { ActorEntry, Actors, AlikeActors } from './types.ts'
 
@@ -10,6 +11,26 @@ export const occupantOf = ({ key, options }: ActorEntry): Occupant => ({
   type: typeOfActor(key),
   ...(options.placement ? { placement: options.placement } : {}),
 })
+
+export const shardIndexOf = (actor: ActorKey, shards: number): number => hash53(actor) % shards
+
+/** About how many actors the group has. */
+export const sizeOf = ({ census }: ActorEntry): number =>
+  census === undefined ? 1 : Math.max(census.count, census.known.length)
+
+/** The same for several groups, without the actors that have ended. */
+export function livingIn(groups: Iterable<ActorEntry>): number {
+  let count = 0
+  for (const group of groups) if (!isOver(group)) count += sizeOf(group)
+  return count
+}
+
+export const isOver = ({ status }: Pick<ActorEntry, 'status'>): boolean =>
+  status.kind === 'stopped' || status.kind === 'dead'
+
+/** For people: the actors of a group that the registry can name, and then the shard itself if it has more. */
+export const namesIn = ({ key, census }: ActorEntry): readonly ActorKey[] =>
+  census === undefined ? [key] : census.count > census.known.length ? [...census.known, key] : census.known
 
 /** See {@link Actors.unusual}. */
 function isUnusual({ status, home, version = 0, unfit, failures, trials, options }: ActorEntry): boolean {
@@ -25,28 +46,30 @@ function isUnusual({ status, home, version = 0, unfit, failures, trials, options
   )
 }
 
-/** How many of the sorted keys come before the text. */
-function placeOf(sorted: readonly string[], text: string): number {
-  let [low, high] = [0, sorted.length]
-  while (low < high) {
-    const middle = (low + high) >>> 1
-    if (sorted[middle]! < text) low = middle + 1
-    else high = middle
-  }
-  return low
-}
-
 export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
   readonly #boots = new Map<BootId, Occupancy>()
   readonly #alike = new Map<BootId, Map<string, AlikeActors>>()
   readonly #unusual = new Map<ActorKey, ActorEntry>()
-  /** Sorted when somebody first asks for the order, and kept so from then on. */
-  #sorted: ActorKey[] | undefined
+  readonly shards: number
 
-  static of(entries: Iterable<ActorEntry>): ActorTable {
-    const table = new ActorTable()
-    for (const entry of entries) table.set(entry.key, entry)
-    return table
+  constructor(shards: number, entries: Iterable<ActorEntry> = []) {
+    super()
+    this.shards = shards
+    for (const entry of entries) this.set(entry.key, entry)
+  }
+
+  shardOf(actor: ActorKey): ActorKey {
+    return shardKey(typeOfActor(actor), shardIndexOf(actor, this.shards))
+  }
+
+  groupOf(actor: ActorKey): ActorEntry | undefined {
+    return this.get(actor) ?? (isShard(actor) ? undefined : this.get(this.shardOf(actor)))
+  }
+
+  servedBy(boot: BootId, actor: ActorKey, epoch: number): ActorEntry | undefined {
+    const group = this.groupOf(actor)
+    if (group?.home !== boot) return undefined
+    return (group.key === actor ? group.epoch === epoch : group.epoch <= epoch) ? group : undefined
   }
 
   at(boot: BootId): Occupancy {
@@ -61,25 +84,18 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
     return [...this.#unusual.values()]
   }
 
-  inOrder(prefix: string, after: string | undefined, limit: number): readonly ActorEntry[] {
-    this.#sorted ??= [...this.keys()].sort()
-    const first = placeOf(this.#sorted, after === undefined || after < prefix ? prefix : `${after}\0`)
-    const keys = this.#sorted.slice(first, first + limit).filter((key) => key.startsWith(prefix))
-    return keys.map((key) => this.get(key)!)
-  }
-
   override set(key: ActorKey, entry: ActorEntry): this {
     const before = this.get(key)
     if (
       !before ||
       before.home !== entry.home ||
       before.options !== entry.options ||
-      before.version !== entry.version
+      before.version !== entry.version ||
+      before.census !== entry.census
     ) {
       if (before) this.#count(before, -1)
       this.#count(entry, 1)
     }
-    if (!before) this.#sorted?.splice(placeOf(this.#sorted, key), 0, key)
     if (isUnusual(entry)) this.#unusual.set(key, entry)
     else this.#unusual.delete(key)
     return super.set(key, entry)
@@ -87,10 +103,7 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
 
   override delete(key: ActorKey): boolean {
     const before = this.get(key)
-    if (before) {
-      this.#count(before, -1)
-      this.#sorted?.splice(placeOf(this.#sorted, key), 1)
-    }
+    if (before) this.#count(before, -1)
     this.#unusual.delete(key)
     return super.delete(key)
   }
@@ -99,7 +112,6 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
     this.#boots.clear()
     this.#alike.clear()
     this.#unusual.clear()
-    this.#sorted = undefined
     super.clear()
   }
 
@@ -114,10 +126,11 @@ export class ActorTable extends Map<ActorKey, ActorEntry> implements Actors {
     this.#countAlike(boot, occupant.type, entry, by)
   }
 
-  #countAlike(boot: BootId, type: string, { options, version = 0 }: ActorEntry, by: 1 | -1): void {
+  #countAlike(boot: BootId, type: string, entry: ActorEntry, by: 1 | -1): void {
+    const { options, version = 0 } = entry
     const groups = this.#alike.get(boot) ?? new Map<string, AlikeActors>()
     const key = `${type} ${version} ${JSON.stringify(options)}`
-    const count = (groups.get(key)?.count ?? 0) + by
+    const count = (groups.get(key)?.count ?? 0) + by * sizeOf(entry)
     if (count > 0) groups.set(key, { type, options, version, count })
     else groups.delete(key)
     if (groups.size > 0) this.#alike.set(boot, groups)

@@ -100,12 +100,12 @@ class Table {
       homes: home === undefined ? {} : { [key]: this.boot(home) },
     })
   }
-  trim(boot: string, journal: string, epoch: number): CommandResult {
+  trim(boot: string, journal: string, epoch: number, upTo = epoch): CommandResult {
     return this.apply(boot, {
       kind: 'trim',
       journal: logKey(journal),
       boot: this.boot(boot),
-      actors: [{ actor: key, epoch }],
+      actors: [{ actor: key, epoch, upTo }],
     })
   }
   get actor() {
@@ -289,10 +289,11 @@ describe('journals are retired only when nothing may be read from them (A4)', ()
       why: 'journal-in-use',
     })
     table.open('c', 'K')
-    expect(table.trim('b', 'K', 2)).toMatchObject({ ok: false })
-    table.trim('c', 'K', 1)
+    table.trim('b', 'J', 2)
+    table.trim('c', 'J', 2, 0)
+    table.trim('c', 'J', 1)
     expect(table.sources()).toEqual(['J<5@1'])
-    table.trim('c', 'K', 2)
+    table.trim('c', 'J', 2)
     expect(table.sources()).toEqual([])
     expect([...neededJournals(table.table)]).toEqual(['K'])
     expect(table.apply('a', { kind: 'retire', journals: [logKey('J')] }).ok).toBe(true)
@@ -304,19 +305,19 @@ describe('journals are retired only when nothing may be read from them (A4)', ()
     table.create('b')
     table.recover('b', { J: 5 }, 'c')
     table.open('c', 'K')
-    const release = (keepsHistory?: true) =>
+    const release = (keepsSources?: true) =>
       table.apply('c', {
         kind: 'released',
         boot: table.boot('c'),
         journal: logKey('K'),
         length: 3,
-        actors: [{ actor: key, epoch: table.actor.epoch, home: null, ...(keepsHistory && { keepsHistory }) }],
+        actors: [{ actor: key, epoch: table.actor.epoch, home: null, ...(keepsSources && { keepsSources }) }],
       })
     const move = () =>
       table.apply('a', { kind: 'move', actor: key, epoch: table.actor.epoch, to: peerId('a') })
     move()
     // The copy that this tells of may lie beyond what the release names.
-    table.trim('c', 'K', 2)
+    table.trim('c', 'J', 2)
     expect(table.sources()).toEqual(['J<5@1'])
     release(true)
     expect(table.sources()).toEqual(['K<3@2', 'J<5@1'])
@@ -338,13 +339,13 @@ describe('journals are retired only when nothing may be read from them (A4)', ()
     expect(table.sources()).toEqual(['K<2@1', 'J<9@1'])
   })
 
-  test('a trim that was committed before the close leaves nothing behind', () => {
+  test('a recovery does not bring back a closed journal that was trimmed', () => {
     const table = mesh()
     table.open('b', 'J')
     table.create('b')
     table.open('b', 'K')
-    table.trim('b', 'K', 1)
     table.apply('b', { kind: 'close', journal: logKey('J'), length: 9 })
+    table.trim('b', 'J', 1)
     expect(table.sources()).toEqual([])
     table.recover('b', { K: 2 }, 'c')
     expect(table.sources()).toEqual(['K<2@1'])

@@ -21,14 +21,24 @@
 //    the same table.
 
 import { whoLacks, whyTooOld } from '../features.ts'
-import { type ActorKey, type BootId, nameOfActor, peerOfBoot, type StoreId, typeOfActor } from '../ids.ts'
+import {
+  type ActorKey,
+  type BootId,
+  isShard,
+  nameOfActor,
+  peerOfBoot,
+  type StoreId,
+  typeOfActor,
+} from '../ids.ts'
 import { expel, invite, isExpelled, mayReturn, redeem, rotate, withdraw } from './access.ts'
+import { archive, rekeep, stored, woken } from './archived.ts'
 import { sameClass } from './class.ts'
 import { deleteActor, end, failed, kill, restart, restartedByKill, started, stop } from './endings.ts'
 import { movedIn, needsHome } from './homes.ts'
 import { dropKey, rekey, useKey, whyKeysAreWrong } from './keys.ts'
-import { nextLife } from './life-numbers.ts'
+import { meantSoFar, nextEpoch, nextLife } from './life-numbers.ts'
 import { giveUp, settleRecovery } from './recover.ts'
+import { attach, buried, counted, detach, dissolve, fitsShard, makeShard, takeOut } from './shards.ts'
 import type { RegistryTable } from './state.ts'
 import { tried, trying } from './trials.ts'
 import type {
@@ -108,12 +118,32 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return retire(table, command)
     case 'trim':
       return trim(table, command)
+    case 'archive':
+      return archive(table, command)
+    case 'rekeep':
+      return rekeep(table, command)
+    case 'stored':
+      return stored(table, command)
+    case 'woken':
+      return woken(table, command)
+    case 'dissolve':
+      return dissolve(table, command)
+    case 'detach':
+      return detach(table, command)
+    case 'attach':
+      return attach(table, issuer, command)
+    case 'buried':
+      return buried(table, command)
+    case 'counted':
+      return counted(table, command)
+    case 'shard':
+      return refusalOfNew(table, command) ?? makeShard(table, command)
     case 'recover':
       return settleRecovery(table, command)
     case 'acceptLoss':
       return acceptLoss(table, command)
     case 'create':
-      return create(table, command)
+      return create(table, issuer, command)
     case 'assign':
       return assign(table, command)
     case 'move':
@@ -278,11 +308,7 @@ function close(
   if (journal.status.kind !== 'open') return done
   table.journals.set(key, { ...journal, status: { kind: 'closed', length } })
   for (const actor of table.actors.values())
-    if (
-      actor.home === journal.boot &&
-      actor.base <= journal.order &&
-      sameClass(actor.options.class, journal.class)
-    )
+    if (actor.home === journal.boot && length > 0 && sameClass(actor.options.class, journal.class))
       table.actors.set(actor.key, {
         ...actor,
         sources: [sourceIn(journal, length, actor.epoch), ...actor.sources],
@@ -318,54 +344,61 @@ export function neededJournals(table: {
   return needed
 }
 
-function trim(table: RegistryTable, command: Command & { kind: 'trim' }): CommandResult {
-  const journal = table.journals.get(command.journal)
-  if (!journal) return reject('unknown-journal', 'not in the registry')
-  if (journal.boot !== command.boot) return reject('not-home', 'only its writer trims into a journal')
-  for (const { actor: key, epoch } of command.actors) {
+function trim(table: RegistryTable, { journal, boot, actors }: Command & { kind: 'trim' }): CommandResult {
+  for (const { actor: key, epoch, upTo } of actors) {
     const actor = table.actors.get(key)
-    if (!actor || actor.home !== command.boot || actor.epoch !== epoch || actor.base >= journal.order)
-      continue
-    // Its release is on the way, and may name an earlier part of the journal than the history in this copy.
+    if (!actor || actor.home !== boot || actor.epoch !== epoch) continue
+    // Its release is on the way, and may name an earlier part of the present journal than what was copied there.
     if (actor.status.kind !== 'running') continue
-    table.actors.set(key, {
-      ...actor,
-      base: journal.order,
-      // Sources of an earlier epoch are not needed, whatever the order of their journals: an actor may move to a host
-      // with an older journal.
-      sources: actor.sources.filter((source) => source.epoch === epoch && source.order >= journal.order),
-    })
+    const sources = actor.sources.filter((source) => source.journal !== journal || source.epoch > upTo)
+    table.actors.set(key, { ...actor, sources })
   }
   return done
 }
 
-function create(
+function refusalOfNew(
   table: RegistryTable,
-  { actor: key, again, options, init, home }: Command & { kind: 'create' },
-): CommandResult {
-  const known = table.actors.get(key)
-  const over = known?.status.kind === 'stopped' || known?.status.kind === 'dead'
-  if (known && !(over && again)) return reject('name-taken', `${key} ${over ? 'is over' : 'exists'}`)
+  { actor: key, options }: Command & { kind: 'create' | 'shard' },
+): CommandResult | undefined {
   if (options.keyId !== table.keyId)
     return reject(
       'wrong-key',
       'this mesh is encrypted, and this peer lacks the key. Create the actor on a peer that has it',
     ) // A8
-  if (typeOfActor(key) === '' || nameOfActor(key) === '')
+  if (isShard(key) || typeOfActor(key) === '' || nameOfActor(key) === '')
     return reject('unknown-actor', 'an actor needs a type and a name')
+  return undefined
+}
+
+function create(table: RegistryTable, issuer: BootId, command: Command & { kind: 'create' }): CommandResult {
+  const { actor: key, again, options, init, home, shardEpoch } = command
+  const known = table.actors.get(key)
+  const over = known?.status.kind === 'stopped' || known?.status.kind === 'dead'
+  if (known && !(over && again)) return reject('name-taken', `${key} ${over ? 'is over' : 'exists'}`)
+  const refusal = refusalOfNew(table, command)
+  if (refusal) return refusal
+  const shard = known ? undefined : table.actors.groupOf(key)
+  // Without a home, only its sources can have the name. With one, only that knows.
+  const mayKnow = shard?.epoch === shardEpoch && (shard?.home ?? issuer) === issuer
+  if (shard && !mayKnow) return reject('in-shard', `${shard.key} may have ${key}`) // shards S2
+  const { incarnation, epoch: lowest } = nextLife(table, key) // A7
+  const epoch = Math.max(lowest, shard?.epoch ?? 0)
   const fresh: ActorEntry = {
     key,
-    ...nextLife(table, key), // A7
+    incarnation,
+    epoch,
+    ...(!known && meantSoFar(table, incarnation)),
+    ...(shard && { detached: { epoch, shardEpoch: shard.epoch } }),
     options,
     init,
     home: null,
     sources: [],
-    base: 0,
     restarts: 0,
     status: { kind: 'running' },
   }
-  table.forgotten.names.delete(key)
-  table.actors.set(key, movedIn(table, fresh, home))
+  if (shard) takeOut(table, shard, key, false)
+  // Beside its shard, it needs its entry only until it has a state.
+  table.actors.set(key, movedIn(table, fresh, shard?.home && fitsShard(options, shard) ? shard.home : home))
   return done
 }
 
@@ -374,9 +407,9 @@ function migrating(
   { boot, version, actors }: Command & { kind: 'migrating' },
 ): CommandResult {
   for (const { actor: key, epoch } of actors) {
-    const actor = table.actors.get(key)
-    if (!actor || actor.home !== boot || actor.epoch !== epoch || version <= (actor.version ?? 0)) continue
-    table.actors.set(key, { ...actor, version })
+    const actor = table.actors.servedBy(boot, key, epoch)
+    if (!actor || version <= (actor.version ?? 0)) continue
+    table.actors.set(actor.key, { ...actor, version })
   }
   return done
 }
@@ -413,21 +446,21 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
   const journal = table.journals.get(command.journal)
   if (!journal || journal.boot !== command.boot)
     return reject('unknown-journal', 'the release is in no journal of this boot')
-  for (const { actor: key, epoch, home, keepsHistory, version } of command.actors) {
+  for (const { actor: key, epoch, home, keepsSources, version, options } of command.actors) {
     const actor = table.actors.get(key)
     if (!actor || actor.home !== command.boot || actor.epoch !== epoch) continue
     if (actor.status.kind === 'stopping') end(table, actor)
     else if (actor.status.kind === 'moving') {
+      const last = sourceIn(journal, command.length, epoch)
+      const older = actor.sources.filter((source) => source.journal !== journal.key || source.epoch !== epoch)
+      const { keyId } = actor.options
       const gone: ActorEntry = {
         ...actor,
         ...(version !== undefined && { version }),
+        ...(options && { options: { ...options, ...(keyId !== undefined && { keyId }) } }),
         home: null,
-        epoch: epoch + 1,
-        sources: [
-          sourceIn(journal, command.length, epoch),
-          ...(keepsHistory ? actor.sources.filter((source) => source.journal !== journal.key) : []),
-        ],
-        base: 0,
+        epoch: nextEpoch(table, actor),
+        sources: [last, ...(keepsSources ? older : [])],
         status: { kind: 'running' },
       }
       const next = actor.status.killed ? restartedByKill(gone) : gone

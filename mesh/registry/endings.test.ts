@@ -3,6 +3,7 @@ import { expect, test } from 'vitest'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
 import { applyIssued } from './apply.ts'
 import { isHalted, whyHalted } from './endings.ts'
+import { MAX_FORGOTTEN_NAMES } from './life-numbers.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
 import type { ActorEntry, Command, CommandResult } from './types.ts'
 
@@ -121,7 +122,7 @@ test('apply A7: a deleted name gets higher numbers', () => {
 
 test('apply A7: names beyond those that are remembered raise the numbers of all, and what is remembered is bounded', () => {
   const { table, apply, create, actor, release } = tableWith()
-  for (let n = 0; n < 1100; n++) {
+  for (let n = 0; n < MAX_FORGOTTEN_NAMES + 100; n++) {
     const key = actorKey('Counter', `n${n}`)
     apply({
       kind: 'create',
@@ -131,10 +132,10 @@ test('apply A7: names beyond those that are remembered raise the numbers of all,
       init: new Uint8Array(),
       home: null,
     })
-    expect(table.actors.get(key)?.incarnation).toBeLessThanOrEqual(2)
+    expect(table.actors.get(key)!.incarnation > 1).toBe(n > MAX_FORGOTTEN_NAMES)
     apply({ kind: 'delete', actor: key, incarnation: table.actors.get(key)!.incarnation })
   }
-  expect(table.forgotten.names.size).toBe(1024)
+  expect(table.forgotten.names.size).toBe(MAX_FORGOTTEN_NAMES)
   const again = actorKey('Counter', 'n0')
   apply({
     kind: 'create',
@@ -144,7 +145,7 @@ test('apply A7: names beyond those that are remembered raise the numbers of all,
     init: new Uint8Array(),
     home: null,
   })
-  expect(table.actors.get(again)?.incarnation).toBe(2)
+  expect(table.actors.get(again)?.incarnation).toBe(101) // each deletion has a number of its own
   apply({ kind: 'delete', actor: actor().key, incarnation: 1 })
   release()
   create()
@@ -185,11 +186,17 @@ test('apply A7: no life of a name has the incarnation or an epoch of another one
           }
           expect(table.actors.has(of)).toBe(false)
         }
+        /** Only its last name really lives, because all of them would take minutes. */
+        const crowd = (name: string): void => {
+          for (let n = 0; n < 0.7 * MAX_FORGOTTEN_NAMES; n++)
+            table.forgotten.names.set(actorKey('Counter', `${name}-${n}`), { incarnation: 1, epoch: 1 })
+          live(name, 0)
+        }
         for (const { what, name } of steps) {
           if (what === 'life') live(`n${name}`, 0)
           else if (what === 'moves') live(`n${name}`, 1 + name)
           else if (what === 'snapshot') table = decodeRegistry(structuredClone(encodeRegistry(table)))
-          else for (let other = 0; other < 700; other++) live(`other-${name % 2}-${other}`, 0)
+          else crowd(`other-${name % 2}`)
         }
       },
     ),

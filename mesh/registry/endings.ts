@@ -68,7 +68,7 @@ export function end(table: RegistryTable, actor: ActorEntry): ActorEntry {
     return next
   }
   // apply A7: records, sends and reports under old numbers are never mistaken for those of a later actor with this name.
-  forgetName(table, actor.key, next)
+  forgetName(table, next)
   return next
 }
 
@@ -79,10 +79,14 @@ function causeOfDeath(status: ActorEntry['status']): string | undefined {
 
 /**
  * It has failed more often in a row than its `maxRestarts` allows, so nobody starts it until a person says so. It keeps
- * a home, so its state is copied, moved and backed up like that of any other actor.
+ * a home, so its state is copied, moved and backed up like that of any other actor. A shard is never halted, only
+ * its members are.
  */
-export const isHalted = ({ options, failures }: ActorEntry): boolean =>
-  failures !== undefined && options.maxRestarts >= 0 && failures.count > options.maxRestarts
+export const isHalted = ({ options, failures, census }: ActorEntry): boolean =>
+  census === undefined &&
+  failures !== undefined &&
+  options.maxRestarts >= 0 &&
+  failures.count > options.maxRestarts
 
 /** For people: what happened, and what they can do. */
 export function whyHalted({ key, options, failures }: ActorEntry): string {
@@ -105,6 +109,9 @@ export const restartedByKill = (actor: ActorEntry): ActorEntry => ({
 /** Its home ends its object in good order, and it continues under the next epoch. */
 const withNextEpoch = (actor: ActorEntry): ActorEntry =>
   actor.home !== null && actor.status.kind === 'running' ? { ...actor, status: { kind: 'moving' } } : actor
+
+/** The calls that wait for an actor learn at once that it is halted. */
+export const halting = (actor: ActorEntry): ActorEntry => (isHalted(actor) ? withNextEpoch(actor) : actor)
 
 /** A person wants the actor to start again, as if it had never failed. */
 export function restart(
@@ -136,10 +143,8 @@ export function failed(
   if (actor.status.kind !== 'running') return done
   // Its host may have started it in the meantime. Then it ends like every running actor, with a release (apply A1).
   if (!again) table.actors.set(key, { ...actor, status: { kind: 'stopping', cause } })
-  else if (counts) {
-    const next = failedOnce(actor, cause)
-    table.actors.set(key, isHalted(next) ? withNextEpoch(next) : next)
-  } else {
+  else if (counts) table.actors.set(key, halting(failedOnce(actor, cause)))
+  else {
     const failures = { count: actor.failures?.count ?? 0, cause }
     table.actors.set(key, {
       ...actor,
@@ -161,9 +166,9 @@ const unfitAt = ({ boots }: RegistryTable, { unfit = [], home }: ActorEntry): re
 
 export function started(table: RegistryTable, { boot, steady, actors }: Of<'started'>): CommandResult {
   for (const { actor: key, epoch } of actors) {
-    const actor = table.actors.get(key)
-    if (!actor?.failures || actor.home !== boot || actor.epoch !== epoch || isHalted(actor)) continue
-    table.actors.set(key, { ...actor, failures: steady ? undefined : { ...actor.failures, cause: '' } })
+    const actor = table.actors.servedBy(boot, key, epoch)
+    if (!actor?.failures || isHalted(actor)) continue
+    table.actors.set(actor.key, { ...actor, failures: steady ? undefined : { ...actor.failures, cause: '' } })
   }
   return done
 }

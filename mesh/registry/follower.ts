@@ -20,13 +20,15 @@ import type { RegistryMessage } from '../messages.ts'
 import { applyIssued } from './apply.ts'
 import { BlockReader } from './blocks.ts'
 import { decodeRegistry, encodeRegistry, type RegistryTable } from './state.ts'
-import { isAboutTrials } from './trials.ts'
-import type { CommandResult, IssuedCommand, RegistryState } from './types.ts'
+import type { Command, CommandResult, IssuedCommand, RegistryState } from './types.ts'
 
 export interface Applied {
   readonly issued: IssuedCommand
   readonly result: CommandResult
 }
+
+/** Nobody has to react to these commands, of which there can be many. */
+const UNNOTICED: ReadonlySet<Command['kind']> = new Set(['trying', 'tried', 'counted'])
 
 export class Follower {
   readonly #env: Env
@@ -166,7 +168,7 @@ export class Follower {
     const table = this.#table
     if (!table) return []
     const applied = read.commands.map((issued) => ({ issued, result: applyIssued(table, issued) }))
-    if (!read.commands.every(({ command }) => isAboutTrials(command))) this.#changed()
+    if (!read.commands.every(({ command }) => UNNOTICED.has(command.kind))) this.#changed()
     return applied
   }
 

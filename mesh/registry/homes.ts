@@ -1,7 +1,7 @@
 // Which boots can be an actor's home, and what remains of an actor that has ended.
 
 import { versionAt } from '../abilities.ts'
-import { type BootId, typeOfActor } from '../ids.ts'
+import { type BootId, isShard, typeOfActor } from '../ids.ts'
 import { hasKey } from '../placement/candidates.ts'
 import { hasRoom } from '../placement/fit.ts'
 import { occupantOf } from './actor-table.ts'
@@ -47,11 +47,18 @@ export function movedIn(
 ): ActorEntry {
   if (!home || !canMoveIn(state, home, actor)) return actor
   // The text in the command is a copy for this actor alone, which would stay in memory.
-  if (actor.sources.length > 0) return { ...actor, home: state.boots.get(home)!.boot }
+  if (actor.sources.length > 0)
+    return { ...actor, home: state.boots.get(home)!.boot, epoch: epochAt(state, actor, home) }
   // Its first record will have the version of the class there (apply A9).
   const { version: _, ...fresh } = actor
   const version = versionAt(ablePeer(state, home)!, typeOfActor(actor.key))
   return { ...fresh, home, ...(version > 0 && { version }) }
+}
+
+/** Beside its shard, an actor writes records that count for the shard too, so it can return there (shards S4). */
+function epochAt({ actors }: RegistryState, { key, epoch }: ActorEntry, home: BootId): number {
+  const shard = isShard(key) ? undefined : actors.get(actors.shardOf(key))
+  return shard?.home === home ? Math.max(epoch, shard.epoch) : epoch
 }
 
 /** An actor that ends lacks a home only in a restored mesh (restored N3). */
@@ -71,5 +78,5 @@ function overFor(
   status: ActorEntry['status'],
 ): ActorEntry {
   const epoch = actor.epoch + 1
-  return { ...actor, init: NO_ARGUMENTS, home: null, epoch, sources: [], base: 0, status }
+  return { ...actor, init: NO_ARGUMENTS, home: null, epoch, sources: [], status }
 }

@@ -1,42 +1,92 @@
-// The numbers of an actor's next life. They are higher than all that the name ever had, even if it was deleted in
-// between (apply A7).
+// The numbers of an actor's life. They are higher than all that the name ever had, even if it was deleted in between
+// (apply A7).
+//
+// The registry does not know the numbers of a shard's members, so neither do their callers. A call names the moment
+// instead: `forgotten.next`, which grows with the deletions. It means the life of that moment, or the first one after it.
+// So a life answers to all incarnations from its own up to the moment when it got an entry, and the next begins above.
 
-import type { ActorKey } from '../ids.ts'
+import { type ActorKey, isShard } from '../ids.ts'
+import { isOver } from './actor-table.ts'
 import type { RegistryTable } from './state.ts'
-import type { LifeNumbers, RegistryState } from './types.ts'
+import type { ActorEntry, LifeNumbers, RegistryState } from './types.ts'
 
 /**
  * This many names of deleted actors are remembered one by one, at some 100 bytes each. More of them raise the floor of
- * all names.
+ * all names. A call that waits for longer than that cannot tell whether its actor is among them.
  */
-const MAX_FORGOTTEN_NAMES = 1024
+export const MAX_FORGOTTEN_NAMES = 16_384
+
+/** The highest incarnation by which a call can mean this life. */
+export const lastOf = ({ last, incarnation }: ActorEntry): number => last ?? incarnation
+
+/** For a name that gets an entry now. */
+export const meantSoFar = (
+  { forgotten: { next } }: RegistryState,
+  incarnation: number,
+): Pick<ActorEntry, 'last'> => (next.incarnation > incarnation ? { last: next.incarnation } : {})
+
+/** The epoch by which calls reach the group. It stays the same when an actor leaves its shard, so they notice nothing. */
+export const calledEpoch = ({ detached, epoch }: ActorEntry): number =>
+  detached?.epoch === epoch ? detached.shardEpoch : epoch
 
 export function nextLife({ actors, forgotten }: RegistryState, key: ActorKey): LifeNumbers {
-  const { incarnation, epoch } = actors.get(key) ?? forgotten.names.get(key) ?? forgotten.floor
-  return { incarnation: incarnation + 1, epoch: epoch + 1 }
+  const entry = actors.get(key)
+  const { incarnation, epoch } = entry ?? forgotten.names.get(key) ?? forgotten.floor
+  return { incarnation: (entry ? lastOf(entry) : incarnation) + 1, epoch: epoch + 1 }
 }
 
-/** The incarnation that a send means now: the present one, or the next if that is over. 0 and below: it is not created yet. */
+/** The epoch of a group at its next home. That of a shard is above those of all its members. */
+export const nextEpoch = ({ forgotten }: RegistryState, { key, epoch }: ActorEntry): number =>
+  Math.max(epoch, isShard(key) ? forgotten.next.epoch : 0) + 1
+
+/** The incarnation that a send means now: the present one, or the next if that is over. */
 export function livingIncarnation(registry: RegistryState | undefined, key: ActorKey): number {
-  if (registry === undefined) return 0
-  const entry = registry.actors.get(key)
-  if (entry === undefined) return 1 - nextLife(registry, key).incarnation
-  const isOver = entry.status.kind === 'stopped' || entry.status.kind === 'dead'
-  return isOver ? entry.incarnation + 1 : entry.incarnation
+  const entry = registry?.actors.get(key)
+  if (entry === undefined) return registry?.forgotten.next.incarnation ?? 1
+  return isOver(entry) ? lastOf(entry) + 1 : entry.incarnation
 }
 
-/** Removes the name from the table. */
-export function forgetName(table: RegistryTable, key: ActorKey, { incarnation, epoch }: LifeNumbers): void {
-  const { names } = table.forgotten
+/** Whether that life was deleted, or another one has its name. For a member of a shard, only its home knows for sure. */
+export function isReplaced(
+  { actors, forgotten }: RegistryState,
+  key: ActorKey,
+  incarnation: number,
+): boolean {
+  const entry = actors.get(key)
+  if (entry !== undefined) return entry.incarnation > incarnation
+  const deleted =
+    forgotten.names.get(key) ?? (actors.groupOf(key) === undefined ? forgotten.floor : undefined)
+  return deleted !== undefined && deleted.incarnation >= incarnation
+}
+
+/** Members may have these numbers from now on. */
+export function raiseNext({ forgotten }: RegistryTable, { incarnation, epoch }: LifeNumbers): void {
+  forgotten.next = highest(forgotten.next, { incarnation, epoch })
+}
+
+/** Removes the actor from the table. */
+export function forgetName(table: RegistryTable, actor: ActorEntry): void {
+  const { key, epoch } = actor
   table.actors.delete(key)
-  names.set(key, { incarnation, epoch })
+  if (table.actors.groupOf(key) !== undefined) table.forgotten.unburied.add(key)
+  rememberEnd(table, key, { incarnation: lastOf(actor), epoch })
+}
+
+/** The lives of a name without an entry are over, up to that one. */
+export function rememberEnd(table: RegistryTable, key: ActorKey, last: LifeNumbers): void {
+  const { names, unburied } = table.forgotten
+  names.delete(key)
+  names.set(key, last)
+  raiseNext(table, nextLife(table, key))
   for (const [oldest, numbers] of names) {
-    if (names.size <= MAX_FORGOTTEN_NAMES) return
+    if (names.size - unburied.size <= MAX_FORGOTTEN_NAMES) return
+    if (unburied.has(oldest)) continue // shards S3
     names.delete(oldest)
-    const { floor } = table.forgotten
-    table.forgotten.floor = {
-      incarnation: Math.max(floor.incarnation, numbers.incarnation),
-      epoch: Math.max(floor.epoch, numbers.epoch),
-    }
+    table.forgotten.floor = highest(table.forgotten.floor, numbers)
   }
 }
+
+const highest = (a: LifeNumbers, b: LifeNumbers): LifeNumbers => ({
+  incarnation: Math.max(a.incarnation, b.incarnation),
+  epoch: Math.max(a.epoch, b.epoch),
+})

@@ -6,10 +6,12 @@
 // E2 only a crash counts against the actors of a boot. A boot whose end was planned says so in the registry. If it had no
 //    majority for that, its disk says so when its peer is admitted again.
 
-import { type ActorKey, type BootId, peerOfBoot } from '../ids.ts'
+import { type ActorKey, type BootId, isShard, peerOfBoot } from '../ids.ts'
+import { namesIn, sizeOf } from './actor-table.ts'
 import { sameClass } from './class.ts'
 import { end, failedOnce, isHalted, whyHalted } from './endings.ts'
 import { movedIn } from './homes.ts'
+import { nextEpoch } from './life-numbers.ts'
 import { addReport, type Outcome } from './reports.ts'
 import type { RegistryTable } from './state.ts'
 import { blamed } from './trials.ts'
@@ -34,13 +36,16 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
   const due = journalsToEnd(table, boot)
   if (due.length !== Object.keys(command.journals).length || due.some(({ key }) => !command.journals[key]))
     return { ok: false, why: 'journals-changed', detail: 'the boot opened or closed a journal meanwhile' }
+  const wereOpen = new Set(due.flatMap(({ key, status }) => (status.kind === 'open' ? key : [])))
   for (const journal of due) endJournal(table, journal, command.journals[journal.key]!)
   const cut = boot.lossAccepted ? cutSources(table) : new Map<ActorKey, readonly JournalEntry[]>()
   // This comes before its actors get homes, because the head may have chosen this very boot as their home.
   const { lossAccepted, planned, ...ended } = boot
   table.boots.set(command.boot, { ...ended, status: 'dead' })
   const reports: Outcome[] = []
-  const journals = journalsOf(table, command.boot).sort((a, b) => b.order - a.order)
+  const journals = journalsOf(table, command.boot)
+    .filter(({ key }) => wereOpen.has(key))
+    .reverse()
   const mayLose = journals.filter(({ status }) => status.kind === 'sealed' && status.loss)
   const isCrash = !planned && !command.noCrash // E2
   const counted = (actor: ActorEntry): ActorEntry =>
@@ -49,11 +54,19 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
     const isLost = actor.home === command.boot
     if (!isLost && !cut.has(actor.key)) continue
     const loss = lossOf(actor, mayLose, cut.get(actor.key) ?? [])
-    const marked = loss === '' ? actor : { ...actor, losses: (actor.losses ?? 0) + 1 }
+    const marked = loss === '' ? actor : withLoss(actor)
     if (!isLost) table.actors.set(actor.key, marked)
     const next = isLost ? withoutHome(table, counted(marked), journals, command.homes[actor.key]) : marked
     const detail = (): string => describe(next, loss)
-    reports.push({ actor: actor.key, outcome: outcomeOf(next), detail })
+    const names = namesIn(actor)
+    // Its census may be a moment behind, and a loss must not go unsaid.
+    for (const name of names.length === 0 && loss !== '' ? [actor.key] : names)
+      reports.push({
+        actor: name,
+        outcome: outcomeOf(next),
+        detail,
+        ...(isShard(name) && { count: sizeOf(actor) - actor.census!.known.length }),
+      })
   }
   table.issued.delete(command.boot)
   forgetOldBoots(table, command.boot)
@@ -115,6 +128,13 @@ function cutSources(table: RegistryTable): ReadonlyMap<ActorKey, readonly Journa
   return cut
 }
 
+/** Older records may be the newest again, and what they have planned is due again. */
+const withLoss = (actor: ActorEntry): ActorEntry => ({
+  ...actor,
+  losses: (actor.losses ?? 0) + 1,
+  sources: actor.sources.map(({ dueFrom: _, ...source }) => source),
+})
+
 /** `lostAt`: when its host was lost, together with the work that was running there. */
 function crashed(actor: ActorEntry, lostAt: number | undefined): ActorEntry {
   if (actor.status.kind === 'stopping' || isHalted(actor)) return actor
@@ -131,32 +151,35 @@ function withoutHome(
   const { key } = actor
   if (actor.status.kind === 'stopping') {
     // It may have undelivered sends, so its end needs a home. But it does not wait for one.
-    const moved = movedIn(table, { ...actor, ...leftBehind(actor, journals), status: actor.status }, home)
+    const moved = movedIn(
+      table,
+      { ...actor, ...leftBehind(table, actor, journals), status: actor.status },
+      home,
+    )
     if (moved.home === null) return end(table, actor)
     table.actors.set(key, moved)
     return moved
   }
-  const next = movedIn(table, { ...actor, ...leftBehind(actor, journals) }, home)
+  const next = movedIn(table, { ...actor, ...leftBehind(table, actor, journals) }, home)
   table.actors.set(key, next)
   return next
 }
 
-/** The actor after the end of its home. Its records are in the journals of that home, which have ended; newest first. */
+/** The group after the end of its home. `journals` were open until then, newest first; closed ones are sources already. */
 export function leftBehind(
+  state: RegistryState,
   actor: ActorEntry,
   journals: readonly JournalEntry[],
-): Pick<ActorEntry, 'home' | 'epoch' | 'base' | 'sources' | 'status'> {
+): Pick<ActorEntry, 'home' | 'epoch' | 'sources' | 'status'> {
   const sources: Source[] = []
   for (const journal of journals) {
     const { key, status, order } = journal
     if (status.kind === 'open' || status.length === 0 || !mayHold(journal, actor)) continue
-    if (!actor.sources.some((source) => source.journal === key && source.epoch === actor.epoch))
-      sources.push({ journal: key, length: status.length, epoch: actor.epoch, order })
+    sources.push({ journal: key, length: status.length, epoch: actor.epoch, order })
   }
   return {
     home: null,
-    epoch: actor.epoch + 1,
-    base: 0,
+    epoch: nextEpoch(state, actor),
     sources: [...sources, ...actor.sources],
     status: { kind: 'running' },
   }
@@ -164,7 +187,7 @@ export function leftBehind(
 
 /** Whether this journal of the actor's home may have records that its recovery needs. */
 const mayHold = (journal: JournalEntry, actor: ActorEntry): boolean =>
-  journal.order >= actor.base && sameClass(journal.class, actor.options.class)
+  sameClass(journal.class, actor.options.class)
 
 /** What the actor may have lost, in words; empty if nothing. */
 function lossOf(actor: ActorEntry, own: readonly JournalEntry[], cut: readonly JournalEntry[]): string {

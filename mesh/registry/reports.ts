@@ -16,14 +16,19 @@ export function addReport(
   what: Pick<Report, 'kind' | 'at' | 'boot' | 'cause'>,
   actors: readonly Outcome[],
 ): void {
-  const rank = ({ outcome }: Outcome): number => (outcome === 'recovered' ? 1 : 0)
-  // If not all fit, those that need a person are named first.
+  const rank = ({ outcome, count }: Outcome): number =>
+    (outcome === 'recovered' ? 2 : 0) + Number(count === undefined)
+  // If not all fit, those that need a person are named first, and shards before single actors.
   const listed = actors.length > MAX_REPORTED_ACTORS ? actors.toSorted((a, b) => rank(a) - rank(b)) : actors
   table.reports.push({
     id: table.nextReport++,
     ...what,
     actors: listed.slice(0, MAX_REPORTED_ACTORS).map((each) => ({ ...each, detail: each.detail() })),
-    more: Math.max(0, actors.length - MAX_REPORTED_ACTORS),
+    more: actorsIn(listed.slice(MAX_REPORTED_ACTORS)),
   })
   if (table.reports.length > MAX_REPORTS) table.reports.splice(0, table.reports.length - MAX_REPORTS)
 }
+
+/** How many actors these lines stand for. */
+export const actorsIn = (lines: readonly { readonly count?: number }[]): number =>
+  lines.reduce((sum, { count = 1 }) => sum + count, 0)

@@ -20,17 +20,27 @@ export interface Restoration {
 /** Edits the table in place. */
 export function restoreRegistry(table: RegistryTable, { meshId, keeper, ends }: Restoration): void {
   table.meshId = meshId
+  const wereOpen = new Set(
+    [...table.journals.values()].flatMap(({ key, status }) => (status.kind === 'open' ? key : [])),
+  )
   for (const journal of [...table.journals.values()]) {
     const ended = ends.get(journal.key)
     if (ended)
-      table.journals.set(journal.key, { ...journal, keepers: [keeper], status: { kind: 'sealed', ...ended } })
+      table.journals.set(journal.key, {
+        ...journal,
+        keepers: [keeper],
+        ...(journal.archive && { archive: { ...journal.archive, wanted: [keeper], whole: [] } }),
+        status: { kind: 'sealed', ...ended },
+      })
     else table.journals.delete(journal.key)
   }
   for (const actor of [...table.actors.values()]) {
     if (actor.home === null) continue
-    const journals = journalsOf(table, actor.home).reverse()
+    const journals = journalsOf(table, actor.home)
+      .filter(({ key }) => wereOpen.has(key))
+      .reverse()
     const ending = actor.status.kind === 'stopping' && { status: actor.status } // N3
-    table.actors.set(actor.key, { ...actor, ...leftBehind(actor, journals), ...ending }) // N2
+    table.actors.set(actor.key, { ...actor, ...leftBehind(table, actor, journals), ...ending }) // N2
   }
   const writers = new Set([...table.journals.values()].map(({ boot }) => boot))
   for (const { boot } of [...table.boots.values()]) {

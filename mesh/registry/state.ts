@@ -2,6 +2,7 @@
 // one; everybody else reads it as a RegistryState.
 
 import type { ActorKey, BootId, LogKey, PeerId } from '../ids.ts'
+import { defaultMeshSettings } from '../settings.ts'
 import { ActorTable } from './actor-table.ts'
 import type {
   Access,
@@ -31,7 +32,12 @@ export interface RegistryTable extends RegistryState {
   boots: Map<BootId, BootEntry>
   journals: Map<LogKey, JournalEntry>
   actors: ActorTable
-  forgotten: { names: Map<ActorKey, LifeNumbers>; floor: LifeNumbers }
+  forgotten: {
+    names: Map<ActorKey, LifeNumbers>
+    floor: LifeNumbers
+    next: LifeNumbers
+    unburied: Set<ActorKey>
+  }
   reports: Report[]
   nextOrder: number
   nextReport: number
@@ -41,14 +47,8 @@ export interface RegistryTable extends RegistryState {
 }
 
 export const NO_ACCESS: Access = { invites: [], known: [], expelled: [] }
-const NO_NUMBERS: LifeNumbers = { incarnation: 0, epoch: 0 }
 
-/** Left out if nothing is forgotten, as in most registries. */
-function forgottenIn({ forgotten: { names, floor } }: RegistryTable): Pick<Encoded, 'forgotten'> {
-  return names.size === 0 && floor.incarnation === 0 ? {} : { forgotten: { names: [...names], floor } }
-}
-
-export function emptyRegistry(meshId: LogKey): RegistryTable {
+export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shards): RegistryTable {
   return {
     meshId,
     keyId: undefined,
@@ -58,8 +58,13 @@ export function emptyRegistry(meshId: LogKey): RegistryTable {
     peers: new Map(),
     boots: new Map(),
     journals: new Map(),
-    actors: new ActorTable(),
-    forgotten: { names: new Map(), floor: NO_NUMBERS },
+    actors: new ActorTable(shards),
+    forgotten: {
+      names: new Map(),
+      floor: { incarnation: 0, epoch: 0 },
+      next: { incarnation: 1, epoch: 1 },
+      unburied: new Set(),
+    },
     reports: [],
     nextOrder: 1,
     nextReport: 1,
@@ -81,7 +86,12 @@ export function encodeRegistry(table: RegistryTable): unknown {
     boots: [...table.boots.values()],
     journals: [...table.journals.values()],
     actors: [...table.actors.values()],
-    ...forgottenIn(table),
+    shards: table.actors.shards,
+    forgotten: {
+      ...table.forgotten,
+      names: [...table.forgotten.names],
+      unburied: [...table.forgotten.unburied],
+    },
     reports: table.reports,
     nextOrder: table.nextOrder,
     nextReport: table.nextReport,
@@ -105,7 +115,8 @@ type Encoded = {
   boots: BootEntry[]
   journals: JournalEntry[]
   actors: ActorEntry[]
-  forgotten?: { names: [ActorKey, LifeNumbers][]; floor: LifeNumbers }
+  shards: number
+  forgotten: { names: [ActorKey, LifeNumbers][]; floor: LifeNumbers; next: LifeNumbers; unburied: ActorKey[] }
   reports: Report[]
   nextOrder: number
   nextReport: number
@@ -126,10 +137,11 @@ export function decodeRegistry(value: unknown): RegistryTable {
     peers: new Map(encoded.peers.map((entry) => [entry.peer, entry])),
     boots: new Map(encoded.boots.map((entry) => [entry.boot, entry])),
     journals: new Map(encoded.journals.map((entry) => [entry.key, entry])),
-    actors: ActorTable.of(encoded.actors),
+    actors: new ActorTable(encoded.shards, encoded.actors),
     forgotten: {
-      names: new Map(encoded.forgotten?.names),
-      floor: encoded.forgotten?.floor ?? NO_NUMBERS,
+      ...encoded.forgotten,
+      names: new Map(encoded.forgotten.names),
+      unburied: new Set(encoded.forgotten.unburied),
     },
     reports: [...encoded.reports],
     nextOrder: encoded.nextOrder,

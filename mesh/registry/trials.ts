@@ -12,7 +12,7 @@
 //     the next host, that is the first loss with it, as for a new call.
 
 import type { RegistryTable } from './state.ts'
-import type { ActorEntry, Command, CommandResult, Trial, Work } from './types.ts'
+import type { ActorEntry, ActorWork, Command, CommandResult, Trial, Work } from './types.ts'
 
 /** Hosts that were lost while the work was on record. With the first loss, after which it was recorded, that makes three. */
 export const MOST_LOST = 2
@@ -21,14 +21,16 @@ export const MOST_LOST = 2
  * hosts to find again.
  */
 const MAX_TRIALS = 100
+/** The same for a shard. */
+const MAX_SHARED_TRIALS = 1000
 
 const done: CommandResult = { ok: true }
 
 export const isSetAside = ({ lost }: Pick<Trial, 'lost'>): boolean => lost >= MOST_LOST
 export const isSame = (a: Work, b: Work): boolean => a.method === b.method && a.args === b.args
 
-/** Nobody has to react to these commands, which come by the thousand after a loss. */
-export const isAboutTrials = ({ kind }: Command): boolean => kind === 'trying' || kind === 'tried'
+const isOf = (trial: Trial, work: ActorWork): boolean =>
+  (trial.actor ?? work.actor) === work.actor && isSame(trial, work)
 
 const withTrials = (actor: ActorEntry, trials: readonly Trial[]): ActorEntry =>
   trials.length > 0 ? { ...actor, trials } : actor.trials ? { ...actor, trials: undefined } : actor
@@ -37,24 +39,32 @@ const withTrials = (actor: ActorEntry, trials: readonly Trial[]): ActorEntry =>
 export function trying(table: RegistryTable, { boot, works }: Command & { kind: 'trying' }): CommandResult {
   for (const work of works) {
     const { actor: key, epoch, method, args } = work
-    const actor = table.actors.get(key)
-    if (!actor || actor.home !== boot || actor.epoch !== epoch) continue
+    const actor = table.actors.servedBy(boot, key, epoch)
+    if (!actor) continue
     const trials = actor.trials ?? []
-    const known = trials.find((trial) => isSame(trial, work))
+    const known = trials.find((trial) => isOf(trial, work))
     const others = known ? trials.filter((trial) => trial !== known) : trials
-    const trial: Trial = { method, args, lost: known?.lost ?? 0, lostAt: known?.lostAt ?? 0, epoch }
+    const trial: Trial = {
+      method,
+      args,
+      lost: known?.lost ?? 0,
+      lostAt: known?.lostAt ?? 0,
+      epoch: actor.epoch,
+      ...(actor.key !== key && { actor: key }),
+    }
+    const most = actor.key === key ? MAX_TRIALS : MAX_SHARED_TRIALS
     // A spread would leave room for 16 more in each of thousands of lists.
-    table.actors.set(key, withTrials(actor, newest(others.concat(trial))))
+    table.actors.set(actor.key, withTrials(actor, newest(others.concat(trial), most)))
   }
   return done
 }
 
-const newest = (trials: readonly Trial[]): readonly Trial[] =>
-  trials.length <= MAX_TRIALS
+const newest = (trials: readonly Trial[], most: number): readonly Trial[] =>
+  trials.length <= most
     ? trials
     : [
-        ...trials.filter(isSetAside).slice(-MAX_TRIALS),
-        ...trials.filter((trial) => !isSetAside(trial)).slice(-MAX_TRIALS),
+        ...trials.filter(isSetAside).slice(-most),
+        ...trials.filter((trial) => !isSetAside(trial)).slice(-most),
       ]
 
 /** The work has ended, and its host is still there. `lost`: the thread in which it ran is not. */
@@ -64,15 +74,15 @@ export function tried(
 ): CommandResult {
   for (const work of works) {
     const { actor: key, epoch } = work
-    const actor = table.actors.get(key)
-    if (!actor?.trials || actor.home !== boot || actor.epoch !== epoch) continue
+    const actor = table.actors.servedBy(boot, key, epoch)
+    if (!actor?.trials) continue
     const trials =
       lostAt === undefined
-        ? actor.trials.filter((trial) => !isSame(trial, work))
+        ? actor.trials.filter((trial) => !isOf(trial, work))
         : actor.trials.map((trial) =>
-            isSame(trial, work) ? { ...blamedOnce(trial, lostAt), epoch: 0 } : trial,
+            isOf(trial, work) ? { ...blamedOnce(trial, lostAt), epoch: 0 } : trial,
           )
-    table.actors.set(key, withTrials(actor, trials))
+    table.actors.set(actor.key, withTrials(actor, trials))
   }
   return done
 }

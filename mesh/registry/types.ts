@@ -64,6 +64,17 @@ export interface JournalEntry {
     | { readonly kind: 'closed'; readonly length: number }
     /** Sealed by recovery at `length` blocks with tree hash `hash`. */
     | ({ readonly kind: 'sealed' } & JournalEnd)
+  /** It has ended, and stays because actors sleep in it (mesh/archives.ts). */
+  readonly archive?: Archive
+}
+
+export interface Archive {
+  /** The size of its blocks. */
+  readonly bytes: number
+  /** The keepers that it should have. */
+  readonly wanted: readonly Keeper[]
+  /** The keepers that have all of it on their disks. */
+  readonly whole: readonly StoreId[]
 }
 
 /** The end of a journal, as recovery found it. */
@@ -74,12 +85,14 @@ export interface JournalEnd {
   readonly loss?: { readonly answered: number; readonly keepers: number }
 }
 
-/** A place with records of an actor: blocks below `length` of a journal, written under `epoch`. */
+/** A place with records of a group: blocks below `length` of a journal, written under `epoch` or a later one. */
 export interface Source {
   readonly journal: LogKey
   readonly length: number
   readonly epoch: number
   readonly order: number
+  /** Of an archive: all its actors that were due before this time have newer records elsewhere. */
+  readonly dueFrom?: number | undefined
 }
 
 /** The options of an actor, fixed when it is created. Only its key can change. */
@@ -95,19 +108,24 @@ export interface ActorOptions {
   readonly keyId?: string
 }
 
+/** A group of actors with one home: a shard, or a single actor (shards.ts). */
 export interface ActorEntry {
   readonly key: ActorKey
-  /** +1 each time the name is created again after a delete or stop. */
+  /** Higher each time the name is created again after a delete or stop. */
   readonly incarnation: number
   readonly options: ActorOptions
   /** Arguments of the first activation, encoded by the caller. */
   readonly init: Uint8Array
-  /** +1 at every change of home. */
+  /** Higher after every change of home. */
   readonly epoch: number
   readonly home: BootId | null
   readonly sources: readonly Source[]
-  /** Opening order of the journal that certainly has the actor's whole state of this epoch; 0 if none does. */
-  readonly base: number
+  /** The highest incarnation by which a call can mean this life (life-numbers.ts). Left out if that is its own. */
+  readonly last?: number
+  /** Only of a shard. */
+  readonly census?: Census
+  /** Only of an actor that has come out of its shard. */
+  readonly detached?: Detached | undefined
   readonly restarts: number
   /** How many recoveries may have lost some of its records; 0 if left out. Its watches then begin anew. */
   readonly losses?: number
@@ -137,6 +155,37 @@ export interface ActorEntry {
     | { readonly kind: 'dead'; readonly cause: string }
 }
 
+/** What a shard's homes have said about its members. Only for people: it follows the logs by a moment. */
+export interface Census {
+  readonly count: number
+  /** A few of them, so that reports can name the actors of a small mesh. */
+  readonly known: readonly ActorKey[]
+  /** How many were born in each epoch that still has sources. */
+  readonly births: readonly Births[]
+}
+
+export type Births = readonly [epoch: number, count: number]
+
+/** The epochs at the moment when an actor got an entry of its own. Calls with the shard's may still be on their way. */
+export interface Detached {
+  readonly epoch: number
+  readonly shardEpoch: number
+}
+
+/** A member of a shard, as its home or its sources know it. */
+export interface ShardMember extends LifeNumbers {
+  readonly actor: ActorKey
+  readonly shardEpoch: number
+  /** {@link Forgotten.next} when it was seen alive. */
+  readonly asOf: number
+  /** Its first arguments, while it has no acknowledged record. */
+  readonly init?: Uint8Array | undefined
+  /** The version of its state, if that is known. */
+  readonly version?: number | undefined
+  /** It was awake when its shard lost a host, which therefore counts as a failed start. */
+  readonly wasLost?: true | undefined
+}
+
 export interface Failures {
   readonly count: number
   /** The error of the last start, unless one has worked since; else empty. */
@@ -152,6 +201,8 @@ export interface Work {
 }
 
 export interface Trial extends Work {
+  /** In a shard: the member whose work it is. */
+  readonly actor?: ActorKey
   /** Hosts that were lost while it was on record. */
   readonly lost: number
   /** Wall-clock milliseconds of the last such loss; 0 before the first one. */
@@ -168,7 +219,10 @@ export interface ActorWork extends Work {
 
 /** The outcome for one actor of a lost boot (guarantees G6). */
 export interface ActorReport {
+  /** An actor, or a shard for those of its members that are not named. */
   readonly actor: ActorKey
+  /** For a shard: about how many members that is. */
+  readonly count?: number
   readonly outcome: 'recovered' | 'waiting' | 'stopped' | 'dead'
   readonly detail: string
 }
@@ -193,8 +247,15 @@ export interface AlikeActors {
   readonly count: number
 }
 
-/** All actors, and the resources that those of one boot use there. */
+/** All groups, and the resources that those of one boot use there. */
 export interface Actors extends ReadonlyMap<ActorKey, ActorEntry> {
+  /** The number of shards of each type. */
+  readonly shards: number
+  shardOf(actor: ActorKey): ActorKey
+  /** The actor's own entry, or else that of its shard. The latter does not say that the actor exists. */
+  groupOf(actor: ActorKey): ActorEntry | undefined
+  /** The same, if that boot has the actor in that epoch. A member's epoch can be above its shard's. */
+  servedBy(boot: BootId, actor: ActorKey, epoch: number): ActorEntry | undefined
   at(boot: BootId): Occupancy
   /** The actors whose home is that boot, in a few groups. */
   alikeAt(boot: BootId): readonly AlikeActors[]
@@ -203,8 +264,6 @@ export interface Actors extends ReadonlyMap<ActorKey, ActorEntry> {
    * version, with a start that throws, with work that was blamed, or with failures and a limit for them. Their order can differ between peers.
    */
   unusual(): readonly ActorEntry[]
-  /** The first `limit` actors whose keys begin with `prefix` and come after `after`, in the order of their keys. */
-  inOrder(prefix: string, after: string | undefined, limit: number): readonly ActorEntry[]
 }
 
 /** The incarnation and epoch of an actor. */
@@ -219,6 +278,10 @@ export interface Forgotten {
   readonly names: ReadonlyMap<ActorKey, LifeNumbers>
   /** The highest numbers of all older ones. A name without an entry begins above them. */
   readonly floor: LifeNumbers
+  /** No member of a shard has higher numbers, unless its shard's epoch is. Every deleted actor had lower ones. */
+  readonly next: LifeNumbers
+  /** Those of the names whose shard's log does not have the deletion yet (shards S3). */
+  readonly unburied: ReadonlySet<ActorKey>
 }
 
 /** A running change of the encryption key: keys.ts. */
@@ -349,12 +412,54 @@ export type Command =
     }
   | { readonly kind: 'close'; readonly journal: LogKey; readonly length: number }
   | { readonly kind: 'retire'; readonly journals: readonly LogKey[] }
-  /** The actors' state as of `epoch` is acknowledged in `journal`, so older sources are not needed any more. */
+  /** These groups do not need their sources in `journal` any more, up to those of the epoch `upTo`. */
   | {
       readonly kind: 'trim'
       readonly journal: LogKey
       readonly boot: BootId
+      readonly actors: readonly { readonly actor: ActorKey; readonly epoch: number; readonly upTo: number }[]
+    }
+  | { readonly kind: 'archive'; readonly journal: LogKey; readonly bytes: number }
+  /** The head has chosen these keepers for an archive. `stored`: one of them has all of it on its disk. */
+  | { readonly kind: 'rekeep'; readonly journal: LogKey; readonly keepers: readonly Keeper[] }
+  | { readonly kind: 'stored'; readonly journal: LogKey; readonly store: StoreId }
+  /** Raises {@link Source.dueFrom}. */
+  | {
+      readonly kind: 'woken'
+      readonly journal: LogKey
+      readonly dueFrom: number
       readonly actors: readonly { readonly actor: ActorKey; readonly epoch: number }[]
+    }
+  /** Makes the shard of an actor that somebody is about to call. */
+  | {
+      readonly kind: 'shard'
+      readonly actor: ActorKey
+      readonly options: ActorOptions
+      readonly home: BootId | null
+    }
+  /** Removes a shard that has neither a home nor members. */
+  | { readonly kind: 'dissolve'; readonly actor: ActorKey; readonly epoch: number }
+  /** Gives members of shards entries of their own. */
+  | { readonly kind: 'detach'; readonly actors: readonly ShardMember[] }
+  /** These actors return to their shards. All that they need is in `journal`, on the disks of a majority. */
+  | {
+      readonly kind: 'attach'
+      readonly journal: LogKey
+      readonly actors: readonly { readonly actor: ActorKey; readonly epoch: number }[]
+    }
+  /** The logs of their shards have the deletions of these names. `epoch` is the shard's. */
+  | {
+      readonly kind: 'buried'
+      readonly actors: readonly ({ readonly actor: ActorKey } & LifeNumbers)[]
+    }
+  /** So many members of these shards were born in that epoch. `known`: some of them. */
+  | {
+      readonly kind: 'counted'
+      readonly actors: readonly {
+        readonly actor: ActorKey
+        readonly births: Births
+        readonly known: readonly { readonly actor: ActorKey; readonly incarnation: number }[]
+      }[]
     }
   | {
       readonly kind: 'recover'
@@ -379,6 +484,8 @@ export type Command =
       readonly options: ActorOptions
       readonly init: Uint8Array
       readonly home: BootId | null
+      /** The home of the name's shard says so, in that epoch: no member has the name (shards S2). */
+      readonly shardEpoch?: number
     }
   | {
       readonly kind: 'assign'
@@ -409,8 +516,10 @@ export type Command =
         readonly actor: ActorKey
         readonly epoch: number
         readonly home: BootId | null
-        /** Its older sources are needed too: its type promises a history that is not copied yet. */
-        readonly keepsHistory?: true
+        /** Its older sources are needed too: it is a shard, or its type promises a history. */
+        readonly keepsSources?: true
+        /** For a shard whose class has changed. */
+        readonly options?: ActorOptions
         /** Version of the state in the release record, if the host has read it. */
         readonly version?: number
       }[]
@@ -487,6 +596,7 @@ export type RejectReason =
   | 'store-foreign'
   | 'wrong-key'
   | 'name-taken'
+  | 'in-shard'
   | 'stale-epoch'
   | 'unknown-actor'
   | 'unknown-journal'

@@ -82,7 +82,12 @@ async function stage() {
   for (const name of ['a', 'b']) await mesh.add(name, [Shelf])
   await mesh.add('bare', [])
   const stored = () => [...mesh.registry.actors.keys()]
-  return { mesh, stored, on: (name: string) => mesh.node(name).runtime }
+  const on = (name: string) => mesh.node(name).runtime
+  const listed = async () => {
+    const { actors } = await mesh.await(on('a').directory.list({ prefix: '', after: '', limit: 10 }))
+    return actors.map(({ key }) => key)
+  }
+  return { mesh, stored, listed, on }
 }
 
 describe.each(['a', 'bare'])('from the peer %s', (from) => {
@@ -141,13 +146,13 @@ describe.each(['a', 'bare'])('from the peer %s', (from) => {
   })
 
   test('a deleted actor is read like a new one, and a stopped one is not', async () => {
-    const { mesh, stored, on } = await stage()
+    const { mesh, listed, on } = await stage()
     const shelf = on(from).ref('Shelf', 'old')
     await mesh.await(shelf.add!('x'))
     await mesh.await(on('b').stop('Shelf', 'old'))
     await expect(mesh.await(shelf.list!())).rejects.toMatchObject({ code: 'ACTOR_DIED' })
     await mesh.await(on('b').delete('Shelf', 'old'))
-    expect([await mesh.await(shelf.list!()), stored()]).toEqual([[], []])
+    expect([await mesh.await(shelf.list!()), await listed()]).toEqual([[], []])
   })
 })
 
@@ -181,11 +186,12 @@ test('absence A4: a read goes on after the loss of one stand-in, but does not vi
 })
 
 test('sends of reads create nothing, and hold up no later send', async () => {
-  const { mesh, stored, on } = await stage()
+  const { mesh, stored, listed, on } = await stage()
   await mesh.await(on('a').ref(Shelf, 'sender').tell('new'))
   await mesh.untilTrue(() => on('a').agenda.sends + on('b').agenda.sends === 0)
   expect(await mesh.await(on('a').ref(Shelf, 'new').list())).toEqual(['sent'])
-  expect(stored()).toEqual(['Shelf/sender', 'Shelf/new'])
+  expect(await listed()).toEqual(['Shelf/new', 'Shelf/sender'])
+  expect(stored()).toHaveLength(2)
 })
 
 test('reads of the key-value store create no shard', async () => {

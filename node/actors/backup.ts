@@ -4,26 +4,30 @@
 import type { BackupPiece } from '../../checkpoint/records/backup-file.ts'
 import { BackupUnreadable, readBackup, writeBackup } from '../../checkpoint/records/backup-file.ts'
 import type { Keyring } from '../../checkpoint/records/keyring.ts'
-import { readHeader } from '../../checkpoint/records/records.ts'
+import { readEntries } from '../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import { type Replayed, replaying } from '../../checkpoint/records/replay.ts'
 import { inSlices } from '../../checkpoint/records/slices.ts'
 import { reasonOf } from '../../checkpoint/store/errors.ts'
-import type { LogStore } from '../../checkpoint/store/port.ts'
+import type { LogStore, VerifiedBlock } from '../../checkpoint/store/port.ts'
 import type { ActorKey, LogKey } from '../../mesh/ids.ts'
+import { livingIn } from '../../mesh/registry/actor-table.ts'
 import { neededJournals } from '../../mesh/registry/apply.ts'
 import { keysInUse } from '../../mesh/registry/keys.ts'
 import { restoreRegistry } from '../../mesh/registry/restored.ts'
+import { livingMember } from '../../mesh/registry/shards.ts'
 import { decodeRegistry } from '../../mesh/registry/state.ts'
-import type { ActorEntry } from '../../mesh/registry/types.ts'
+import type { ActorEntry, RegistryState } from '../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { BackupOutcome } from '../api/node.ts'
 import { toSend } from './activation/system-calls.ts'
 import { setTo } from './agenda/alarms.ts'
 import type { Client } from './call/client.ts'
 import type { Target } from './call/target.ts'
+import type { Directory } from './directory.ts'
 import { makeWith } from './fork.ts'
 import type { JournalReader } from './journal/journal-reader.ts'
+import { newestFirst } from './journal/restore.ts'
 import { cipherFor } from './messages/encryption.ts'
 import { textOf } from './messages/remote-error.ts'
 import { KEEP_MS, Moments, type MomentsInit } from './moment.ts'
@@ -32,6 +36,7 @@ import { RESTORE } from './type/reserved.ts'
 export interface BackupsInit extends MomentsInit {
   readonly reader: JournalReader
   readonly store: LogStore
+  readonly directory: Directory
   readonly client: () => Client
   /** Throws for an actor of the mesh's own. */
   readonly target: (type: string, name: string) => Target
@@ -72,13 +77,10 @@ export class Backups {
       },
     )
     const names = new Map([...table.peers.values()].map(({ peer, name }) => [peer, name]))
-    const actors = [...table.actors.values()].filter(
-      ({ status }) => status.kind !== 'stopped' && status.kind !== 'dead',
-    )
     return {
       file,
       at,
-      actors: actors.length,
+      actors: livingIn(table.actors.values()),
       bytes,
       busy: busy.map((peer) => ({ peerId: peer, name: names.get(peer) ?? '' })),
     }
@@ -86,12 +88,12 @@ export class Backups {
 
   /** Gives the actor its state from the moment of the backup. If it was deleted since, it also gets its alarms. */
   async restoreActor(file: string, type: string, name: string): Promise<void> {
-    const { mesh, client, cipher } = this.#init
+    const { mesh, client, directory, makeRef } = this.#init
     const target = this.#init.target(type, name)
     const options = {}
     const { entry, agenda, ...stored } = await this.#stateIn(file, target.key)
     await mesh.catchUp()
-    const now = mesh.registry?.actors.get(target.key)
+    const now = (await directory.has(target.key)) ? await directory.entryOf(target.key) : undefined
     const isOver = now === undefined || now.status.kind === 'stopped' || now.status.kind === 'dead'
     // Its sends stay out: they were delivered since, and their targets would take them for new ones.
     const alarms = [...agenda.alarms()].map((alarm) => setTo(alarm, alarm.plannedAt ?? alarm.at))
@@ -103,7 +105,7 @@ export class Backups {
     const first = { ...toSend(stored), alarms: isOver || now.incarnation !== entry.incarnation ? alarms : [] }
     if (isOver)
       await makeWith(
-        { mesh, client: client(), cipher },
+        { mesh, client: client(), directory, makeRef },
         { target, entry, of: `${target.key} in a backup`, first, isRestored: true, options },
       )
     else await client().call(target, RESTORE, [first], options, 'system')
@@ -111,9 +113,8 @@ export class Backups {
 
   async #stateIn(file: string, actor: ActorKey): Promise<Replayed & { readonly entry: ActorEntry }> {
     const { mesh, store, makeRef, cipher } = this.#init
-    let entry: ActorEntry | undefined
-    let keyIds: readonly string[] = []
-    const blocks = new Map<LogKey, Uint8Array[]>()
+    let backedUp: RegistryState | undefined
+    const blocks = new Map<LogKey, VerifiedBlock[]>()
     await readBackup(file, {
       peer: () => {
         throw new BackupUnreadable(file, 'it is the backup of one peer and has no actors')
@@ -125,27 +126,42 @@ export class Backups {
           keeper: { peer: mesh.self, store: store.facts.storeId },
           ends: new Map(logs.map(([log, length]) => [log, { length, hash: '' }])),
         })
-        entry = table.actors.get(actor)
-        keyIds = keysInUse(table)
-        for (const { journal } of entry?.sources ?? []) blocks.set(journal, [])
+        backedUp = table
+        for (const { journal } of table.actors.groupOf(actor)?.sources ?? []) blocks.set(journal, [])
       },
       piece: async ({ log, proofs }) => {
-        for (const { block } of await store.verify(log, blocks.has(log) ? proofs : []))
-          if (readHeader(block).some((each) => each.actor === actor)) blocks.get(log)?.push(block)
+        for (const found of await store.verify(log, blocks.has(log) ? proofs : []))
+          if (readEntries(found.block).some((each) => each.actor === actor)) blocks.get(log)?.push(found)
       },
     }).catch((cause: unknown) => {
       throw new BadInputError(cause instanceof BackupUnreadable ? cause.message : textOf(cause), { cause })
     })
-    if (entry === undefined) throw new BadInputError(`${file} has no actor ${actor}`)
-    const missing = keyIds.find((id) => cipher?.has(id) !== true)
+    const group = backedUp?.actors.groupOf(actor)
+    const absent = new BadInputError(`${file} has no actor ${actor}`)
+    if (group === undefined) throw absent
+    const missing = keysInUse(backedUp!).find((id) => cipher?.has(id) !== true)
     if (missing !== undefined)
       throw new BadInputError(
         `${file} is encrypted with a key that this peer lacks (id ${missing}). Start the peer with that key as a previous one`,
       )
     try {
-      for (const { journal, epoch } of entry.sources) {
-        const life = { actor, incarnation: entry.incarnation, epoch }
-        const work = replaying(life, blocks.get(journal) ?? [], makeRef, cipherFor(entry, cipher))
+      for (const { journal, epoch, length } of newestFirst(group.sources)) {
+        const own = blocks.get(journal)!.flatMap(({ index, block }) => (index < length ? [block] : []))
+        const last = own
+          .flatMap(readEntries)
+          .findLast(
+            (each) =>
+              each.actor === actor &&
+              each.epoch >= epoch &&
+              each.kind !== 'carried' &&
+              each.part === each.parts - 1,
+          )
+        if (last === undefined) continue
+        const entry = group.census
+          ? livingMember(backedUp!, group, actor, { ...last, isTombstone: last.kind === 'tombstone' })
+          : group
+        if (entry?.incarnation !== last.incarnation) break
+        const work = replaying(last, own, makeRef, cipherFor(entry, cipher))
         const restored = await inSlices(work, this.#init.pause)
         if (restored !== undefined) return { ...restored, entry }
       }
@@ -154,7 +170,7 @@ export class Backups {
         cause,
       })
     }
-    throw new BadInputError(`${actor} had no state yet when ${file} was made`)
+    throw group.census ? absent : new BadInputError(`${actor} had no state yet when ${file} was made`)
   }
 
   async *#pieces(logs: readonly (readonly [LogKey, number])[]): AsyncGenerator<BackupPiece> {

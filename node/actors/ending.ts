@@ -1,13 +1,18 @@
-// Stops, kills, restarts or deletes an actor for an app. Each is a command to the head, followed by a wait until the registry has the result.
+// Stops, kills, restarts or deletes an actor for an app. A member of a shard first gets an entry of its own. Each is
+// then a command to the head, followed by a wait until the registry has the result.
 
 import { type ActorKey, actorKey } from '../../mesh/ids.ts'
+import { isOver } from '../../mesh/registry/actor-table.ts'
+import { isReplaced } from '../../mesh/registry/life-numbers.ts'
 import type { ActorEntry, Command } from '../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
 import { currentScope } from './call/scope.ts'
+import type { Directory } from './directory.ts'
 
 export interface EndingInit {
   readonly mesh: MeshHandle
+  readonly directory: Directory
   /** Resolves with true once the condition holds, and with false when the time is up or the node closes. */
   readonly until: (condition: () => boolean, timeoutMs: number) => Promise<boolean>
 }
@@ -67,12 +72,18 @@ export class Ending {
     isDone: (now: ActorEntry, before: ActorEntry) => boolean,
     timeoutMs: number,
   ): Promise<void> {
-    const { mesh, until } = this.#init
+    const { mesh, until, directory } = this.#init
     await mesh.catchUp(timeoutMs)
-    const before = mesh.registry?.actors.get(key)
+    // Nothing runs in a shard without a home. And a member that waits for its birth would lose its arguments.
+    const group = mesh.registry?.actors.groupOf(key)
+    if (isDone === isRestarted && group?.census && group.home === null && (await directory.has(key))) return
+    const before = await directory.detached(key, timeoutMs)
     if (before === undefined)
       throw new BadInputError(`there is no actor ${key}. \`mesh actors\` lists those that exist`)
     const result = await mesh.command(command(before), timeoutMs)
+    // It may have returned to its shard in between.
+    if (!mesh.registry!.actors.has(key) && !isReplaced(mesh.registry!, key, before.incarnation))
+      return this.#end(key, what, command, isDone, timeoutMs)
     if (!result.ok) throw new BadInputError(`${key} can't be ${what}: ${result.detail}`)
     // It ends after this call, of its own or of another one that it waits for, which would wait for itself here.
     if (currentScope()?.chain.includes(key)) return
@@ -87,6 +98,5 @@ export class Ending {
   }
 }
 
-const isOver = ({ status }: ActorEntry): boolean => status.kind === 'stopped' || status.kind === 'dead'
 const isRestarted = (now: ActorEntry, { epoch, home }: ActorEntry): boolean =>
   isOver(now) || now.epoch > epoch || home === null

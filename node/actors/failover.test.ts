@@ -248,12 +248,12 @@ describe('failover', () => {
     await mesh.await(runtime.ref(Store, 's').put('big', big))
     await mesh.await(runtime.ref(Store, 's').put('small', 'after'))
     for (let round = 0; round < 4; round++) {
-      const { epoch } = mesh.registry.actors.get('Store/s' as ActorKey)!
+      const { key: actor, epoch } = mesh.registry.actors.groupOf('Store/s' as ActorKey)!
       const keepers = new Set(
         [...mesh.registry.journals.values()].flatMap((log) => log.keepers.map((keeper) => keeper.peer)),
       )
       const to = [...mesh.nodes.keys()].find((name) => !keepers.has(name)) ?? mesh.node('b').peer.self
-      await mesh.await(mesh.node('a').peer.command({ kind: 'move', actor: 'Store/s' as ActorKey, epoch, to }))
+      await mesh.await(mesh.node('a').peer.command({ kind: 'move', actor, epoch, to }))
       await mesh.untilTrue(() => mesh.hostOf('Store/s') === to || round > 2)
       const back = await mesh.await(runtime.ref(Store, 's').get('big'))
       expect(Buffer.compare(back as Uint8Array, big)).toBe(0)

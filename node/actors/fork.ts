@@ -1,7 +1,6 @@
 // Makes a new actor with the state of another one. The actor is created first, which reserves the name. It answers
 // nothing until its state comes with a call that takes effect once. So nobody ever sees it with another first state.
 
-import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import type { CallOptions } from '../api/call-options.ts'
@@ -10,15 +9,15 @@ import type { ForkOptions } from '../api/history.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { sleep } from '../timing.ts'
-import { encodeCopy, type SentState, toSend } from './activation/system-calls.ts'
+import { decodeInit, encodeCopy, type SentState, toSend } from './activation/system-calls.ts'
 import type { Client } from './call/client.ts'
-import { createAgain } from './call/creation.ts'
 import { currentScope } from './call/scope.ts'
 import type { Target } from './call/target.ts'
 import { makeTarget } from './call/target.ts'
+import type { Directory } from './directory.ts'
 import type { HistoryReader } from './journal/history-reader.ts'
-import { initOf } from './messages/encryption.ts'
 import { BECOME, refuseReserved, STATE } from './type/reserved.ts'
+import { shardOptionsOf } from './type/type-info.ts'
 
 /** The default time-out of a call. */
 const STATE_MS = 30_000
@@ -30,7 +29,7 @@ export interface ForkParts {
   readonly client: Client
   readonly history: HistoryReader
   readonly makeRef: MakeRef
-  readonly cipher: Keyring | undefined
+  readonly directory: Directory
 }
 
 export interface Fork {
@@ -73,7 +72,7 @@ export async function fork(
 
 export interface Copy {
   readonly target: Target
-  /** The actor whose options and arguments the copy gets. */
+  /** The actor whose options the copy gets. */
   readonly entry: ActorEntry
   /** Names the source of the state, for people. */
   readonly of: string
@@ -85,13 +84,18 @@ export interface Copy {
 
 /** Makes an actor that begins with that state. Rejects with BAD_INPUT if the name is taken. */
 export async function makeWith(
-  { mesh, client, cipher }: Pick<ForkParts, 'mesh' | 'client' | 'cipher'>,
+  { mesh, client, directory, makeRef }: Pick<ForkParts, 'mesh' | 'client' | 'directory' | 'makeRef'>,
   { target, entry, of, first, isRestored, options }: Copy,
 ): Promise<void> {
-  const init = encodeCopy({ copyOf: of, init: initOf(entry, cipher), ...(isRestored && { isRestored }) })
+  const init = encodeCopy({
+    copyOf: of,
+    init: decodeInit(first.init ?? new Uint8Array(), makeRef).init,
+    ...(isRestored && { isRestored }),
+  })
   const { keyId: _, ...own } = entry.options
-  const result = await createAgain(mesh, target.key, { options: own, init }, cipher)
-  if (!result.ok) throw new BadInputError(`${takenText(target)} (${result.detail})`)
+  const shardOptions = target.info && shardOptionsOf(target.info, own)
+  const why = await directory.create(target.key, { options: own, init, shardOptions, isCopy: true })
+  if (why !== '') throw new BadInputError(`${takenText(target)} (${why})`)
   await mesh.catchUp()
   await client.call(target, BECOME, [first, of], options, 'system')
 }

@@ -151,7 +151,7 @@ describe('history', () => {
     // Its state is copied, so nobody needs the journal of the lost host any more.
     await mesh.untilTrue(() => {
       const { actors, journals } = mesh.node(at!).peer.registry!
-      const isCopied = actors.get(actorKey('Diary', 'x'))!.sources.length === 0
+      const isCopied = actors.groupOf(actorKey('Diary', 'x'))!.sources.length === 0
       return isCopied && [...journals.values()].every(({ status }) => status.kind === 'open')
     })
     const later = await mesh.await(diary(mesh, at!).history())
@@ -165,7 +165,7 @@ describe('history', () => {
     await mesh.await(diary(mesh, 'a').write('one'))
     const home = host(mesh)
     const [at] = others(mesh, home)
-    mesh.isolate(home)
+    mesh.node(home).peer.sendService = () => true // its answers are lost, but nobody recovers it
     const { records, missing, unreadable } = await mesh.await(diary(mesh, at!).history())
     expect({ records, missing }).toEqual({ records: [], missing: [] })
     expect(unreadable).toEqual([expect.stringContaining(`is open at ${home}`)])
@@ -261,16 +261,16 @@ test('a state in the fields of a class can be restored and copied, too', async (
 
 test('a state of an older version is migrated when it is restored or copied', async () => {
   const mesh = await peers('a')
-  for (const keeper of 'kl') await mesh.add(keeper, [])
+  for (const keeper of 'klmn') await mesh.add(keeper, []) // enough, so that no later peer makes it roll
   for (const line of ['one', 'two']) await mesh.await(diary(mesh, 'a').write(line))
   for (const name of 'bc') await mesh.add(name, [Dated])
-  const { key: actor, epoch } = mesh.registry.actors.get(actorKey('Diary', 'x'))!
+  const { key: actor, epoch } = mesh.registry.actors.groupOf(actorKey('Diary', 'x'))!
   // The actor moves to a peer with the newer class. Its old home and journal remain.
   mesh
     .node('a')
     .peer.command({ kind: 'move', actor, epoch, to: peerId('b') })
     .catch(() => {})
-  await mesh.untilTrue(() => mesh.registry.actors.get(actor)!.home?.startsWith('b/') === true)
+  await mesh.untilTrue(() => mesh.registry.actors.groupOf(actor)!.home?.startsWith('b/') === true)
   const ref = mesh.node('b').runtime.ref(Dated, 'x')
   expect(await mesh.await(ref.all())).toEqual(['day of one', 'day of two'])
   await mesh.await(ref.restore({ record: 2 }))
@@ -278,10 +278,10 @@ test('a state of an older version is migrated when it is restored or copied', as
   await mesh.await(ref.fork('copy', { record: 3 }))
   for (
     let tries = 0;
-    tries < 20 && !mesh.registry.actors.get(actorKey('Diary', 'copy'))!.home?.startsWith('b/');
+    tries < 20 && !mesh.registry.actors.groupOf(actorKey('Diary', 'copy'))!.home?.startsWith('b/');
     tries++
   ) {
-    const { key, epoch: now } = mesh.registry.actors.get(actorKey('Diary', 'copy'))!
+    const { key, epoch: now } = mesh.registry.actors.groupOf(actorKey('Diary', 'copy'))!
     await mesh.await(mesh.node('b').peer.command({ kind: 'move', actor: key, epoch: now, to: peerId('b') }))
     await mesh.clock.run(1000)
   }
@@ -319,7 +319,7 @@ describe('fork', () => {
     await expect(mesh.await(diary(mesh, 'b').fork('x'))).rejects.toThrow('because an actor has this name')
     await expect(mesh.await(diary(mesh, 'b', 'z').fork('new'))).rejects.toThrow('there is no actor Diary/z')
     await expect(mesh.await(diary(mesh, 'b').fork('new', { record: 9 }))).rejects.toThrow('is not kept')
-    expect(mesh.registry.actors.has(actorKey('Diary', 'new'))).toBe(false)
+    expect(await mesh.await(mesh.node('b').runtime.directory.has(actorKey('Diary', 'new')))).toBe(false)
     expect(await mesh.await(diary(mesh, 'c', 'y').all())).toEqual(['why'])
   })
 
@@ -336,7 +336,7 @@ describe('fork', () => {
         )
       const actor = actorKey('Diary', 'copy')
       await mesh.untilTrue(() => mesh.registry.actors.has(actor))
-      const { incarnation } = mesh.registry.actors.get(actor)!
+      const { incarnation } = mesh.registry.actors.groupOf(actor)!
       await mesh.await(mesh.node('a').peer.command({ kind: 'delete', actor, incarnation }))
       await mesh.untilTrue(() => mesh.registry.actors.get(actor)?.incarnation !== incarnation)
       const write = (): Promise<number> => mesh.await(diary(mesh, 'b', 'copy').write('mine'))
@@ -360,7 +360,7 @@ describe('fork', () => {
         seen.push([...(await diary(mesh, at!, 'copy').with({ timeoutMs: 60_000 }).all())])
       })()
       mesh.clock.set(4 + seed * 4, () => {
-        const home = mesh.registry.actors.get(actorKey('Diary', 'copy'))?.home
+        const home = mesh.registry.actors.groupOf(actorKey('Diary', 'copy'))?.home
         const victim = home?.split('/')[0] ?? doomed!
         if (victim !== at && mesh.nodes.has(peerId(victim))) mesh.crash(victim)
       })
@@ -387,7 +387,7 @@ describe('fork', () => {
       why: expect.stringContaining('a copy of Diary/x'),
     })
     await mesh.untilTrue(
-      () => mesh.registry.actors.get(actorKey('Diary', 'copy'))!.status.kind === 'dead',
+      () => mesh.registry.actors.groupOf(actorKey('Diary', 'copy'))!.status.kind === 'dead',
       90_000,
     )
     await mesh.await(diary(mesh, at!).fork('copy'))

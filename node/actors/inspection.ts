@@ -4,6 +4,7 @@ import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { ActorKey } from '../../mesh/ids.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { ActivityDetails } from './activation/activity.ts'
+import type { Directory } from './directory.ts'
 import type { Home } from './host/home.ts'
 import type { HistoryReader, RecordedState } from './journal/history-reader.ts'
 
@@ -14,6 +15,7 @@ export interface SeenState extends RecordedState {
 
 export interface InspectionInit {
   readonly history: HistoryReader
+  readonly directory: Directory
   readonly makeRef: MakeRef
   /** The home of the present boot. */
   readonly home: () => Home
@@ -39,7 +41,7 @@ export class Inspection {
   /** Reads a state from the log: as of a record, or the newest one. Rejects like {@link HistoryReader.stateAt}. */
   async state(actor: ActorKey, record: number | undefined): Promise<SeenState> {
     const { history, makeRef } = this.#init
-    const entry = await history.entryOf(actor)
+    const entry = await this.#init.directory.entryOf(actor)
     if (record === undefined) return history.newestState(entry, makeRef)
     return { ...(await history.stateAt(entry, record, makeRef)), doubts: [] }
   }

@@ -1,6 +1,7 @@
 // Too much load, on virtual time. A method computes by moving the clock, so that timers become late as in a real process.
 
-import { describe, expect, test } from 'vitest'
+import { describe, expect, test, vi } from 'vitest'
+import { actorKey } from '../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
 import type { CallOptions } from '../api/call-options.ts'
@@ -98,6 +99,11 @@ describe('turns', () => {
     hookMs = 2
     const longest = watchStalls()
     await mesh.untilTrue(() => mesh.node('a').runtime.passive >= 400, 120_000)
+    // A start runs no code of the actor before its first await. On a real clock, that part takes some time, too.
+    mesh.node('a').clock.now = () => {
+      mesh.clock.skip(0.001)
+      return mesh.clock.now
+    }
     expect(await kinds(times(400, (n) => call('a', `${n}`, 'grind', 0)))).toEqual(['answered'])
     expect(longest()).toBeLessThan(500)
   })
@@ -196,15 +202,15 @@ describe('what a refusal says', () => {
       if (this.state.count > 0) await door.promise
     }
   }
+  const slow = (from: string, method: string): Promise<unknown> =>
+    mesh
+      .node(from)
+      .runtime.call('Slow', 's', method, [0])
+      .catch(({ code, executed }: MeshError) => `${code} ${executed}`)
 
   test('jobs J3: a full mailbox of a starting actor does not tell the retry of an executed call that it was not', async () => {
     await start()
     await mesh.add('d', [Slow], { limits: { mailboxLimit: 1 } })
-    const slow = (from: string, method: string): Promise<unknown> =>
-      mesh
-        .node(from)
-        .runtime.call('Slow', 's', method, [0])
-        .catch(({ code, executed }: MeshError) => `${code} ${executed}`)
     await mesh.await(mesh.node('d').runtime.create(Slow, 's'))
     await mesh.await(slow('b', 'look'))
     const { peer } = mesh.node('d')
@@ -216,6 +222,30 @@ describe('what a refusal says', () => {
     const waiting = slow('c', 'count')
     await mesh.clock.run(100)
     expect(await mesh.await(slow('a', 'grind'))).toBe('MAILBOX_FULL no')
+    expect(await mesh.await(executed)).toBe('MAILBOX_FULL unknown')
+    door.resolve()
+    expect(await mesh.await(waiting)).toBe(1)
+  })
+
+  // The caller cannot tell by itself here, because it has sent only one frame in that epoch (outgoing-call C11).
+  test('jobs J3: a full mailbox of a starting actor does not deny a call that was executed before a move', async () => {
+    await start()
+    const { peer: host, runtime } = await mesh.add('d', [Slow], { limits: { mailboxLimit: 1 } })
+    await mesh.await(runtime.create(Slow, 's'))
+    await mesh.await(slow('b', 'look'))
+    const lost = vi.spyOn(host, 'sendService').mockReturnValue(true)
+    const executed = slow('b', 'grind')
+    await mesh.clock.run(100)
+    const { peer: caller } = mesh.node('b')
+    const held = vi.spyOn(caller, 'sendService').mockReturnValue(true)
+    await mesh.await(mesh.move('Slow/s', 'd'))
+    await mesh.untilTrue(() => caller.registry!.actors.groupOf(actorKey('Slow', 's'))!.epoch > 1)
+    lost.mockRestore()
+    const waiting = slow('c', 'count')
+    await mesh.clock.run(100)
+    const frames = [...held.mock.calls]
+    held.mockRestore()
+    for (const frame of frames) caller.sendService(...frame)
     expect(await mesh.await(executed)).toBe('MAILBOX_FULL unknown')
     door.resolve()
     expect(await mesh.await(waiting)).toBe(1)

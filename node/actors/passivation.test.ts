@@ -56,12 +56,12 @@ test('passive P1: an idle actor leaves memory, and the next call reads it back f
   await mesh.await(ref.increment(2))
   await asleep(mesh, 'x')
   expect(made).toBe(1)
-  const { epoch } = mesh.registry.actors.get('Sleeper/x' as ActorKey)!
+  const { epoch } = mesh.registry.actors.groupOf('Sleeper/x' as ActorKey)!
   expect(await mesh.await(ref.peek())).toBe(7)
   await asleep(mesh, 'x')
   expect(await mesh.await(ref.increment(1))).toBe(8)
   expect(made).toBe(3)
-  expect(mesh.registry.actors.get('Sleeper/x' as ActorKey)).toMatchObject({ epoch, restarts: 0 })
+  expect(mesh.registry.actors.groupOf('Sleeper/x' as ActorKey)).toMatchObject({ epoch, restarts: 0 })
 })
 
 test('passive P1: no actor is passivated while a call runs', async () => {

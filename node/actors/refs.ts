@@ -1,7 +1,6 @@
 // The history of an actor, with restores and forks, as its references offer them. Also answers other peers' questions
 // about histories.
 
-import type { JournalIndexes } from '../../checkpoint/records/journal-index.ts'
 import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
@@ -11,9 +10,11 @@ import type { Clock } from '../ports.ts'
 import type { Client } from './call/client.ts'
 import type { Invoke } from './call/ref.ts'
 import type { Target } from './call/target.ts'
+import type { Directory } from './directory.ts'
 import { fork } from './fork.ts'
 import type { Home } from './host/home.ts'
 import { HistoryReader } from './journal/history-reader.ts'
+import type { Indexes } from './journal/indexes.ts'
 import type { JournalReader } from './journal/journal-reader.ts'
 import { serveRestores } from './journal/journal-service.ts'
 import { RESTORE } from './type/reserved.ts'
@@ -22,7 +23,8 @@ export interface RefsInit {
   readonly mesh: MeshHandle
   readonly store: LogStore
   readonly clock: Clock
-  readonly indexes: JournalIndexes
+  readonly indexes: Indexes
+  readonly directory: Directory
   readonly reader: JournalReader
   readonly makeRef: MakeRef
   readonly pause: () => Promise<void>
@@ -56,23 +58,23 @@ export class Refs {
 
   membersOf(target: Target): Pick<Invoke, 'history' | 'restore' | 'fork'> {
     const { history } = this
-    const { mesh, clock, makeRef, cipher, client, checkOpen } = this.#init
+    const { mesh, clock, makeRef, directory, client, checkOpen } = this.#init
     return {
       history: async (options) => {
         checkOpen()
-        return history.list(await history.entryOf(target.key), options, target.info?.history)
+        return history.list(await directory.entryOf(target.key), options, target.info?.history)
       },
       restore: async ({ record }, options) => {
         checkOpen()
         // Sent at once for a known actor, so that the calls of one caller keep their order.
-        if (mesh.registry?.actors.has(target.key) !== true) await history.entryOf(target.key)
+        if (!mesh.registry?.actors.groupOf(target.key)) await directory.entryOf(target.key)
         return (await client().call(target, RESTORE, [record], options, 'system')) as number
       },
       fork: async (name, from = {}, options = {}) => {
         checkOpen()
-        const entry = await history.entryOf(target.key)
+        const entry = await directory.entryOf(target.key)
         await fork(
-          { mesh, clock, client: client(), history, makeRef, cipher },
+          { mesh, clock, client: client(), history, makeRef, directory },
           { origin: target, entry, name, from, options },
         )
       },

@@ -3,10 +3,10 @@
 
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import type { Cipher } from '../../checkpoint/records/cipher.ts'
-import { JournalIndexes } from '../../checkpoint/records/journal-index.ts'
 import { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { MakeRef, Referent } from '../../checkpoint/records/reference.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
+import { MemoryTable, type SortedTable } from '../../checkpoint/store/sorted-table.ts'
 import type { Abilities } from '../../mesh/abilities.ts'
 import { type ActorKey, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import { knownNames } from '../../mesh/peer-names.ts'
@@ -34,7 +34,7 @@ import { Backups } from './backup.ts'
 import { CallNumbers } from './call/call-numbers.ts'
 import type { CallServices } from './call/call-services.ts'
 import { Client } from './call/client.ts'
-import { CREATE, Creation, createAgain, optionsFor } from './call/creation.ts'
+import { CREATE, Creation, optionsFor } from './call/creation.ts'
 import { Cycles } from './call/cycles.ts'
 import { Exchange } from './call/exchange.ts'
 import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
@@ -43,6 +43,7 @@ import type { Target } from './call/target.ts'
 import { checkType, makeTarget } from './call/target.ts'
 import { Daemons, daemonsIn } from './daemons.ts'
 import { DeadLetters, deadLetterStoreOn } from './dead-letters.ts'
+import { Directory } from './directory.ts'
 import { Ending } from './ending.ts'
 import type { Executor, OpenExecutor } from './execute/executor.ts'
 import type { LocalExecutorInit } from './execute/local-executor.ts'
@@ -50,13 +51,15 @@ import { headStart } from './host/head-start.ts'
 import { type Home, makeHome } from './host/home.ts'
 import { Inspection } from './inspection.ts'
 import { BlockCache } from './journal/block-cache.ts'
+import { Indexes } from './journal/indexes.ts'
 import { JournalReader } from './journal/journal-reader.ts'
 import { KeyValue } from './kv/kv.ts'
 import { KV_TYPE, KvShard } from './kv/shard.ts'
+import { CLAIM, MEMBER } from './messages/member-questions.ts'
 import { Refs } from './refs.ts'
 import { ActorTypes } from './type/known-types.ts'
 import { refuseReserved } from './type/reserved.ts'
-import { optionsOf } from './type/type-info.ts'
+import { optionsOf, shardOptionsOf } from './type/type-info.ts'
 import { beginPresence } from './watch/presence.ts'
 import { Reader } from './watch/reader.ts'
 import { Subscriptions } from './watch/subscriptions.ts'
@@ -79,6 +82,10 @@ export interface Harness {
 export interface RuntimeInit {
   readonly mesh: MeshHandle
   readonly store: LogStore
+  /** For the index of sleeping actors. Default: one in memory. */
+  readonly table?: SortedTable
+  /** The share of the heap that is in use, from 0 to 1. Default: it never fills. */
+  readonly heapUsed?: (stateBytes: number) => number
   readonly clock: Clock
   readonly types: ActorClasses
   /** The keys that encrypt what actors store, the newest first. */
@@ -103,7 +110,10 @@ export class Runtime {
   readonly #events: RuntimeEvents
   readonly #limits: RuntimeLimits
   readonly #cipher: Keyring | undefined
-  readonly #indexes: JournalIndexes
+  readonly #indexes: Indexes
+  readonly #heapUsed: (stateBytes: number) => number
+  /** Which actors exist. */
+  readonly directory: Directory
   readonly #reader: JournalReader
   readonly #refs: Refs
   readonly #creation: Creation
@@ -142,9 +152,30 @@ export class Runtime {
     this.#harness = init.harness
     this.#types = new ActorTypes(init.types, [KvShard, deadLetterStoreOn({ mesh, clock })], init.harness)
     const cache = new BlockCache(RESTORE_CACHE_BYTES)
-    this.#indexes = new JournalIndexes(store, (journal, index, block) => cache.set(journal, index, block))
+    this.#heapUsed = init.heapUsed ?? (() => 0)
+    this.#indexes = new Indexes({
+      mesh,
+      store,
+      clock,
+      table: init.table ?? new MemoryTable(),
+      pause: this.#pause,
+      keep: (journal, index, block) => cache.set(journal, index, block),
+      added: () => this.#home.host.indexed(),
+      failed: (err) =>
+        this.#logger.warn({ err }, 'the index of sleeping actors has failed. It is made again from the logs'),
+    })
     this.#reader = new JournalReader({ mesh, store, clock, indexes: this.#indexes, cache })
+    const directory = new Directory({
+      mesh,
+      clock,
+      reader: this.#reader,
+      cipher: this.#cipher,
+      token: () => exchange.token(),
+      checkOpen: () => this.#checkOpen(),
+    })
+    this.directory = directory
     this.#refs = new Refs({
+      directory,
       mesh,
       store,
       clock,
@@ -172,6 +203,8 @@ export class Runtime {
     })
     this.#creation = new Creation({ mesh, clock, cipher: this.#cipher })
     mesh.answer(CREATE, (referent) => this.#createFor(referent))
+    mesh.answer(MEMBER, (name) => this.#home.host.shards.member(name))
+    mesh.answer(CLAIM, (claim) => this.#home.host.shards.claim(claim))
     const services: CallServices = {
       mesh,
       clock,
@@ -209,6 +242,7 @@ export class Runtime {
         ),
     })
     this.backups = new Backups({
+      directory,
       mesh,
       clock,
       store,
@@ -222,11 +256,12 @@ export class Runtime {
       target: (type, name) => this.#appTarget(type, name, []),
     })
     this.inspection = new Inspection({
+      directory,
       history: this.#refs.history,
       makeRef: this.#makeRef,
       home: () => this.#home,
     })
-    this.#ending = new Ending({ mesh, until: (condition, ms) => this.#until(condition, ms) })
+    this.#ending = new Ending({ mesh, directory, until: (condition, ms) => this.#until(condition, ms) })
     this.#daemons = new Daemons({
       mesh,
       clock,
@@ -286,7 +321,7 @@ export class Runtime {
   }
   /** No alarm of an actor here is due before this time of the wall clock. Infinity if there is none. */
   get nextAlarmAt(): number {
-    return this.#home.wakeUps.next
+    return this.#home.host.nextAlarmAt
   }
 
   ref<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
@@ -326,13 +361,8 @@ export class Runtime {
     return name
   }
 
-  /** An absence counts only after catching up with the head. */
   async has(type: string | ActorClass, name: string): Promise<boolean> {
-    const { key } = this.#appTarget(type, name, [])
-    this.#checkOpen()
-    const isKnown = (): boolean => this.#mesh.registry?.actors.has(key) === true
-    if (!isKnown()) await this.#mesh.catchUp()
-    return isKnown()
+    return this.directory.has(this.#appTarget(type, name, []).key)
   }
 
   /** IDs of the peers that have a daemon of the type. They are the daemons' names. */
@@ -356,8 +386,9 @@ export class Runtime {
         `${String(type)} is not a type of this node. Create its actors on a node that has the class`,
       )
     const options = optionsFor({ ...info, options: optionsOf(info, own) }, name, this.#mesh.registry)
-    const result = await createAgain(this.#mesh, key, { options, init: bytes }, this.#cipher)
-    if (!result.ok) throw new BadInputError(`${key} can't be created: ${result.detail}`)
+    const shardOptions = shardOptionsOf(info, options)
+    const why = await this.directory.create(key, { options, init: bytes, shardOptions, isCopy: false })
+    if (why !== '') throw new BadInputError(`${key} can't be created: ${why}`)
   }
 
   /** Ends an actor; resolves when the registry says so. */
@@ -385,7 +416,7 @@ export class Runtime {
     return this.#until(() => this.load() === 0, timeoutMs)
   }
 
-  /** Number of actors that the registry gives to this boot, for placement. */
+  /** Number of groups that the registry gives to this boot, for placement. */
   load(): number {
     return this.#mesh.registry?.actors.at(this.#mesh.boot).load ?? 0
   }
@@ -442,6 +473,7 @@ export class Runtime {
     this.#home.host.stop(new MeshUnavailableError('this node was closed', { executed: 'unknown' }))
     this.#client.look()
     this.#subscriptions.close()
+    this.#indexes.stop()
   }
 
   #target(type: string | ActorClass, name: string, init: readonly unknown[]): Target {
@@ -528,7 +560,8 @@ export class Runtime {
   #follow(store: LogStore): void {
     this.#mesh.onRegistry(() => {
       if (this.#closed) return
-      this.#indexes.keepOnly((journal) => this.#mesh.registry?.journals.has(journal) === true)
+      this.#indexes.registryChanged()
+      this.directory.registryChanged()
       this.#home.host.registryChanged()
       this.#client.registryChanged()
       this.#daemons.registryChanged()
@@ -555,6 +588,8 @@ export class Runtime {
 
   #makeHome(): Home {
     return makeHome({
+      isOnDisk: (journal) => this.#indexes.isOnDisk(journal),
+      heapUsed: this.#heapUsed,
       mesh: this.#mesh,
       clock: this.#clock,
       reader: this.#reader,
@@ -586,5 +621,5 @@ export class Runtime {
 /** How long a peer that leaves goes on making calls for an app that always has some open. */
 const LAST_CALLS_MS = 1000
 
-/** Memory for blocks of lost peers' journals while their actors are restored. */
-const RESTORE_CACHE_BYTES = 32 * 1024 * 1024
+/** Memory for the blocks from which actors are restored: about one journal. */
+const RESTORE_CACHE_BYTES = 16 * 1024 * 1024

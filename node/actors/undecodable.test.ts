@@ -81,7 +81,7 @@ test('a host answers its callers, whatever other frames arrive', async () => {
   const mesh = await start()
   const { peer, runtime } = mesh.node('a')
   expect(await mesh.await(runtime.ref(Counter, 'one').increment())).toBe(1)
-  const { incarnation, epoch } = mesh.registry.actors.get(actorKey('Counter', 'one'))!
+  const { incarnation, epoch } = mesh.registry.actors.groupOf(actorKey('Counter', 'one'))!
   const text = fc.constantFrom(
     '',
     'x',

@@ -25,18 +25,6 @@ export interface ActorPage {
   readonly actors: readonly ActorStatus[]
   /** Give it as `after` to get the next page. Undefined on the last one. */
   readonly next: string | undefined
-}
-
-/** The actors of all pages, for tools that look at a whole mesh. */
-export async function allActors(node: {
-  actors(query: ActorQuery): Promise<ActorPage>
-}): Promise<readonly ActorStatus[]> {
-  const all: ActorStatus[] = []
-  let after: string | undefined
-  do {
-    const page = await node.actors({ after, limit: LARGEST_PAGE })
-    all.push(...page.actors)
-    after = page.next
-  } while (after !== undefined)
-  return all
+  /** Sentences: why actors may be missing from the page. Left out if every journal could be read. */
+  readonly unreadable?: readonly string[]
 }

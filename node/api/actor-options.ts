@@ -31,8 +31,9 @@ export interface RetryOptions {
 }
 
 /**
- * The options of an actor type. They are fixed when an actor is created, except for `readOnly`, `reads`, `checkpoint`,
- * `checkpointPerMethod`, `history`, `idleMs`, `isolation`, `maxTaskRetries` and `retry`.
+ * The options of an actor type. A change of `keepers`, `durability`, `maxRestarts`, `labels`, `preferLabels` or `home`
+ * reaches existing actors once all hosts have it. Daemons, and actors with `resources`, `spread`, `apartFrom` or options
+ * of their own, keep all of these as they were created. The other options follow the class on the actor's host.
  */
 export interface ActorOptionsInput {
   /**
@@ -78,7 +79,7 @@ export interface ActorOptionsInput {
   readonly daemon?: boolean
   /**
    * Milliseconds without a call after which the actor is passivated: it leaves memory, and the next call loads it from
-   * disk. Default 600,000 (ten minutes), for daemons 0; 0: never.
+   * disk. Default 600,000 (ten minutes), for daemons 0; 0: only if its host needs the room (`maxAwake`).
    */
   readonly idleMs?: number
   /**

@@ -115,11 +115,11 @@ export interface ActorContext<Present = unknown> {
   /** The peer it runs on. */
   readonly peer: string
   readonly boot: string
-  /** Recoveries so far. */
+  /** Recoveries so far, including those of its shard. */
   readonly restarts: number
   /** True if the state came from a log, false at the very first start. */
   readonly restored: boolean
-  /** +1 at every change of home. 0 in a read of an actor that does not exist. */
+  /** Grows with every change of home. 0 in a read of an actor that does not exist. */
   readonly epoch: number
   /**
    * Aborted when the caller cancels the running call, or the call for which that one was made. If the method still
@@ -306,7 +306,10 @@ export interface RefMembers<Ref, Present = unknown> {
    * actor. Throws BAD_INPUT unless the value is plain data of at most 1 KiB, and inside a method.
    */
   presence(value: Present): Presence<Present>
-  /** The actor's status in this peer's copy of the registry, at once; undefined if it does not know the actor. */
+  /**
+   * Where the actor lives or would live, at once from this peer's copy of the registry; undefined if its name has no
+   * place yet. `hasActor` says whether it exists.
+   */
   readonly status: () => ActorStatus | undefined
   /**
    * Lists the actor's durable records, newest first: those that its type promises to keep (option `history`), and older

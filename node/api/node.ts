@@ -20,7 +20,7 @@ import type {
   RotateOptions,
   RotateOutcome,
 } from './membership.ts'
-import type { ActorName, PeerRef, Risk } from './status.ts'
+import type { ActorName, GroupStatus, PeerRef, Risk } from './status.ts'
 
 /** Time-outs and limits of the protocol, explained in mesh/settings.ts. Omitted ones keep their defaults. */
 export type NodeSettings = Partial<MeshSettings>
@@ -82,6 +82,11 @@ export interface NodeOptions {
   /** Keep copies of other peers' logs. Default true. */
   readonly keep?: boolean
   /**
+   * The most actors that stay in memory here. Beyond that, or when 60% of the heap are in use, those that were used least
+   * are passivated, whatever their `idleMs` says. Daemons and actors with running work stay. Default 20,000.
+   */
+  readonly maxAwake?: number
+  /**
    * Encrypts what actors store (states, arguments, results, agendas) before it leaves this process. `key`: 32 random
    * bytes, 64 hex digits or base64. Every peer that runs actors needs the same key (`WRONG_KEY`). A peer without it
    * keeps copies that it cannot read. A mesh needs the key from its first actor on. To change the key, restart
@@ -132,7 +137,7 @@ export interface NodeStatus {
   /** Peers that are alive or suspect, including this one. */
   readonly members: number
   readonly actorsHere: number
-  /** Actors of the registry that are neither stopped nor dead. */
+  /** Actors of the mesh that are neither stopped nor dead. All counts of actors may be a second behind. */
   readonly actorsTotal: number
   /** The resources that this peer offers, by name. */
   readonly resources: Readonly<Record<string, ResourceStatus>>
@@ -264,7 +269,7 @@ export interface RecoverOutcome {
   readonly done: boolean
   readonly boot: string
   readonly peer: PeerRef
-  /** The actors that may lose changes, as `<type>/<name>`. */
+  /** The actors that may lose changes, as `<type>/<name>`. `<type> shard <n>` stands for the others of that shard. */
   readonly actors: readonly string[]
   /** The reason why the recovery waits, if this peer is the head; else empty. */
   readonly waitingFor: string
@@ -291,12 +296,13 @@ export interface ActorHere {
 export interface NodeEvents {
   readonly 'peer:joined': PeerRef
   readonly 'peer:lost': PeerRef & { readonly liveness: 'dead' | 'left' }
+  /** For each actor that the report of a lost peer names. Of many actors, it names only some, and counts the rest. */
   readonly 'actor:recovered': ActorRecovered
   /** An actor was loaded on this peer; `restored`: with a state from a log. */
   readonly 'actor:started': ActorHere & { readonly restored: boolean }
-  /** Nobody called the actor for its `idleMs`, so it left this peer's memory. */
+  /** The actor left this peer's memory: nobody called it for its `idleMs`, or the peer needed the room. */
   readonly 'actor:passivated': ActorHere
-  /** The actor is not on this peer any more. */
+  /** The actor is not on this peer any more. One that has slept for long leaves without this event. */
   readonly 'actor:stopped': ActorHere & { readonly reason: 'moved' | 'stopped' | 'dead' }
   /**
    * Nobody caught an error of an actor on this peer: in a timer, a callback, or a promise without a handler. The actor
@@ -390,13 +396,15 @@ export interface MeshNode {
   /**
    * One page of the mesh's actors, also stopped and dead ones. An actor that exists from the first page to the last is
    * on exactly one of them. What other peers did a moment ago may be missing. Without `type`, the mesh's own actors are
-   * listed, too; their types begin with `mesh:`. Rejects with BAD_INPUT.
+   * listed, too; their types begin with `mesh:`. It reads the logs, also at other peers. Rejects with BAD_INPUT.
    */
   actors(query?: ActorQuery): Promise<ActorPage>
+  /** Where all actors live and who keeps them, from this peer's registry. Asks nobody, so it works in a broken mesh, too. */
+  groups(): readonly GroupStatus[]
   /**
    * Whether the actor was created and not deleted; a stopped or dead one still has its name. Creates nothing. Never false
    * for an actor that any peer created before, but may be true for one that another peer has just deleted. Rejects with
-   * BAD_INPUT for a name that no actor can have, and with MESH_UNAVAILABLE if no head confirms an absence within 30 s.
+   * BAD_INPUT for a name that no actor can have, and with MESH_UNAVAILABLE if nobody can tell within 30 s.
    */
   hasActor(type: ActorClass | string, name: string): Promise<boolean>
   /** Reports on the actors of lost peers, oldest first. Only the newest reports are kept. */
@@ -450,9 +458,9 @@ export interface MeshNode {
   expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome>
   /**
    * Creates an actor before its first call, or again after it was stopped. (A call creates only an actor that never
-   * existed, so that a late call does not bring a stopped one back.) This peer needs the class. Rejects with BAD_INPUT
-   * if the actor exists or an option is impossible. Rejects with MESH_UNAVAILABLE and `executed: 'unknown'` if this
-   * peer was declared dead meanwhile.
+   * existed, so that a late call does not bring a stopped one back.) It may start at once. This peer needs the class.
+   * Rejects with BAD_INPUT if the actor exists or an option is impossible. Rejects with MESH_UNAVAILABLE and
+   * `executed: 'unknown'` if this peer or the actor's host was cut off meanwhile.
    */
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void>
   /** Ends an actor for good, with its state. {@link createActor} can use the name again. */

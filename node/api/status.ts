@@ -12,19 +12,22 @@ export interface ActorName {
   readonly name: string
 }
 
-/** An actor in this peer's copy of the registry. */
+/** Where an actor lives. Most actors share that with the others of their shard, and also `epoch` and `restarts`. */
 export interface ActorStatus {
   readonly type: string
   readonly name: string
   readonly status: 'running' | 'moving' | 'stopping' | 'stopped' | 'dead' | 'waiting'
   /** Its host; null if it has none. */
   readonly peer: PeerRef | null
-  /** +1 at every change of host. */
+  /** Grows with every change of host. */
   readonly epoch: number
   readonly restarts: number
   /** Why it is dead or waiting. */
   readonly cause?: string
-  /** Peers with a complete copy; fewer for a moment after a change of host or keepers. */
+  /**
+   * Peers with a complete copy; fewer for a moment after a change of host or keepers. If its shard has archives, which
+   * have keepers of their own: those of the part with the fewest live copies.
+   */
   readonly keepers: readonly PeerRef[]
   /** How many copies there should be: its option `keepers`. */
   readonly keepersWanted: number
@@ -35,6 +38,16 @@ export interface ActorStatus {
   readonly durable?: number
   /** …and the number of calls whose changes are not durable yet. */
   readonly unsaved?: number
+}
+
+/** Actors that share their host and their keepers: the members of a shard, or one actor by itself. */
+export interface GroupStatus extends Omit<ActorStatus, 'name' | 'durable' | 'unsaved'> {
+  /** For a shard: its number, and how many shards a type can have. */
+  readonly shard?: { readonly index: number; readonly of: number }
+  /** How many actors it has. This follows new ones by a second. */
+  readonly count: number
+  /** The names of up to eight of them. */
+  readonly names: readonly string[]
 }
 
 /** Something that one more lost peer would stop or lose. */

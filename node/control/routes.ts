@@ -17,7 +17,6 @@ import {
   text,
   where,
 } from '../../checkpoint/shapes.ts'
-import { allActors } from '../api/actor-list.ts'
 import type { KvEntry } from '../api/kv.ts'
 import type { MeshNode } from '../api/node.ts'
 import { handOver } from '../hand-over.ts'
@@ -30,6 +29,7 @@ export type ControlledNode = Pick<
   | 'status'
   | 'members'
   | 'actors'
+  | 'groups'
   | 'reports'
   | 'figures'
   | 'actorState'
@@ -112,7 +112,12 @@ const key = text()
 export const ROUTES = {
   'GET /v1/status': operation({}, ANSWER_MS, (node) => node.status()),
   'GET /v1/members': operation({}, ANSWER_MS, (node) => node.members()),
-  'GET /v1/actors': operation({}, ANSWER_MS, (node) => allActors(node)),
+  'GET /v1/groups': operation({}, ANSWER_MS, (node) => node.groups()),
+  'POST /v1/actors': operation(
+    { type: optional(filled), prefix: optional(text()), after: optional(filled), limit: optional(positive) },
+    ORDER_MS,
+    (node, query) => node.actors(query),
+  ),
   'GET /v1/reports': operation({}, ANSWER_MS, (node) => node.reports()),
   'GET /v1/figures': operation({}, ANSWER_MS, (node) => node.figures()),
 

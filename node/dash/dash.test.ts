@@ -167,6 +167,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await open('Actors')
     await page.getByRole('link', { name: 'Note/b' }).click()
     await see('It answers, but a call is set aside')
+    await page.unroute('**/v1/explain*')
     expect(wrong).toEqual([])
   })
 
@@ -183,10 +184,30 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     expect(wrong).toEqual([])
   })
 
+  test('actors come in pages, and are found by the beginning of their names', PATIENCE, async () => {
+    await Promise.all(Array.from({ length: 110 }, (_, n) => node.actor(Note, `n${100 + n}`).write('')))
+    await node.stopActor('Note', 'n205')
+    const shown = () => page.locator('tbody a').allTextContents()
+    await open('Actors')
+    await page.getByRole('button', { name: 'Next page' }).click()
+    await see('Note/n209')
+    expect(await shown()).not.toContain('Note/a')
+    await page.getByLabel('Type').selectOption('Note')
+    await page.getByLabel('Status').selectOption('stopped')
+    await expect.poll(shown, PATIENCE).toEqual(['Note/n205'])
+    await page.getByLabel('Status').selectOption('')
+    await page.getByLabel('Name begins with').pressSequentially('n207')
+    await expect.poll(shown, PATIENCE).toEqual(['Note/n207'])
+    await page.goto(`${node.dashboard}#/actors/Note/nobody`)
+    await see('There is no such actor.')
+    expect(wrong).toEqual([])
+  })
+
   test('a loss accounts for every actor', PATIENCE, async () => {
     const actors = [
       { actor: 'Note/gone', outcome: 'dead', detail: 'no <b>copy</b> was left' },
       { actor: 'Note/a', outcome: 'recovered', detail: `on ${node.peerId}` },
+      { actor: 'Note shard 7', count: 40, outcome: 'recovered', detail: 'elsewhere' },
     ]
     const json = [
       { id: 1, kind: 'lost', at: 0, boot: `${node.peerId}/1`, cause: 'silent', actors, more: 300 },
@@ -196,7 +217,8 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await see('berlin was lost, and is back')
     await page.getByText('1 actor dead').click()
     await see('no <b>copy</b> was left; now deleted')
-    await page.getByText('1 actor recovered').click()
+    await page.getByText('41 actors recovered').click()
+    await see('40 actors of Note shard 7')
     await see('on berlin; now running on berlin')
     await see('300 more actors recovered')
     expect(wrong).toEqual([])

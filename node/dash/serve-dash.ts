@@ -54,9 +54,10 @@ const LIBRARIES: Readonly<Record<string, string>> = {
 const READS: ReadonlySet<string> = new Set<Route>([
   'GET /v1/status',
   'GET /v1/members',
-  'GET /v1/actors',
+  'GET /v1/groups',
   'GET /v1/reports',
   'GET /v1/figures',
+  'POST /v1/actors',
   'POST /v1/history',
   'POST /v1/state',
   'POST /v1/explain',

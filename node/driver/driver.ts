@@ -45,6 +45,8 @@ export interface DriverOptions extends Pick<CoreInit, 'self' | 'random' | 'setti
 }
 
 const REPEATABLE = new Set<Command['kind']>([
+  'shard',
+  'detach',
   'noop',
   'stop',
   'kill',
@@ -62,7 +64,9 @@ const REPEATABLE = new Set<Command['kind']>([
  * loss, which may be over, so that a second one would lose more.
  */
 const isRepeatable = (command: Command): boolean =>
-  command.kind === 'create' ? !command.again : REPEATABLE.has(command.kind)
+  command.kind === 'create'
+    ? !command.again && command.shardEpoch === undefined
+    : REPEATABLE.has(command.kind)
 
 const DEFAULT_COMMAND_TIMEOUT_MS = 30_000
 /** A commit takes milliseconds. This time passes only if the majority has just gone. */

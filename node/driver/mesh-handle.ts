@@ -6,6 +6,7 @@ import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
 import type { JournalClass, Pointer } from '../../mesh/log-types.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
+import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ServiceFrame } from '../ports.ts'
 
 /** How another peer can be reached now: over a link, not at all, or through other peers, where frames may get lost. */
@@ -70,6 +71,7 @@ export interface MeshHandle {
   readonly pointer: Pointer | undefined
   /** True once this boot is admitted in the registry. */
   readonly admitted: boolean
+  readonly settings: MeshSettings
   members(): readonly Member[]
   head(): PeerId | undefined
   /** Why the actor has no home, in words; empty if it has one, or is about to get one. */

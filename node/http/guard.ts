@@ -5,7 +5,7 @@ import { isDeepStrictEqual } from 'node:util'
 import type { StandardSchemaV1 } from '@standard-schema/spec'
 import { REFERENT } from '../../checkpoint/records/reference.ts'
 import { MAX_NAME } from '../actors/call/target.ts'
-import { describeType, type TypeInfo } from '../actors/type/type-info.ts'
+import { describeType, isAsynchronous, type TypeInfo } from '../actors/type/type-info.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import { BadInputError, TooLargeError } from '../api/errors.ts'
 import type { MeshNode } from '../api/node.ts'
@@ -79,6 +79,11 @@ export class Guard {
     const { exposed, info } = found
     const isRead = method !== undefined && info.readOnly.has(method)
     if (kind === 'watch' && !isRead) throw onlyReads()
+    if (kind === 'watch' && isAsynchronous(info, method!))
+      throw new RequestRefused(
+        'METHOD_NOT_ALLOWED',
+        'This read is asynchronous, so it cannot be watched. Call it.',
+      )
     return { kind, type: info.name, name, method, isRead, exposed, schemas }
   }
 

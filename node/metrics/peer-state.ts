@@ -2,6 +2,7 @@
 
 import { type PeerId, typeOfActor } from '../../mesh/ids.ts'
 import type { Member } from '../../mesh/membership/types.ts'
+import { livingIn, sizeOf } from '../../mesh/registry/actor-table.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import type { Runtime } from '../actors/runtime.ts'
 import type { DiskFigures } from '../api/figures.ts'
@@ -50,7 +51,7 @@ export interface MeasuredNode {
 
 export interface PeerStateParts {
   readonly driver: Pick<MeshDriver, 'boot' | 'members' | 'registry' | 'isHead'>
-  readonly runtime: Pick<Runtime, 'load' | 'activity' | 'agenda' | 'watches'>
+  readonly runtime: Pick<Runtime, 'activity' | 'agenda' | 'watches'>
   readonly disk: () => Promise<DiskFigures>
   readonly warnings: { readonly texts: readonly string[] }
   readonly risks: () => readonly Risk[]
@@ -71,6 +72,7 @@ export function countHeadChanges(node: Pick<MeshNode, 'on'>): () => number {
 export async function peerState(parts: PeerStateParts): Promise<PeerState> {
   const { driver, runtime, disk, warnings, headChanges } = parts
   const living = driver.members().filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect')
+  const groups = [...(driver.registry?.actors.values() ?? [])]
   return {
     disk: await disk(),
     isHead: driver.isHead,
@@ -78,8 +80,8 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     warnings: warnings.texts.length,
     risks: parts.risks(),
     members: living.length,
-    actorsHere: runtime.load(),
-    registered: countBy(driver.registry?.actors.values() ?? [], standingOf),
+    actorsHere: livingIn(groups.filter(({ home }) => home === driver.boot)),
+    registered: byStanding(groups),
     calls: callsByType(runtime),
     keepersMissing: keepersMissing(driver, living),
     agenda: runtime.agenda,
@@ -93,12 +95,13 @@ const standingOf = ({ status, home, options }: ActorEntry): string =>
     ? 'waiting'
     : status.kind
 
-function countBy<T>(all: Iterable<T>, groupOf: (each: T) => string): ReadonlyMap<string, number> {
+function byStanding(groups: readonly ActorEntry[]): ReadonlyMap<string, number> {
   const counts = new Map([
     ['waiting', 0],
     ['dead', 0],
   ])
-  for (const each of all) counts.set(groupOf(each), (counts.get(groupOf(each)) ?? 0) + 1)
+  for (const group of groups)
+    counts.set(standingOf(group), (counts.get(standingOf(group)) ?? 0) + sizeOf(group))
   return counts
 }
 

@@ -1,4 +1,4 @@
-// The answer of `actors()`: one page of the registry's actors.
+// The answer of `actors()`: one page of the mesh's actors.
 
 import { inspect } from 'node:util'
 import { actorKey } from '../../mesh/ids.ts'
@@ -17,7 +17,7 @@ const OPTIONS: Readonly<Record<keyof ActorQuery, true>> = {
 }
 
 /** Throws BadInputError. */
-export function actorPage(driver: MeshDriver, runtime: Runtime, query: ActorQuery): ActorPage {
+export async function actorPage(driver: MeshDriver, runtime: Runtime, query: ActorQuery): Promise<ActorPage> {
   if (typeof query !== 'object' || query === null)
     throw new BadInputError(`actors() got ${inspect(query)}. Give options, as in actors({ type: 'Cart' })`)
   checkNames(query, OPTIONS, 'options')
@@ -35,9 +35,14 @@ export function actorPage(driver: MeshDriver, runtime: Runtime, query: ActorQuer
     throw new BadInputError(
       `after is ${inspect(after)}: give the "next" of a page with the same type and prefix, or leave it out`,
     )
-  const found = driver.registry?.actors.inOrder(start, after, limit + 1) ?? []
+  const { actors: found, unreadable } = await runtime.directory.list({
+    prefix: start,
+    after: after ?? '',
+    limit: limit + 1,
+  })
   return {
     actors: found.slice(0, limit).map((entry) => actorStatus(entry, driver, runtime)),
     next: found.length > limit ? found[limit - 1]?.key : undefined,
+    ...(unreadable.length > 0 && { unreadable }),
   }
 }

@@ -6,6 +6,7 @@ import type { WaitingRecovery } from '../../mesh/head/recovery.ts'
 import { type ActorKey, actorKey, type BootId, type PeerId, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { hasKey, hasLabels } from '../../mesh/placement/candidates.ts'
+import { viewOf } from '../../mesh/registry/shards.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import type { Saved } from '../actors/activation/activation-log.ts'
 import { type ActivityDetails, IDLE } from '../actors/activation/activity.ts'
@@ -33,7 +34,7 @@ const WORKFLOWS_MS = 5000
 
 export interface ActorViewInit {
   readonly driver: MeshDriver
-  readonly runtime: Pick<Runtime, 'inspection' | 'deadLetters'>
+  readonly runtime: Pick<Runtime, 'inspection' | 'deadLetters' | 'directory'>
   readonly clock: Clock
   readonly statusOf: (actor: ActorKey) => ActorStatus | undefined
 }
@@ -117,10 +118,11 @@ export class ActorView {
   async explain(type: string, name: string): Promise<ActorExplained> {
     const { driver } = this.#init
     const actor = actorKey(type, name)
-    if (driver.registry?.actors.has(actor) !== true) await driver.catchUp().catch(() => {})
-    const entry = driver.registry?.actors.get(actor)
-    if (entry === undefined)
-      throw new BadInputError(`there is no actor ${actor}, or it was deleted. A call creates a new one`)
+    const entry = await this.#init.runtime.directory.entryOf(actor).catch((error: unknown) => {
+      // What keeps everybody from knowing whether it exists is what has to be explained.
+      const view = error instanceof BadInputError ? undefined : viewOf(driver.registry, actor)
+      return view ?? Promise.reject(error)
+    })
     const reading = this.#workflowsOf(actor)
     const chain: SeenActor[] = [await this.#see(entry)]
     for (let next = this.#nextOf(chain); next !== undefined; next = this.#nextOf(chain))
@@ -140,6 +142,7 @@ export class ActorView {
       isLive: (peer) => here.has(peer),
       nameOf,
       reports: driver.registry?.reports ?? [],
+      shard: driver.registry?.actors.has(actor) ? undefined : driver.registry?.actors.shardOf(actor),
       methods: await this.#methodsOf(chain[0]!),
       deadLetters: await this.#deadLettersOf(actor),
       now: this.#init.clock.wall(),
@@ -184,7 +187,7 @@ export class ActorView {
     const isKnown = chain.findIndex(({ entry }) => entry.key === last.entry.key) < chain.length - 1
     const next = last.calls?.running[0]?.waitsFor[0]
     if (isKnown || next === undefined || chain.length >= MOST_STEPS) return undefined
-    return this.#init.driver.registry?.actors.get(next as ActorKey)
+    return viewOf(this.#init.driver.registry, next as ActorKey)
   }
 
   async #see(entry: ActorEntry): Promise<SeenActor> {
@@ -200,8 +203,8 @@ export class ActorView {
       const named = running.map(({ by, ...run }) => ({ ...run, by: by.includes('/') ? by : nameOf(by) }))
       return { ...seen, problem, calls: { ...calls, running: named } }
     } catch (error) {
-      const now = driver.registry?.actors.get(entry.key)
-      if (now !== undefined && now.epoch !== entry.epoch) return this.#see(now) // it has moved meanwhile
+      const now = viewOf(driver.registry, entry.key)
+      if (now !== undefined && now.epoch > entry.epoch) return this.#see(now) // it has moved meanwhile
       return { ...seen, silence: messageOf(error) }
     }
   }
@@ -221,7 +224,7 @@ export class ActorView {
   /** Has the host write what it put off, and asks what the log still lacks. Undefined if the actor has no host. */
   async #newestAt(actor: ActorKey): Promise<Newest | undefined> {
     const { driver } = this.#init
-    const entry = driver.registry?.actors.get(actor)
+    const entry = viewOf(driver.registry, actor)
     if (entry === undefined || entry.home === null) return undefined
     const host: PeerId = peerOfBoot(entry.home)
     try {

@@ -16,7 +16,6 @@ const entry = (name: string, more: Partial<ActorEntry> = {}): ActorEntry => ({
   epoch: 1,
   home: bootId(peerId('one'), '00'),
   sources: [],
-  base: 0,
   restarts: 0,
   status: { kind: 'running' },
   ...more,

@@ -37,6 +37,8 @@ export interface Known {
   readonly isLive: (peer: string) => boolean
   readonly nameOf: (peer: string) => string
   readonly reports: readonly Report[]
+  /** The key of its shard, if it is a member. Reports name only some members. */
+  readonly shard?: string | undefined
   /** What its host has counted for the methods of its type. */
   readonly methods: readonly MethodFigures[]
   /** Those to it and from it. */
@@ -276,14 +278,16 @@ const moreKeepers = ({ status }: SeenActor, { canKeep, isLive }: Known): readonl
     : []
 
 /** What happened to it. */
-function history({ entry, status }: SeenActor, { reports, nameOf, now }: Known): readonly string[] {
+function history({ entry, status }: SeenActor, { reports, shard, nameOf, now }: Known): readonly string[] {
   const blamed = (entry.trials ?? []).filter(({ lost }) => lost === 1)
   const tried = blamed.map(
     ({ method }) =>
       `Its host was lost while ${method || 'it started'}${method ? ' ran' : ''}, so this is tried alone next.`,
   )
-  const last = reports.findLast(({ actors }) => actors.some(({ actor }) => actor === entry.key))
-  const outcome = last?.actors.find(({ actor }) => actor === entry.key)
+  const lineIn = ({ actors }: Report) =>
+    actors.find(({ actor }) => actor === entry.key) ?? actors.find(({ actor }) => actor === shard)
+  const last = reports.findLast(lineIn)
+  const outcome = last && lineIn(last)
   const when = last && `${roughly(Math.max(0, now - last.at))} ago`
   const loss =
     last && outcome

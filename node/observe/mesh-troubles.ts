@@ -1,10 +1,12 @@
 // What is wrong with the mesh, as this peer sees it: lost majorities, and actors that wait.
 
 import { whoLacks } from '../../mesh/features.ts'
-import { peerOfBoot } from '../../mesh/ids.ts'
+import { isShard, peerOfBoot } from '../../mesh/ids.ts'
 import { describeDamage } from '../../mesh/logs/damage.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
+import { namesIn, sizeOf } from '../../mesh/registry/actor-table.ts'
 import { isHalted, whyHalted } from '../../mesh/registry/endings.ts'
+import { viewOf } from '../../mesh/registry/shards.ts'
 import { isSetAside } from '../../mesh/registry/trials.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import { setAside } from '../actors/activation/trials.ts'
@@ -144,14 +146,18 @@ const isBound = ({ options }: ActorEntry): boolean => options.placement?.peer !=
 const WAITING_LISTED = 3
 
 function waitingActors(driver: MeshDriver): readonly Trouble[] {
-  let waiting = 0
+  let more = 0
   const listed: string[] = []
   for (const actor of driver.registry?.actors.unusual() ?? []) {
     if (actor.status.kind !== 'running' || (isHomeless(actor) && isBound(actor))) continue
-    const why = whyItWaits(actor, driver)
-    if (why !== '' && ++waiting <= WAITING_LISTED) listed.push(why)
+    const blamed = actor.trials?.flatMap((trial) => trial.actor ?? []) ?? []
+    for (const name of new Set([...namesIn(actor), ...blamed])) {
+      const why =
+        isShard(name) && !isHomeless(actor) ? '' : whyItWaits(viewOf(driver.registry, name)!, driver)
+      if (why !== '' && listed.length < WAITING_LISTED) listed.push(why)
+      else if (why !== '') more += isShard(name) ? sizeOf(actor) - actor.census!.known.length : 1
+    }
   }
-  const more = waiting - WAITING_LISTED
   if (more > 0) listed.push(`${more} more actors wait. "mesh actors" lists them`)
   const trouble = { key: 'waiting', code: 'ACTORS_WAIT', over: 'no actor waits any more' }
   return listed.map((text) => ({ ...trouble, text }))

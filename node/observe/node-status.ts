@@ -4,6 +4,7 @@ import { generationOf, withinGeneration } from '../../mesh/generation.ts'
 import {
   type ActorKey,
   type BootId,
+  indexOfShard,
   nameOfActor,
   type PeerId,
   peerOfBoot,
@@ -12,16 +13,19 @@ import {
 import type { Keeper } from '../../mesh/log-types.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { isExpelled } from '../../mesh/registry/access.ts'
+import { livingIn, sizeOf } from '../../mesh/registry/actor-table.ts'
+import { wholeKeepers } from '../../mesh/registry/archived.ts'
 import { sameClass } from '../../mesh/registry/class.ts'
 import { isHalted, whyHalted } from '../../mesh/registry/endings.ts'
+import { memberEntry, viewOf } from '../../mesh/registry/shards.ts'
 import { isSetAside } from '../../mesh/registry/trials.ts'
-import type { ActorEntry, RegistryState } from '../../mesh/registry/types.ts'
+import type { ActorEntry } from '../../mesh/registry/types.ts'
 import { amountOf, type Resources } from '../../mesh/resources.ts'
 import { START, setAside } from '../actors/activation/trials.ts'
 import type { Runtime } from '../actors/runtime.ts'
 import { isReserved } from '../actors/type/reserved.ts'
 import type { MemberStatus, MissingLink, NodeStatus, ResourceStatus } from '../api/node.ts'
-import type { ActorStatus, PeerRef } from '../api/status.ts'
+import type { ActorStatus, GroupStatus, PeerRef } from '../api/status.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { live, missingRegistryKeepers } from '../driver/presence.ts'
 import { encryptionStatus } from '../encryption-key.ts'
@@ -49,13 +53,11 @@ export function peerRef(driver: MeshDriver, peer: PeerId): PeerRef {
 }
 
 export function nodeStatus(parts: StatusParts): NodeStatus {
-  const { name, startedAt, driver, runtime, warnings } = parts
+  const { name, startedAt, driver, warnings } = parts
   const { registry, pointer } = driver
   const head = driver.head()
   const { rss, heapUsed } = process.memoryUsage()
-  const living = [...(registry?.actors.values() ?? [])].filter(
-    ({ status }) => status.kind !== 'stopped' && status.kind !== 'dead',
-  )
+  const groups = [...(registry?.actors.values() ?? [])]
   const encryption = registry && encryptionStatus(registry)
   return {
     peerId: driver.self,
@@ -67,8 +69,8 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     generation: generationOf(pointer?.term ?? 0),
     term: pointer ? withinGeneration(pointer.term) : -1,
     members: live(driver).length,
-    actorsHere: runtime.load(),
-    actorsTotal: living.length,
+    actorsHere: livingIn(groups.filter(({ home }) => home === driver.boot)),
+    actorsTotal: livingIn(groups),
     resources: resourcesOf(driver, driver.boot, registry?.peers.get(driver.self)?.resources),
     registryKeepers: pointer?.keepers.length ?? 0,
     registrySafe: driver.registrySafe,
@@ -98,9 +100,7 @@ export const missingLinksOf = ({
 export function memberStatuses(driver: MeshDriver): MemberStatus[] {
   const head = driver.head()
   const { now } = driver
-  const hosted = new Map<BootId, number>()
-  for (const { home } of driver.registry?.actors.values() ?? [])
-    if (home) hosted.set(home, (hosted.get(home) ?? 0) + 1)
+  const hosted = Map.groupBy(driver.registry?.actors.values() ?? [], ({ home }) => home)
   return driver.members().map(({ peer, boot, liveness, since, description }) => ({
     peerId: peer,
     name: description.name,
@@ -112,7 +112,7 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
     labels: description.labels,
     resources: resourcesOf(driver, boot, description.resources),
     types: description.types.filter((type) => !isReserved(type)),
-    actors: hosted.get(boot) ?? 0,
+    actors: livingIn(hosted.get(boot) ?? []),
     host: description.canHost,
     keep: description.canKeep,
     ...(description.keyId !== undefined && { keyId: description.keyId }),
@@ -131,14 +131,34 @@ function resourcesOf(
   )
 }
 
-/** Undefined if this peer does not know the actor. */
+/** Undefined if this peer knows neither the actor nor its shard. */
 export function actorStatusOf(
   driver: MeshDriver,
   runtime: Runtime,
   actor: ActorKey,
 ): ActorStatus | undefined {
-  const entry = driver.registry?.actors.get(actor)
+  const entry = viewOf(driver.registry, actor)
   return entry && actorStatus(entry, driver, runtime)
+}
+
+export function groupStatuses(driver: MeshDriver, runtime: Runtime): readonly GroupStatus[] {
+  const { registry } = driver
+  if (registry === undefined) return []
+  const single = (entry: ActorEntry): GroupStatus => {
+    const { name, durable: _, unsaved: __, ...status } = actorStatus(entry, driver, runtime)
+    return { ...status, count: 1, names: [name] }
+  }
+  return [...registry.actors.values()].flatMap((group) => {
+    const { key, census, trials = [] } = group
+    if (census === undefined) return single(group)
+    const member = (actor: ActorKey): GroupStatus => single(memberEntry(group, { ...group, actor }))
+    // What is set aside concerns one member, and not its shard.
+    const aside = new Set(trials.filter(isSetAside).flatMap(({ actor }) => actor ?? []))
+    const names = census.known.filter((actor) => !aside.has(actor)).map(nameOfActor)
+    const count = Math.max(names.length, sizeOf(group) - aside.size)
+    const shard = { index: indexOfShard(key), of: registry.actors.shards }
+    return [{ ...member(key), shard, count, names }, ...[...aside].map(member)]
+  })
 }
 
 export function actorStatus(actor: ActorEntry, driver: MeshDriver, runtime: Runtime): ActorStatus {
@@ -153,7 +173,7 @@ export function actorStatus(actor: ActorEntry, driver: MeshDriver, runtime: Runt
     epoch: actor.epoch,
     restarts: actor.restarts,
     ...(cause ? { cause } : {}),
-    keepers: keepersOf(driver.registry, actor).map(({ peer }) => peerRef(driver, peer)),
+    keepers: keepersOf(driver, actor).map(({ peer }) => peerRef(driver, peer)),
     keepersWanted: actor.options.class.keepers,
     durability: actor.options.class.level,
     ...(actor.options.placement?.peer && { daemonOf: actor.options.placement.peer }),
@@ -197,19 +217,29 @@ const doesNotStart = ({ failures, trials }: ActorEntry): boolean =>
 /**
  * The keepers that have everything that a recovery of the actor would need. Between a change of home or of keepers and
  * the next copy, this can be more than one journal. Then only peers that keep all of them count.
+ * Archives are spread over the mesh for good, so no peer needs to have them all. The part that is worst off counts.
  */
-function keepersOf(registry: RegistryState | undefined, actor: ActorEntry): readonly Keeper[] {
+function keepersOf(driver: MeshDriver, actor: ActorEntry): readonly Keeper[] {
+  const { registry } = driver
   if (registry === undefined) return []
   const own = [...registry.journals.values()].filter(
-    ({ boot, class: of, order }) =>
-      boot === actor.home && order >= actor.base && sameClass(of, actor.options.class),
+    ({ boot, class: of, status }) =>
+      boot === actor.home && status.kind === 'open' && sameClass(of, actor.options.class),
   )
-  const sources =
-    actor.base > 0 ? [] : actor.sources.flatMap(({ journal }) => registry.journals.get(journal) ?? [])
-  const [first, ...others] = [...own, ...sources].map(({ keepers }) => keepers)
+  const sources = actor.sources.flatMap(({ journal }) => registry.journals.get(journal) ?? [])
+  const [first, ...others] = [...own, ...sources]
+    .filter(({ archive }) => !archive)
+    .map(({ keepers }) => keepers)
   const inAll = ({ store }: Keeper): boolean =>
     others.every((keepers) => keepers.some((keeper) => keeper.store === store))
   // A peer that returned without its disk keeps nothing until it is chosen as a keeper again.
   const hasDisk = ({ peer, store }: Keeper): boolean => (registry.peers.get(peer)?.store ?? store) === store
-  return (first ?? []).filter((keeper) => hasDisk(keeper) && inAll(keeper))
+  const archives = sources.filter(({ archive }) => archive).map(wholeKeepers)
+  const parts = [...(first ? [first.filter(inAll)] : []), ...archives].map((part) => part.filter(hasDisk))
+  if (parts.length < 2) return parts[0] ?? []
+  const here = new Set(live(driver).map(({ peer }) => peer))
+  const copies = (part: readonly Keeper[]): number => part.filter(({ peer }) => here.has(peer)).length
+  return parts.reduce((worst, part) =>
+    (copies(part) - copies(worst) || worst.length - part.length) < 0 ? part : worst,
+  )
 }

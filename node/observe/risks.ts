@@ -11,6 +11,7 @@ import { knownNames } from '../../mesh/peer-names.ts'
 import { type HostCandidate, hasRoom, isOpen, suits } from '../../mesh/placement/fit.ts'
 import { mayKeep } from '../../mesh/placement/keepers.ts'
 import { majority } from '../../mesh/quorum.ts'
+import { isOnDisks, wholeKeepers } from '../../mesh/registry/archived.ts'
 import { sameClass } from '../../mesh/registry/class.ts'
 import type { JournalEntry, RegistryState } from '../../mesh/registry/types.ts'
 import { KV_TYPE } from '../actors/kv/shard.ts'
@@ -47,8 +48,10 @@ interface Finding {
 interface Log {
   readonly key: LogKey
   readonly what: readonly string[]
-  /** Its writer can replace it by one with other keepers. */
-  readonly isOpen: boolean
+  /** The mesh replaces its lost keepers: it is open, or an archive. */
+  readonly isRenewed: boolean
+  /** For an archive: the keepers that have all of it. */
+  readonly whole?: readonly Keeper[]
   readonly writer: PeerId
   readonly keepers: readonly Keeper[]
   readonly class: JournalClass
@@ -61,19 +64,22 @@ function look(mesh: MeshHandle): { readonly seen: Seen; readonly logs: readonly 
   const members = live(mesh)
   const here = new Map(members.map((member) => [member.peer, member]))
   const seen: Seen = { registry, here, reach: new Reach(members), nameOf: knownNames(mesh) }
+  const archived = contentOfArchives(registry)
   const logs: readonly Log[] = [
     {
       key: pointer.key,
       what: [REGISTRY],
-      isOpen: true,
+      isRenewed: true,
       writer: peerOfBoot(pointer.writer),
       keepers: pointer.keepers,
       class: { level: 'synced', keepers: SAFE_KEEPERS },
     },
     ...[...registry.journals.values()].map((journal) => ({
       ...journal,
-      what: contentOf(journal, registry),
-      isOpen: journal.status.kind === 'open',
+      what: journal.archive ? [...archived.get(journal.key)!] : contentOf(journal, registry),
+      isRenewed: journal.status.kind === 'open' || journal.archive !== undefined,
+      // The keepers of a new archive need a moment to report their copies, and that is no risk.
+      ...(isOnDisks(journal) && { whole: wholeKeepers(journal) }),
       writer: peerOfBoot(journal.boot),
     })),
   ]
@@ -150,6 +156,18 @@ function contentOf(journal: JournalEntry, { actors }: RegistryState): readonly s
     : ['actors that are being copied']
 }
 
+/** The same for all archives, in one pass over the groups. */
+function contentOfArchives({ actors, journals }: RegistryState): ReadonlyMap<LogKey, ReadonlySet<string>> {
+  const titles = new Map<LogKey, Set<string>>()
+  for (const { key, archive } of journals.values()) if (archive) titles.set(key, new Set())
+  if (titles.size === 0) return titles
+  for (const { key, sources } of actors.values()) {
+    const title = titleOf(typeOfActor(key))
+    for (const { journal } of sources) titles.get(journal)?.add(title)
+  }
+  return titles
+}
+
 function titleOf(type: string): string {
   if (!isReserved(type)) return `${type} actors`
   return type === KV_TYPE ? 'the key-value store' : "the mesh's own actors"
@@ -173,12 +191,18 @@ function ofLog(log: Log, seen: Seen): readonly Finding[] {
 type Flaw = 'lost' | 'left' | 'new disk' | 'damaged' | 'behind'
 
 /** Why a keeper's copy does not count. */
-function flawOf({ peer, store }: Keeper, { key, writer }: Log, { registry, here }: Seen): Flaw | undefined {
+function flawOf(
+  { peer, store }: Keeper,
+  { key, writer, keepers, whole }: Log,
+  { registry, here }: Seen,
+): Flaw | undefined {
   const member = here.get(peer)
   if (member === undefined) return 'lost'
   if (registry.peers.get(peer)?.leaving) return 'left'
   if (member.description.store !== store) return 'new disk'
   if (member.description.damaged) return 'damaged'
+  const isIt = (keeper: Keeper): boolean => keeper.store === store
+  if (whole) return keepers.some(isIt) && !whole.some(isIt) ? 'behind' : undefined
   return here.get(writer)?.behind?.some((copy) => copy.log === key && copy.peer === peer)
     ? 'behind'
     : undefined
@@ -228,7 +252,7 @@ function whyTooFew(log: Log, sound: readonly PeerId[], seen: Seen): Pick<Finding
     const alone = able === 1 && !isPicky ? '. If one peer is all you want, "mesh expel" the others' : ''
     return said(`Start ${listed(away)} again, or add ${another}${alone}`)
   }
-  if (away.length > 0 && !log.isOpen) return said(`If that lasts, start ${listed(away)} again`)
+  if (away.length > 0 && !log.isRenewed) return said(`If that lasts, start ${listed(away)} again`)
   if (isShort) return said(`Add ${another}`, 'fewer than three peers can keep copies')
   if (apart.length > 0) return said('"mesh doctor" says why')
   if (having('damaged').length > 0) return said('"mesh status" there says more')

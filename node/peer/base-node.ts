@@ -10,9 +10,16 @@ import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import type { Daemon, MemberStatus, NodeEvents, NodeStatus } from '../api/node.ts'
+import type { GroupStatus } from '../api/status.ts'
 import { actorPage } from '../observe/actor-pages.ts'
 import type { ActorView } from '../observe/actor-view.ts'
-import { memberStatuses, nodeStatus, peerRef, type StatusParts } from '../observe/node-status.ts'
+import {
+  groupStatuses,
+  memberStatuses,
+  nodeStatus,
+  peerRef,
+  type StatusParts,
+} from '../observe/node-status.ts'
 import { leave } from './leave.ts'
 import type { NodeEventSource } from './node-events.ts'
 
@@ -90,6 +97,9 @@ export abstract class BaseNode {
   }
   async actors(query: ActorQuery = {}): Promise<ActorPage> {
     return actorPage(this.#parts.driver, this.#parts.runtime, query)
+  }
+  groups(): readonly GroupStatus[] {
+    return groupStatuses(this.#parts.driver, this.#parts.runtime)
   }
   hasActor(type: string | ActorClass, name: string): Promise<boolean> {
     return this.#parts.runtime.has(type, name)

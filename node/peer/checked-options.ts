@@ -40,6 +40,7 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   mdns: FLAG,
   host: FLAG,
   keep: FLAG,
+  maxAwake: [(value) => typeof value === 'number' && value >= 1, 'a number of actors, at least 1'],
   encryption: OBJECT,
   settings: OBJECT,
   logger: OBJECT,

@@ -411,7 +411,7 @@ test('an idle actor is passivated on a real disk, with its events, and its refer
   // If it was deleted before its host has looked, it would be reported as stopped.
   await vi.waitFor(() => expect(told).toContain('actor:stopped x dead'))
   await node.deleteActor('Napper', 'x')
-  expect(ref.status()).toBeUndefined()
+  expect(await node.hasActor(Napper, 'x')).toBe(false)
   expect((await node.actors()).actors).toEqual([])
   expect(await ref.increment(1)).toBe(1)
   expect(told[0]).toBe('actor:started x false')

@@ -3,6 +3,7 @@
 
 import { hostname } from 'node:os'
 import { resolve } from 'node:path'
+import { RocksTable } from '../../checkpoint/store/rocks-table.ts'
 import { peerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { watchStrayErrors } from '../actors/execute/stray-errors.ts'
@@ -25,7 +26,7 @@ import { meshTroubles, NO_SECRET } from '../observe/mesh-troubles.ts'
 import { actorStatusOf, peerRef } from '../observe/node-status.ts'
 import { risksOf } from '../observe/risks.ts'
 import { Warnings } from '../observe/warnings.ts'
-import { realClock, realPause, realRandom } from '../real-world.ts'
+import { realClock, realHeapUsed, realPause, realRandom } from '../real-world.ts'
 import { peerIdOf, startNetwork } from '../transport/index.ts'
 import { Credentials } from '../trust/credentials.ts'
 import { Doorkeeper } from '../trust/doorkeeper.ts'
@@ -148,7 +149,12 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     )
     undo.push(() => network.stop())
     doorkeeper.start(network)
+    const table = new RocksTable(resolve(dataDir, 'index'))
+    undo.push(() => table.close())
     const runtime: Runtime = new Runtime({
+      table,
+      heapUsed: realHeapUsed,
+      limits: options.maxAwake === undefined ? {} : { maxAwake: options.maxAwake },
       mesh: driver,
       store,
       clock: realClock,
@@ -235,6 +241,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       closeDisk: async () => {
         // A disk that has failed cannot be closed cleanly. Its lock ends with the process.
         await finishFiles().catch(() => {})
+        await watch.wait(table.close()).catch(() => {})
         await store.close().catch(() => {})
         watch.stop()
         unwatch() // Last, because the end of the runtime rejects calls that actors may have left behind.

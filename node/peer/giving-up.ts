@@ -4,6 +4,7 @@
 import { generationOf, withinGeneration } from '../../mesh/generation.ts'
 import { type BootId, parseBootId, peerOfBoot } from '../../mesh/ids.ts'
 import { isCalled, knownNames, withNames } from '../../mesh/peer-names.ts'
+import { namesIn } from '../../mesh/registry/actor-table.ts'
 import { journalsOf, needsRecovery } from '../../mesh/registry/recover.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError, NotNeededError } from '../api/errors.ts'
@@ -121,7 +122,7 @@ function actorsOf({ actors, journals }: RegistryState, boot: BootId): readonly s
       ({ home, sources }) =>
         home === boot || sources.some(({ journal }) => journals.get(journal)?.boot === boot),
     )
-    .map(({ key }) => key)
+    .flatMap(namesIn)
 }
 
 /** Waits until the registry fulfils the condition, or the time is up. Later results are in the reports. */

@@ -75,7 +75,7 @@ test('a listener that fails, at once or later, appears in the log and affects no
   })
   events.on('actor:started', async () => Promise.reject(error))
   events.on('actor:started', (event) => told.push(event.name))
-  events.ofActors.started?.({ actor: parseActorKey('Order/a'), epoch: 1, restored: false })
+  events.ofActors.started?.({ actor: parseActorKey('Order/a'), incarnation: 1, epoch: 1, restored: false })
   expect(told).toEqual(['a'])
   await new Promise((resolve) => setImmediate(resolve))
   const failure = [{ err: error }, 'a listener of actor:started failed']
@@ -88,7 +88,7 @@ test('calls of a listener do not belong to the call that caused the event', () =
   events.on('actor:started', () => calls.push(runningCall()))
   const call = { open: true } as RunningCall
   running.run(call, () =>
-    events.ofActors.started?.({ actor: parseActorKey('Order/a'), epoch: 1, restored: false }),
+    events.ofActors.started?.({ actor: parseActorKey('Order/a'), incarnation: 1, epoch: 1, restored: false }),
   )
   expect(calls).toEqual([undefined])
 })

@@ -4,7 +4,15 @@
 import { EventEmitter } from 'node:events'
 import type { MeshEvent } from '../../mesh/effect.ts'
 import { withinGeneration } from '../../mesh/generation.ts'
-import { type ActorKey, nameOfActor, type PeerId, peerId, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
+import {
+  type ActorKey,
+  isShard,
+  nameOfActor,
+  type PeerId,
+  peerId,
+  peerOfBoot,
+  typeOfActor,
+} from '../../mesh/ids.ts'
 import { withNames } from '../../mesh/peer-names.ts'
 import type { RegistryState, Report } from '../../mesh/registry/types.ts'
 import { peerRecovered } from '../api/channels.ts'
@@ -130,7 +138,7 @@ export class NodeEventSource {
     const lost = peerOfBoot(boot)
     const since = this.#missedAt.get(lost)
     const counts = { recovered: 0, waiting: 0, stopped: 0, dead: 0 }
-    for (const { outcome } of actors) counts[outcome]++
+    for (const { outcome, count = 1 } of actors) counts[outcome] += count
     const durationMs = since === undefined ? undefined : performance.now() - since
     peerRecovered.publish({ peer: this.#self, lost, durationMs, actors: counts })
   }
@@ -146,7 +154,7 @@ export class NodeEventSource {
       if (outcome === 'recovered' && !hasListener) continue // Its callers would wait for a text that nobody reads.
       const detail = withNames(raw, (peer) => this.#describe(peerId(peer)).name)
       const event = { type: typeOfActor(actor), name: nameOfActor(actor), outcome, detail }
-      const isHeard = this.emit('actor:recovered', event)
+      const isHeard = !isShard(actor) && this.emit('actor:recovered', event)
       if (!isHeard && (outcome === 'waiting' || outcome === 'dead'))
         bad.push(`${actor} is ${outcome}: ${detail}`)
     }

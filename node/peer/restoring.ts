@@ -17,6 +17,7 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import { firstOf } from '../../mesh/generation.ts'
 import { bootId, type LogKey, type PeerId } from '../../mesh/ids.ts'
 import type { LogFacts, Pointer } from '../../mesh/log-types.ts'
+import { livingIn } from '../../mesh/registry/actor-table.ts'
 import { snapshotBlocks } from '../../mesh/registry/blocks.ts'
 import { restoreRegistry } from '../../mesh/registry/restored.ts'
 import { decodeRegistry } from '../../mesh/registry/state.ts'
@@ -124,5 +125,5 @@ async function found(store: LogStore, self: PeerId, head: BackupHead): Promise<R
   }
   const all = [facts(key, 'registry', term), ...logs]
   await store.persist({ pointer, logs: Object.fromEntries(all.map((each) => [each.key, each])) })
-  return { kind: 'mesh', peerId: self, meshId: key, at: head.at, actors: table.actors.size }
+  return { kind: 'mesh', peerId: self, meshId: key, at: head.at, actors: livingIn(table.actors.values()) }
 }

@@ -1,6 +1,7 @@
 // Finds actors whose class no peer of the mesh has. Usually somebody renamed the class, and its actors seem to be gone.
 
 import { type PeerId, typeOfActor } from '../../mesh/ids.ts'
+import { livingIn } from '../../mesh/registry/actor-table.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import { isReserved } from '../actors/type/reserved.ts'
 
@@ -11,9 +12,8 @@ export function typesWithoutClass(
   own: readonly string[],
 ): string | undefined {
   const counts = new Map<string, number>()
-  for (const { key, status } of actors.values())
-    if (status.kind !== 'stopped' && status.kind !== 'dead')
-      counts.set(typeOfActor(key), (counts.get(typeOfActor(key)) ?? 0) + 1)
+  for (const [type, groups] of Map.groupBy(actors.values(), ({ key }) => typeOfActor(key)))
+    if (livingIn(groups) > 0) counts.set(type, livingIn(groups))
   const others = [...peers.values()].filter(({ peer }) => peer !== self).flatMap(({ types }) => types)
   const known = new Set([...own, ...others])
   const lost = [...counts].filter(([type]) => !known.has(type))

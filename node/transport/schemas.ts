@@ -17,21 +17,21 @@ import {
   type Reader,
   record,
   text,
+  tuple,
   type Variants,
   variants,
   WrongShape,
   where,
 } from '../../checkpoint/shapes.ts'
 import type { Ability } from '../../mesh/abilities.ts'
-import type { ActorKey, BootId, LogKey, PeerId, StoreId } from '../../mesh/ids.ts'
-import type { Ballot, JournalClass, Keeper, LogCopy, Pointer, Successor } from '../../mesh/log-types.ts'
+import type { BootId, LogKey, StoreId } from '../../mesh/ids.ts'
+import type { Ballot, Keeper, LogCopy, Pointer, Successor } from '../../mesh/log-types.ts'
 import { MAX_UNREACHED } from '../../mesh/membership/settings.ts'
 import type { Fact, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage, RegistryCopy, RelayedMessage } from '../../mesh/messages.ts'
-import type { Placement } from '../../mesh/placement/occupancy.ts'
 import type {
-  ActorOptions,
   ActorWork,
+  Births,
   Command,
   CommandResult,
   IssuedCommand,
@@ -39,36 +39,40 @@ import type {
   PeerEntry,
   SecretId,
 } from '../../mesh/registry/types.ts'
-import { MAX_AMOUNT } from '../../mesh/resources.ts'
 import type { ServiceFrame } from '../ports.ts'
-import { MAX_ADDRESSES, MAX_PREVIOUS_KEYS, MAX_TEXT } from './limits.ts'
+import {
+  actor,
+  actorOptions,
+  anyKeyId,
+  journalClass,
+  keyId,
+  labels,
+  MAX_ID,
+  name,
+  peer,
+  resources,
+  shardMember,
+  types,
+  yes,
+} from '../registry-shapes.ts'
+import { MAX_ADDRESSES, MAX_PREVIOUS_KEYS } from './limits.ts'
 
-export const MAX_ID = 256
 /** Limit for lists that grow with the number of actors or blocks. */
 const MANY = 1_000_000
 
-const peer = text<PeerId>(MAX_ID, 1)
 const store = text<StoreId>(MAX_ID, 1)
 const log = text<LogKey>(MAX_ID, 1)
 const id = text(MAX_ID, 1)
 const secret = object<SecretId>({ id, n: count })
-const anyKeyId = text(MAX_ID, 1)
-const keyId = optional(anyKeyId)
 const previousKeyIds = optional(list(anyKeyId, MAX_PREVIOUS_KEYS))
 const boot = where<BootId>(
   (value) => typeof value === 'string' && value.length <= MAX_ID && /^[^/]+\/[^/]+$/.test(value),
   'a boot, <peer>/<nonce>',
 )
-const actor = text<ActorKey>(MAX_TEXT)
-const name = text(MAX_TEXT)
 const longText = text(64 * 1024)
 const hash = text(128)
-const yes = optional(oneOf(true))
 const blocks = list(bytes, MANY)
 const addresses = list(name, MAX_ADDRESSES)
-const labels = record(name, name)
-const resources = optional(record(name, amount(MAX_AMOUNT)))
-const types = list(name, 10_000)
 const keepers = list(object<Keeper>({ peer, store }), 1_000)
 const ballot = object<Ballot>({ n: count, boot })
 
@@ -120,26 +124,12 @@ const fact: Reader<Fact> = (value) => {
 }
 export const facts = list(fact, 100_000)
 
-const journalClass = object<JournalClass>({
-  level: oneOf('replicated', 'synced'),
-  keepers: count,
-  labels: optional(labels),
-  peers: optional(list(name, 1_000)),
-})
-const placement = object<Placement>({
-  resources,
-  preferLabels: optional(labels),
-  spread: optional(name),
-  apartFrom: optional(types),
-  home: optional(oneOf('head')),
-  peer: optional(peer),
-})
 const works = list(object<ActorWork>({ actor, epoch: count, method: name, args: name }), MANY)
 type Actors<Kind extends Command['kind']> = Extract<
   Command,
   { readonly kind: Kind; readonly actors: unknown }
 >['actors'][number]
-const actors = list(object<Actors<'trim'>>({ actor, epoch: count }), MANY)
+const actors = list(object<Actors<'started'>>({ actor, epoch: count }), MANY)
 
 /** In the order in which their issuers write the fields: the head puts the commands into its log as they were read. */
 export const commands: Variants<Command, 'kind'> = {
@@ -162,6 +152,7 @@ export const commands: Variants<Command, 'kind'> = {
             methods: types,
             readOnly: optional(types),
             daemon: optional(oneOf(true)),
+            options: optional(count),
           }),
         ),
       ),
@@ -186,7 +177,30 @@ export const commands: Variants<Command, 'kind'> = {
   open: { journal: log, boot, class: journalClass, keepers },
   close: { journal: log, length: count },
   retire: { journals: list(log, MANY) },
-  trim: { journal: log, boot, actors },
+  trim: {
+    journal: log,
+    boot,
+    actors: list(object<Actors<'trim'>>({ actor, epoch: count, upTo: count }), MANY),
+  },
+  archive: { journal: log, bytes: count },
+  rekeep: { journal: log, keepers },
+  stored: { journal: log, store },
+  woken: { journal: log, dueFrom: count, actors },
+  shard: { actor, options: actorOptions, home: nullable(boot) },
+  dissolve: { actor, epoch: count },
+  detach: { actors: list(shardMember, MANY) },
+  attach: { journal: log, actors },
+  buried: { actors: list(object<Actors<'buried'>>({ actor, incarnation: count, epoch: count }), MANY) },
+  counted: {
+    actors: list(
+      object<Actors<'counted'>>({
+        actor,
+        births: tuple<Births>(count, count),
+        known: list(object<Actors<'counted'>['known'][number]>({ actor, incarnation: count }), MANY),
+      }),
+      MANY,
+    ),
+  },
   recover: {
     boot,
     journals: record(
@@ -207,15 +221,10 @@ export const commands: Variants<Command, 'kind'> = {
   create: {
     again: flag,
     actor,
-    options: object<ActorOptions>({
-      maxRestarts: integer(-1),
-      class: journalClass,
-      labels,
-      placement: optional(placement),
-      keyId,
-    }),
+    options: actorOptions,
     init: bytes,
     home: nullable(boot),
+    shardEpoch: optional(count),
   },
   assign: { actors: list(object<Actors<'assign'>>({ actor, epoch: count, home: boot }), MANY) },
   move: { actor, epoch: count, to: optional(peer) },
@@ -231,7 +240,8 @@ export const commands: Variants<Command, 'kind'> = {
       object<Actors<'released'>>({
         actor,
         epoch: count,
-        keepsHistory: yes,
+        keepsSources: yes,
+        options: optional(actorOptions),
         version: optional(count),
         home: nullable(boot),
       }),
@@ -267,6 +277,7 @@ const notDone = object<CommandResult & { ok: false }>({
     'store-foreign',
     'wrong-key',
     'name-taken',
+    'in-shard',
     'stale-epoch',
     'unknown-actor',
     'unknown-journal',

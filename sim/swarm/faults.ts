@@ -265,7 +265,7 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     const actor = world.pick(world.movable)!
     const from = world.pick(world.live)
     const to = world.pick(world.live)
-    const entry = from?.driver.registry?.actors.get(actor.key)
+    const entry = from?.driver.registry?.actors.groupOf(actor.key)
     if (!from || !to || !entry) return false
     from.driver
       .command({ kind: 'move', actor: entry.key, epoch: entry.epoch, to: to.id }, 5000)

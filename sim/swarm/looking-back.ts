@@ -2,6 +2,7 @@
 // records that it lacks. A copy counts as a read of the original.
 
 import type { ActorKey } from '../../mesh/ids.ts'
+import { nextLife } from '../../mesh/registry/life-numbers.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { MeshError } from '../../node/api/errors.ts'
@@ -27,7 +28,10 @@ export class LookingBack {
   }
 
   async list({ runtime, alive, registry }: Looker, { type, name, key }: Named): Promise<void> {
-    const life = (): number | undefined => registry()?.actors.get(key)?.incarnation
+    const life = (): number | undefined => {
+      const state = registry()
+      return state?.actors.groupOf(key) && (state.actors.get(key) ?? nextLife(state, key)).incarnation
+    }
     const before = life()
     const limit = 1 + (this.#listed.size % 20)
     const page = await quietly(runtime.ref(type, name).history({ limit }))

@@ -3,6 +3,7 @@
 
 import type { MeshSettings } from '../../mesh/settings.ts'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
+import type { RuntimeLimits } from '../../node/runtime-limits.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { drawPlacing, type Placing } from './placing.ts'
 
@@ -115,6 +116,7 @@ export interface Profile {
   readonly placing: Placing | undefined
   /** Actors are passivated after this time without a call. 0: never. */
   readonly idleMs: number
+  readonly limits?: Partial<RuntimeLimits>
   /** Snapshots are made in slices, like those of large states. */
   readonly isSliced: boolean
   /** Ledgers run in their own threads, which can be lost. */
@@ -205,7 +207,15 @@ export function profileOf(seed: number): Profile {
   if (drawLater(seed, 0x4a2f, 0.08)) return halfBroken(seed, whole)
   if (drawLater(seed, 0xb5e1, 0.05)) return onlyBusy(seed, whole)
   if (drawLater(seed, 0xb5e2, 0.15)) faults.set(BUSY, 1)
-  return whole
+  return drawLater(seed, 0x5a4d, 0.4) ? crowded(seed, whole) : whole
+}
+
+/** A few actors behave like millions: they share shards, push each other out of memory, and sleep in archives. */
+function crowded(seed: number, profile: Profile): Profile {
+  const shards = drawLater(seed, 0x5a4e, 0.5) ? 1 : 2
+  const small = drawLater(seed, 0x5a4f, 0.6) && { journalMaxBytes: 8192 }
+  const few = drawLater(seed, 0x5a50, 0.6) && { limits: { maxAwake: 1 } }
+  return { ...profile, ...few, settings: { ...profile.settings, shards, ...small } }
 }
 
 /** Peers are busy, one after the other or at once, and nothing else is wrong (availability V6). */

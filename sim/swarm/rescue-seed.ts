@@ -11,6 +11,7 @@ import { generationOf } from '../../mesh/generation.ts'
 import type { RescueResult } from '../../mesh/head/rescue-result.ts'
 import type { PeerId } from '../../mesh/ids.ts'
 import { majority } from '../../mesh/quorum.ts'
+import { namesIn } from '../../mesh/registry/actor-table.ts'
 import type { SimPeer } from '../../testnet/in-process/mesh.ts'
 import { Assignments } from '../assignments.ts'
 import type { Listed, Seen } from '../ledger.ts'
@@ -51,8 +52,9 @@ export async function runRescueSeed(seed: number): Promise<RescueSeedResult> {
       if (generationOf(state.nextOrder) === 0) return
       // Later actors live on live boots, which no boot of the old generation is.
       if (rescued.size === 0)
-        for (const { key, home } of state.actors.values())
-          if (home !== null && state.boots.get(home)?.status !== 'live') rescued.add(key)
+        for (const group of state.actors.values())
+          if (group.home !== null && state.boots.get(group.home)?.status !== 'live')
+            for (const key of namesIn(group)) rescued.add(key)
       see(state)
     })
   }

@@ -223,7 +223,7 @@ async function ask(world: World, { type, name, key }: Named, from: PeerId): Prom
     if (!(error instanceof MeshError)) throw error
     if (error.code === 'ACTOR_DIED') return undefined
     const entries = world.live.map(
-      ({ id, driver }) => `${id}: ${JSON.stringify(driver.registry?.actors.get(key))}`,
+      ({ id, driver }) => `${id}: ${JSON.stringify(driver.registry?.actors.groupOf(key))}`,
     )
     throw new NotInTime(
       `${key} does not answer ${from}: ${error.message}`,

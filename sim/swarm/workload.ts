@@ -71,7 +71,8 @@ export class Workload {
       clock,
       types,
       startThread: threads.start,
-      limits: { idleMs, ...(isSliced && { largeBytes: 0, sliceBytes: 24 }) },
+      events: { started: (event) => this.history.lives.started(event) },
+      limits: { idleMs, ...this.#profile.limits, ...(isSliced && { largeBytes: 0, sliceBytes: 24 }) },
       ...(cipher && { ciphers: [cipher] }),
     })
     this.runtimes.set(peer.id, runtime)

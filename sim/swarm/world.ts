@@ -323,7 +323,7 @@ export class World {
   leftovers(): readonly string[] {
     const registry = this.live[0]?.driver.registry
     const ended = [...(registry?.journals.values() ?? [])].filter(
-      ({ boot }) => registry?.boots.get(boot)?.status === 'dead',
+      ({ boot, archive }) => archive === undefined && registry?.boots.get(boot)?.status === 'dead',
     )
     const unsettled = [...(registry?.actors.values() ?? [])].filter(
       ({ status }) => status.kind === 'moving' || status.kind === 'stopping',
@@ -331,6 +331,12 @@ export class World {
     return [
       ...this.invariants.leaks(),
       ...this.#damaged(),
+      ...[...(registry?.journals.values() ?? [])].flatMap(({ key, archive }) =>
+        archive?.wanted.some(({ store }) => !archive.whole.includes(store))
+          ? `archive ${key} lacks a copy`
+          : [],
+      ),
+      ...[...(registry?.forgotten.unburied ?? [])].map((key) => `${key} has no tombstone`),
       ...ended.map(({ key, boot }) => `journal ${key} of ${boot}, which is over`),
       ...unsettled.map(({ key, status }) => `${key} is ${status.kind}`),
       ...this.#misplaced().map(({ key, home }) => `${key} is pinned to the head and on ${home}`),
@@ -408,7 +414,6 @@ export class World {
     peer.driver.onRegistry(({ peers }) => {
       for (const id of this.outdated) if (peer.driver.isHead && !peers.has(id)) this.outdated.delete(id)
     })
-    peer.driver.onRegistry((state) => this.work.history.lives.watch(state))
     peer.driver.onRegistry(({ journals }) => {
       for (const { key, keepers } of journals.values()) this.#keepers.set(key, keepers)
     })

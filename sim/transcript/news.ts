@@ -51,8 +51,11 @@ function journalNews(before: Remembered | undefined, after: RegistryState, names
 function actorNews(before: Remembered | undefined, after: RegistryState, names: Names): string[] {
   const news: string[] = []
   for (const actor of after.actors.values()) {
-    const old = before?.actors.get(actor.key)
-    const name = nameOfActor(actor.key)
+    const own = before?.actors.get(actor.key)
+    const shard = actor.detached && !own ? before?.actors.get(after.actors.shardOf(actor.key)) : undefined
+    const old = own ?? shard
+    const name = nameOf(actor)
+    if (shard) news.push(`${name} is detached from its shard`)
     if (old?.incarnation !== actor.incarnation || old.epoch !== actor.epoch)
       news.push(`${name} has epoch ${actor.epoch} and ${homeOf(actor)}${sourcesOf(actor, names)}`)
     else if (old.home !== actor.home) news.push(`${name} has ${homeOf(actor)}`)
@@ -60,6 +63,10 @@ function actorNews(before: Remembered | undefined, after: RegistryState, names: 
   }
   return news
 }
+
+/** A shard goes by its members, which the script names. */
+const nameOf = ({ key, census }: ActorEntry): string =>
+  census?.known.length ? `the shard of ${census.known.map(nameOfActor).join(' and ')}` : nameOfActor(key)
 
 const homeOf = ({ home }: ActorEntry): string => (home === null ? 'no home' : `home ${peerOfBoot(home)}`)
 

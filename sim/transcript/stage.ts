@@ -28,15 +28,16 @@ class Counter extends Actor<{ count: number }> {
   }
 }
 
-/** With this seed, `visits` lives on e, and b, c and e keep its journal. */
+/** With this seed and this many shards, `visits` lives on e, and b, c and e keep its journal. */
 const SEED = 30
+const SHARDS = 589
 const PATIENCE_MS = 60_000
 
 type Trigger = Extract<Step, { kind: 'when' }>
 
 export class TranscriptStage {
   readonly recorder: Recorder
-  readonly #settings: Record<string, number> = {}
+  readonly #settings: Record<string, number> = { shards: SHARDS }
   readonly #runtimes = new Map<PeerId, Runtime>()
   #mesh: SimMesh | undefined
   #invariants: Invariants | undefined
@@ -255,13 +256,15 @@ export class TranscriptStage {
         )
       }
       case 'at': {
-        const entry = this.mesh.peers.get(condition.peer)?.driver.registry?.actors.get(keyOf(condition.actor))
+        const entry = this.mesh.peers
+          .get(condition.peer)
+          ?.driver.registry?.actors.groupOf(keyOf(condition.actor))
         return (
           entry?.home != null && peerOfBoot(entry.home) === condition.peer && entry.status.kind === 'running'
         )
       }
       case 'stopped':
-        return this.#registry?.actors.get(keyOf(condition.actor))?.status.kind === 'stopped'
+        return this.#registry?.actors.groupOf(keyOf(condition.actor))?.status.kind === 'stopped'
     }
   }
 
@@ -280,7 +283,7 @@ export class TranscriptStage {
     return this.#heads.at(-1)?.driver.registry
   }
   #entry(name: string): ActorEntry {
-    const entry = this.#registry?.actors.get(keyOf(name))
+    const entry = this.#registry?.actors.groupOf(keyOf(name))
     if (!entry) throw new Error(`there is no actor ${name}; the first call makes it`)
     return entry
   }

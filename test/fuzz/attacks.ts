@@ -81,7 +81,10 @@ function overlapping(): Buffer {
     ...times(2000, [line('A/b', 100_000), line('A/c', -100_000)]).flat(),
     line('A/c', 100_000),
   ])
-  return joined(frames(1, false)(hex('03')).join([header]), Buffer.alloc(100_000))
+  return joined(
+    frames(1, false)(Buffer.from(encodeBlock([]).subarray(0, 1))).join([header]),
+    Buffer.alloc(100_000),
+  )
 }
 
 /** Headers with right checksums, each of which claims the rest of the file. */

@@ -45,7 +45,13 @@ async function keepCalling(ledger: string): Promise<void> {
 }
 
 const peer = {
-  see: async () => ({ ...(await node.actors()), status: node.status(), members: node.members(), warnings }),
+  see: async () => ({
+    ...(await node.actors()),
+    groups: node.groups(),
+    status: node.status(),
+    members: node.members(),
+    warnings,
+  }),
   startCalls(ledgers: readonly string[]): void {
     isCalling = true
     callers = ledgers.map(keepCalling)

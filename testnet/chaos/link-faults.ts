@@ -127,9 +127,9 @@ export function bridged({ net, views }: Target, host: number, draw: number): Att
   const id = net.peer(host).peerId
   const keepers = new Set(
     answering(views).flatMap(({ seen }) =>
-      seen.actors
+      seen.groups
         .filter(({ peer }) => peer?.peerId === id)
-        .flatMap((actor) => actor.keepers.map(({ peerId }) => peerId)),
+        .flatMap((group) => group.keepers.map(({ peerId }) => peerId)),
     ),
   )
   const rest = others(net, [host])

@@ -52,7 +52,7 @@ export function headOf({ net, views }: Target): number | undefined {
   }
 }
 export function hostsOf({ net, views }: Target): readonly number[] {
-  const ids = new Set(answering(views).flatMap(({ seen }) => seen.actors.map((actor) => actor.peer?.peerId)))
+  const ids = new Set(answering(views).flatMap(({ seen }) => seen.groups.map(({ peer }) => peer?.peerId)))
   return net.peers.filter(({ peerId }) => peerId !== undefined && ids.has(peerId)).map(({ index }) => index)
 }
 
@@ -84,7 +84,7 @@ export const others = (net: Testnet, peers: readonly number[]): readonly number[
 export function hostedBy({ net, views }: Target, peers: readonly number[]): readonly string[] {
   const ids = new Set(peers.map((peer) => net.peer(peer).peerId))
   const witness = answering(views).find(({ index }) => !peers.includes(index)) ?? answering(views)[0]
-  return (witness?.seen.actors ?? [])
-    .filter((actor) => actor.peer !== null && ids.has(actor.peer.peerId))
-    .map((actor) => `${actor.type}/${actor.name}`)
+  return (witness?.seen.groups ?? [])
+    .filter(({ peer }) => peer !== null && ids.has(peer.peerId))
+    .flatMap(({ type, names }) => names.map((name) => `${type}/${name}`))
 }

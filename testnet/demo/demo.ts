@@ -2,7 +2,7 @@
 // shows that every acknowledged call was applied exactly once.
 
 import { createTestnet, type Testnet } from '../testnet.ts'
-import { answering, glimpse, isWhole, type PeerGlimpse, type PeerView } from '../view.ts'
+import { answering, glimpse, groupOf, isWhole, type PeerGlimpse, type PeerView } from '../view.ts'
 import { type Comparison, type Kill, Tally } from './tally.ts'
 
 export interface DemoOptions {
@@ -167,9 +167,7 @@ class Demo {
     const { peerId } = net.peer(peer)
     const witness = answering(views).find((view) => view.index !== peer)
     if (peerId === undefined || witness === undefined) throw new Error('there is nobody to kill')
-    const lost = witness.seen.actors
-      .filter((actor) => actor.peer?.peerId === peerId)
-      .map((actor) => actor.name)
+    const lost = this.#names.filter((name) => groupOf(witness.seen, 'Ledger', name)?.peer?.peerId === peerId)
     this.#enter(`kill -9 ${what} (peer-${peer}, ${lost.length} actors)`)
     const kill = this.#tally.killed({ what, peer, peerId, at: Date.now(), lost })
     await net.kill(peer)

@@ -60,9 +60,9 @@ const refusal = (text: string) => ({ code: 'DATA_DIR_UNREADABLE', message: expec
 
 const whole = (nodes: readonly MeshNode[]): Promise<void> =>
   vi.waitFor(
-    async () => {
+    () => {
       for (const node of nodes) {
-        const seen = { status: node.status(), members: node.members(), actors: (await node.actors()).actors }
+        const seen = { status: node.status(), members: node.members(), groups: node.groups() }
         expect(seen.status).toMatchObject({ admitted: true, members: nodes.length })
         expect(isWhole(seen)).toBe(true)
       }
@@ -171,6 +171,50 @@ describe('small files', () => {
     const node = await start({ dataDir })
     expect(await add(await start({ invite: await node.invite() }))).toBe(2)
   })
+})
+
+describe('the index of sleeping actors', () => {
+  const options = { maxAwake: 5, settings: { shards: 4, journalMaxBytes: 8192 } }
+  const names = Array.from({ length: 400 }, (_, n) => `sleeper-${n}`)
+
+  async function addToAll(node: MeshNode, expected: number): Promise<void> {
+    for (let from = 0; from < names.length; from += 20) {
+      const some = names.slice(from, from + 20)
+      expect(await Promise.all(some.map((name) => node.actor(Counter, name).add()))).toEqual(
+        some.map(() => expected),
+      )
+    }
+  }
+  function ruin(dataDir: string): void {
+    const index = join(dataDir, 'index')
+    for (const name of readdirSync(index)) writeFileSync(join(index, name), 'garbage')
+  }
+
+  test.each([
+    ['is gone', 1, (dataDir: string) => lose(dataDir, 'index')],
+    ['is unreadable', 1, ruin],
+    // With four peers, the archives of one shard have different keepers.
+    ['outlives its store', 4, (dataDir: string) => lose(dataDir, 'store')],
+  ])(
+    'it %s, in a mesh of %i: every actor is there, with all copies',
+    { timeout: 120_000 },
+    async (_how, size, spoil) => {
+      const [first, ...others] = await meshOf(size, options)
+      const { dataDir } = first
+      await addToAll(first, 1)
+      // They may all have fallen asleep in a journal that is still open.
+      while (!existsSync(join(dataDir, 'index'))) await add(first)
+      await whole([first, ...others])
+      await first.close()
+      spoil(dataDir)
+      const again = await start({ ...options, dataDir })
+      await whole([again, ...others])
+      await addToAll(again, 2)
+      const { actors } = await again.actors({ type: Counter, prefix: 'sleeper', limit: 1000 })
+      expect(actors.map(({ name }) => name)).toEqual(names.toSorted())
+      await expect.poll(() => again.status().actorsTotal, { timeout: 30_000 }).toBe(names.length + 1)
+    },
+  )
 })
 
 describe('the store', () => {

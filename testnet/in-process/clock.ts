@@ -73,10 +73,10 @@ export class VirtualClock {
         try {
           const next = this.#next(end)
           if (!next) {
-            this.#now = end
+            this.#now = Math.max(this.#now, end)
             return resolve(done())
           }
-          this.#now = next.at
+          this.#now = Math.max(this.#now, next.at) // it is overdue after a skip
           if (++this.#events > this.eventLimit)
             throw new TooManyEvents(`more than ${this.eventLimit} events by ${this.#now.toFixed(1)} ms`)
           next.callback()

@@ -1,5 +1,4 @@
 import { expect, onTestFinished, test } from 'vitest'
-import { allActors } from '../../node/api/actor-list.ts'
 import { Actor, type ActorPage, type ActorQuery } from '../../node/index.ts'
 import { createTestMesh } from './index.ts'
 
@@ -38,10 +37,24 @@ test('pages skip and repeat nothing while actors come and go, and peers are lost
   expect(namesIn(await node.actors({ after: first.next }))).toEqual(['e', 'f', 'g', 'h'])
 })
 
-test('tools get the actors of all pages', async () => {
+test('groups name the actors of a small mesh', async () => {
   const { node } = await stage('a', 'b', 'c')
-  const all = await allActors({ actors: (query) => node.actors({ ...query, limit: 2 }) })
-  expect(all.map(({ name }) => name)).toEqual(['a', 'b', 'c'])
+  expect(
+    node
+      .groups()
+      .flatMap(({ names }) => names)
+      .sort(),
+  ).toEqual(['a', 'b', 'c'])
+})
+
+test('a peer that has seen an actor does not ask its host again, until it is deleted', async () => {
+  const { mesh, node } = await stage('a', 'b')
+  const both = () => Promise.all(['a', 'b'].map((name) => node.hasActor(Room, name)))
+  expect(await both()).toEqual([true, true])
+  await node.deleteActor('Room', 'b')
+  expect(await both()).toEqual([true, false])
+  await mesh.crash(0, 1, 2)
+  expect(await node.hasActor(Room, 'a')).toBe(true)
 })
 
 test.each<[unknown, string]>([

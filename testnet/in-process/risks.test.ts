@@ -102,9 +102,9 @@ test('a type that asks for one keeper is told so, and one that finds too few is 
   }
   const fast = { labels: { disk: 'fast' } }
   const mesh = await start({ actors: { Cheap, Picky }, peers: [fast, fast, {}] }, ['Cheap', 'Picky'])
-  expect(risksAt(mesh)).toEqual([
-    'one more loss (peer-0 or peer-1) would stop Picky actors: fewer than three peers can keep copies. Add a peer that their options allow as a keeper',
+  expect(risksAt(mesh).toSorted()).toEqual([
     expect.stringMatching(/^intended: .* last copy of Cheap actors: their options ask for fewer/),
+    'one more loss (peer-0 or peer-1) would stop Picky actors: fewer than three peers can keep copies. Add a peer that their options allow as a keeper',
   ])
 })
 

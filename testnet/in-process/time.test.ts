@@ -427,3 +427,32 @@ test('a program loads neither libp2p nor hypercore, and ends by itself, with or 
     console.log([...heavy], process.getActiveResourcesInfo().filter((name) => /Timeout|Immediate/.test(name)))`
   expect(await outputOf(program)).toBe('[] []\n')
 })
+
+test.each([
+  ['were copied', 10],
+  ['are in an archive', 200_000],
+])(
+  'time V4: no leap passes the alarms of sleepers that %s after the loss of their host',
+  async (_, bytes) => {
+    const rung: number[] = []
+    class Sleeper extends Actor {
+      override state = { ballast: new Uint8Array(bytes) }
+      at(when: number) {
+        this.schedule.at(when, this.ring)
+      }
+      ring() {
+        rung.push(Math.floor((Date.now() - START) / 1000) / 3600)
+      }
+    }
+    await using mesh = await createTestMesh({ actors: { Sleeper }, now: START })
+    const hours = Array.from({ length: 12 }, (_, n) => 10 + 7 * n)
+    for (const hour of hours) await mesh.actor(Sleeper, `${hour}`).at(START + hour * HOUR)
+    await mesh.advance(HOUR)
+    await mesh.crash(mesh.peers[0]!)
+    await mesh.advance(HOUR)
+    expect((await mesh.node.actors()).actors).toHaveLength(hours.length)
+    for (const hour of hours) expect(await mesh.node.hasActor(Sleeper, `${hour}`)).toBe(true)
+    await mesh.advance(4 * DAY)
+    expect(rung).toEqual(hours)
+  },
+)

@@ -9,13 +9,13 @@ import { ActorLog, type Position } from '../../../checkpoint/records/actor-log.t
 import { Agenda } from '../../../checkpoint/records/agenda.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { ActorEntry, ShardMember } from '../../../mesh/registry/types.ts'
 import { Backoff, sleep } from '../../timing.ts'
 import { SourceUnreachable } from '../journal/journal-reader.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
 import type { Passive } from '../journal/passive.ts'
-import { type RestoredFrom, readBack, restore } from '../journal/restore.ts'
-import { cipherFor } from '../messages/encryption.ts'
+import { type Newest, type RestoredFrom, readBack, restore } from '../journal/restore.ts'
+import { cipherFor, initOf } from '../messages/encryption.ts'
 import type { Jobs } from './jobs.ts'
 import type { HomeServices } from './services.ts'
 
@@ -28,6 +28,8 @@ export interface ActivationLogInit {
   readonly services: HomeServices
   /** What was kept of it when it was passivated here. */
   readonly passive: Passive | undefined
+  /** Looks for its newest records in the sources that its group has by then. Undefined for a member that is being born. */
+  readonly find: (() => Promise<Newest | undefined>) | undefined
   readonly jobs: Pick<Jobs, 'report'>
   /** Throws if the actor has ended here. */
   readonly check: () => void
@@ -43,7 +45,7 @@ export interface Saved {
 export class ActivationLog {
   readonly #init: ActivationLogInit
   #restoring: Promise<(Replayed & Partial<RestoredFrom>) | undefined> | undefined
-  #recovered: Pick<RestoredFrom, 'sequence' | 'source' | 'endsWithCall'> | undefined
+  #recovered: Pick<RestoredFrom, 'sequence' | 'source' | 'endsWithCall' | 'kind'> | undefined
   #log: ActorLog | undefined
   /** It is a copy whose state came too late, and must not begin any more (fork-state N2). */
   isGivenUp = false
@@ -68,6 +70,25 @@ export class ActivationLog {
   get endedWithCall(): boolean {
     return this.#recovered?.endsWithCall === true
   }
+  /** It was awake at a former home, which did not release it. False once it has served here. */
+  get wasLost(): boolean {
+    return this.#recovered !== undefined && this.#recovered.kind !== 'release'
+  }
+
+  /** The encoded arguments of its constructor. */
+  get init(): Uint8Array {
+    return this.#log?.init ?? initOf(this.#init.entry, this.#init.services.cipher)
+  }
+
+  /** What an entry of its own would need to say. */
+  get details(): Pick<ShardMember, 'init' | 'version'> {
+    const { entry, find } = this.#init
+    const log = this.#log
+    // A first record that is not acknowledged may be lost, and the arguments with it.
+    const isNew = find === undefined && log?.position === undefined
+    return { ...(log && { version: log.version }), ...(isNew && { init: entry.init }) }
+  }
+
   get side(): JournalSide {
     return this.#init.services.journals.side(this.#init.entry.options.class)
   }
@@ -80,10 +101,19 @@ export class ActivationLog {
     this.#init.check()
     if (restored === undefined || this.#log !== undefined) return this.#log
     this.#restoring = undefined
-    const { sequence, source, endsWithCall } = restored
-    if (source !== undefined) this.#recovered = { sequence, source, endsWithCall }
+    const { sequence, source, endsWithCall, kind, wakeAt } = restored
+    if (source !== undefined && wakeAt === undefined)
+      this.#recovered = { sequence, source, endsWithCall, kind }
     this.#log = this.#make(restored)
     return this.#log
+  }
+
+  /** The same, but an actor that is known to sleep is not read. */
+  async loadIfAwake(): Promise<ActorLog | undefined> {
+    const { passive, find } = this.#init
+    if (this.#log !== undefined || passive !== undefined) return this.#log
+    const newest = await find?.().catch(() => undefined)
+    return newest?.wakeAt === undefined ? this.load() : this.#log
   }
 
   /** Resolves when all records so far are acknowledged, also those that were put off, or when the actor ends here. */
@@ -94,7 +124,8 @@ export class ActivationLog {
   /** Makes a log for a first state of about that size. It counts only after `begin`. */
   fresh(first: StoredState, bytes: number): ActorLog {
     const tables = { calls: new CallTable(), agenda: new Agenda() }
-    return this.#make({ ...first, ...tables, sequence: 0, bytes })
+    const { init } = this
+    return this.#make({ ...first, ...tables, sequence: 0, bytes, init: init.length > 0 ? init : undefined })
   }
 
   /** Writes the first record. From then on, every start continues from it. */
@@ -102,6 +133,7 @@ export class ActivationLog {
     this.#log = log
     this.#restoring = undefined
     void log.writeSnapshot().catch(() => {})
+    this.#init.services.members.born(this.#init.entry, log)
   }
 
   /** Where the state was restored from. Returned once; undefined if it was here all the time. */
@@ -121,6 +153,8 @@ export class ActivationLog {
     unrecorded,
     keys,
     bytes,
+    init,
+    wakeAt,
   }: Omit<Replayed, 'kind' | 'endsWithCall'>): ActorLog {
     const { entry, passive, services } = this.#init
     const { isGone, makeRef } = services
@@ -134,6 +168,8 @@ export class ActivationLog {
       calls,
       agenda,
       keys,
+      init,
+      wakeAt,
       ...(unrecorded === undefined ? {} : { unrecorded }),
       sequence,
       bytes,
@@ -157,7 +193,7 @@ export class ActivationLog {
       try {
         const cipher = cipherFor(entry, services.cipher)
         if (passive !== undefined) return await readBack(services, entry, passive, cipher)
-        return await restore(services, this.#present(), cipher)
+        return await restore(services, entry, await this.#init.find?.(), cipher)
       } catch (error) {
         const problem = isError(error) ? error.message : String(error)
         jobs.report(problem) // H1
@@ -170,13 +206,5 @@ export class ActivationLog {
       }
       await sleep(services.clock, backoff.next())
     }
-  }
-
-  /** The actor's present entry: if somebody accepted a loss meanwhile, its sources are shorter, or gone. */
-  #present(): ActorEntry {
-    const { entry, services } = this.#init
-    const { key, epoch, incarnation } = entry
-    const now = services.mesh.registry?.actors.get(key)
-    return now?.epoch === epoch && now.incarnation === incarnation ? now : entry
   }
 }

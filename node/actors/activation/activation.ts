@@ -1,4 +1,4 @@
-// An actor at its home, from the moment the registry gives it to this boot until it leaves: it is served by an object that
+// An actor at its home, from the moment it is needed there until it leaves memory: it is served by an object that
 // activator.ts makes on demand, copied into the present journal, passivated and released. There is one activation for each
 // incarnation and epoch. A passivated actor leaves only its `Passive`, and gets another activation when it is needed.
 //
@@ -19,7 +19,7 @@
 //  H3 After a release nothing is accepted or written under this epoch again, whatever this peer's registry still says.
 
 import type { ActorLog, Position } from '../../../checkpoint/records/actor-log.ts'
-import { isHalted } from '../../../mesh/registry/endings.ts'
+import { NEVER } from '../../../checkpoint/records/records.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
@@ -33,7 +33,7 @@ import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import { RESTORE, SYSTEM_CALLS } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
-import { ActivationLog } from './activation-log.ts'
+import { ActivationLog, type ActivationLogInit } from './activation-log.ts'
 import { Activator, type ActivatorOwner } from './activator.ts'
 import type { RunDetails } from './activity.ts'
 import { type Job, Jobs, MOVING } from './jobs.ts'
@@ -42,7 +42,7 @@ import { ActorRepairs, SLOW_START_MS } from './repairs.ts'
 import type { HomeServices } from './services.ts'
 import { expecting } from './suspects.ts'
 
-export interface ActivationInit {
+export interface ActivationInit extends Pick<ActivationLogInit, 'find'> {
   readonly info: TypeInfo | undefined
   readonly services: HomeServices
   /** Set if it was passivated here. */
@@ -76,6 +76,8 @@ export class Activation implements ActivatorOwner {
   readonly entry: ActorEntry
   readonly log: ActivationLog
   readonly jobs: Jobs
+  /** False if it was only loaded, to be copied. */
+  hasServed = false
   readonly #init: ActivationInit
   readonly #activator: Activator
   /** Made on demand. */
@@ -85,6 +87,8 @@ export class Activation implements ActivatorOwner {
   #lastWords: { readonly over: Promise<void>; readonly cutShort: () => void } | undefined
   /** Number of copies, repairs and passivations that use the log now (passive P1). */
   #users = 0
+  #isPassivating = false
+  #released: Promise<Position | undefined> | undefined
   /** A passivated object, while watches read what its onDeactivate has changed. A new one would change that again. */
   #lastRead: LiveActor | undefined
 
@@ -94,7 +98,14 @@ export class Activation implements ActivatorOwner {
     this.entry = entry
     this.jobs = jobs
     this.#init = init
-    this.log = new ActivationLog({ entry, services, passive, jobs, check: () => this.#check() })
+    this.log = new ActivationLog({
+      entry,
+      services,
+      passive,
+      find: init.find,
+      jobs,
+      check: () => this.#check(),
+    })
     this.#activator = new Activator({ entry, info, services, log: this.log, jobs, owner: this })
   }
 
@@ -127,8 +138,8 @@ export class Activation implements ActivatorOwner {
   }
 
   /** An alarm is due. */
-  wake(): void {
-    this.activate().then(
+  wake(): Promise<void> {
+    return this.activate().then(
       ({ agenda }) => agenda.ring(),
       () => {}, // it has left, and its next home has the alarm
     )
@@ -177,7 +188,8 @@ export class Activation implements ActivatorOwner {
     await this.#repairs.run(job)
     this.#users--
     // Only a start tells the host of the alarms and sends in a log that came from elsewhere.
-    if (passive === undefined || this.jobs.queued > 0) void this.activate()
+    if (passive === undefined || this.log.now?.wakeAt === undefined || this.jobs.queued > 0)
+      void this.activate()
     this.#rest()
   }
 
@@ -208,13 +220,15 @@ export class Activation implements ActivatorOwner {
 
   serve(live: LiveActor): void {
     const { services } = this.#init
-    const { key: actor, epoch } = this.entry
+    const { key: actor, incarnation, epoch } = this.entry
     // Listeners come first: one that called the actor between the last two steps would run unchecked calls (jobs J1).
-    services.events.started?.({ actor, epoch, restored: live.restored })
+    services.events.started?.({ actor, incarnation, epoch, restored: live.restored })
     const recovered = this.log.takeRecovered()
     if (recovered !== undefined) services.reportRecovered(this.entry, recovered)
     this.checkStaying()
     this.#phase = { kind: 'serving', live }
+    live.log.wakeAt = undefined
+    this.hasServed = true
     live.serve()
     services.watches.of(actor)?.changed() // by a migration or a repair
   }
@@ -228,8 +242,11 @@ export class Activation implements ActivatorOwner {
     live.abandon({ kind: 'retry', why: cause }, { kind: 'lost', why: cause })
   }
 
-  /** Writes the whole state into the present journal, unless it is there already. A passive actor stays passive. */
-  async copy(isOld: IsOld): Promise<Position> {
+  /**
+   * Writes the whole state into the present journal, unless it is there already. An actor that sleeps goes on sleeping,
+   * and one that was awake at a former home is started. Resolves with undefined if it has no record.
+   */
+  async copy(isOld: IsOld): Promise<Position | undefined> {
     this.#users++
     try {
       return await this.#copy(isOld)
@@ -239,11 +256,14 @@ export class Activation implements ActivatorOwner {
     }
   }
 
-  async #copy(isOld: IsOld): Promise<Position> {
-    const needsObject = this.#init.passive === undefined && !isHalted(this.entry)
-    const own = needsObject ? this.log.now : await this.log.load() // copier T3
-    const log = own ?? (await this.activate()).log
+  async #copy(isOld: IsOld): Promise<Position | undefined> {
+    const log = await this.log.load() // copier T3
     this.checkStaying() // H3
+    if (log === undefined) return undefined
+    if (this.#phase.kind === 'idle' && !this.#isPassivating) {
+      if (log.wakeAt === undefined) void this.activate()
+      else if (log.wakeAt !== NEVER) this.#init.services.agenda.wakeAt(this.entry.key, log.wakeAt)
+    }
     await log.whenDurable(log.sequence)
     if (log.position === undefined || isOld(log.position)) await log.writeSnapshot()
     return log.position!
@@ -251,23 +271,33 @@ export class Activation implements ActivatorOwner {
 
   /**
    * Ends an object that nobody has called for the idle time of its class. When one record has everything, only its
-   * position stays in memory. A call that arrives meanwhile gets a new object.
+   * position stays in memory. A call that arrives meanwhile gets a new object. `isUrgent`: its host needs the memory, so
+   * it is enough that nothing is going on. Returns undefined if it stays.
    */
-  passivate(): Promise<void> | undefined {
-    const { info, services } = this.#init
-    const idleMs = info?.idleMs ?? services.limits.idleMs
-    const log = this.log.now
-    if (idleMs === 0 || log === undefined || this.#users > 0 || !this.isStaying) return undefined
-    const isIdle = this.live?.isIdleSince(services.clock.now() - idleMs) ?? this.#phase.kind === 'idle'
-    if (!isIdle || services.watches.of(this.entry.key)?.catchingUp !== undefined) return undefined
+  passivate(isUrgent = false): Promise<void> | undefined {
+    if (!this.mayRest(isUrgent)) return undefined
+    const log = this.log.now!
     if (log.durable === log.sequence) return this.#passivate(log) // passive P1
     return log.whenDurable(log.sequence).catch(() => {}) // what was put off is written first
+  }
+
+  mayRest(isUrgent: boolean): boolean {
+    const { info, services } = this.#init
+    const idleMs = info?.idleMs ?? services.limits.idleMs
+    if (idleMs === 0 && (!isUrgent || info?.daemon)) return false
+    if (this.log.now === undefined || this.#users > 0 || !this.isStaying) return false
+    const isIdle =
+      this.live?.isIdleSince(services.clock.now() - (isUrgent ? 0 : idleMs)) ?? this.#phase.kind === 'idle'
+    return isIdle && services.watches.of(this.entry.key)?.catchingUp === undefined
   }
 
   async #passivate(log: ActorLog): Promise<void> {
     const { live } = this
     this.#phase = { kind: 'idle' }
+    // Without an object, nobody knows what an actor that was awake has planned.
+    const dueAt = live === undefined ? (log.wakeAt ?? 0) : (live.agenda.dueAt ?? NEVER)
     live?.agenda.stop() // the host wakes it for its alarms
+    this.#isPassivating = true
     this.#users++
     try {
       const { sequence } = log
@@ -277,11 +307,14 @@ export class Activation implements ActivatorOwner {
         await this.#init.services.watches.of(this.entry.key)?.catchingUp
         this.#lastRead = undefined
       }
-      if (this.isStaying && log.whole === undefined) await log.writeWhole() // H3
+      if (this.#phase.kind !== 'idle') return // H3
+      log.wakeAt = Math.max(0, Math.ceil(dueAt))
+      if (log.whole === undefined) await log.writeSnapshot()
     } catch {
       // The log failed, so the actor ends here.
     } finally {
       live?.executor.end()
+      this.#isPassivating = false
       this.#users--
       this.#rest()
     }
@@ -312,7 +345,13 @@ export class Activation implements ActivatorOwner {
    * Ends the actor here, with an acknowledged release record. Resolves with undefined if there is nothing to write, or if
    * `keepState` is false and the actor is not in memory.
    */
-  async release(keepState: boolean, reason: DeactivateReason | undefined): Promise<Position | undefined> {
+  release(keepState: boolean, reason: DeactivateReason | undefined): Promise<Position | undefined> {
+    // A member that is detached meanwhile is released twice: with its shard, and alone.
+    this.#released ??= this.#release(keepState, reason)
+    return this.#released
+  }
+
+  async #release(keepState: boolean, reason: DeactivateReason | undefined): Promise<Position | undefined> {
     if (keepState && this.live?.workflows !== undefined) await this.live.workflows.finishSteps()
     await this.#part(reason)
     const log = await (keepState ? this.log.load() : this.#logWithSends())
@@ -324,9 +363,8 @@ export class Activation implements ActivatorOwner {
 
   /** The log of an actor that ends, unless it is passivated: then it has no sends. Its end is also the remedy for an unreadable log. */
   async #logWithSends(): Promise<ActorLog | undefined> {
-    const { passive, services } = this.#init
-    if (passive !== undefined) return this.log.now
-    const log = await within(services.clock, this.log.load(), LAST_READ_MS, 'unreadable' as const)
+    const { services } = this.#init
+    const log = await within(services.clock, this.log.loadIfAwake(), LAST_READ_MS, 'unreadable' as const)
     if (log !== 'unreadable') return log
     services.warn(
       this.entry,

@@ -11,7 +11,6 @@ import { unlessAborted } from '../call/cancellation.ts'
 import { besideCalls } from '../call/scope.ts'
 import { type Executor, ExecutorLost, versionOf } from '../execute/executor.ts'
 import { fieldsOf, inPresentVersion, UnfitState, withNewFields } from '../execute/migration.ts'
-import { initOf } from '../messages/encryption.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -91,6 +90,12 @@ export class Activator {
     const since = services.clock.now()
     await this.#pauseAfterFailures()
     await log.load()
+    if (log.wasLost) await this.#countLoss()
+    // Hundreds may have waited for the same block, and their code must not all run at once.
+    return services.turns.take(() => this.#startLoaded(since))
+  }
+
+  #startLoaded(since: number): Promise<LiveActor> {
     return this.#untilStarted(async (attempt) => {
       const origin = await this.#origin(attempt) // before the trial: waiting ends no host (trials B1)
       return this.#onTrial(attempt, async () => {
@@ -201,7 +206,7 @@ export class Activator {
 
   get #isHalted(): boolean {
     const { entry, services } = this.#init
-    return isHalted(services.mesh.registry?.actors.get(entry.key) ?? entry)
+    return isHalted(services.mesh.registry?.actors.groupOf(entry.key) ?? entry)
   }
 
   /** A restart gives the actor another epoch, which ends this wait. */
@@ -222,12 +227,29 @@ export class Activator {
     // The registry is on every disk, and a message can contain parts of an encrypted state.
     const isSecret = entry.options.keyId !== undefined
     const reported = isSecret ? `${what} failed. The log of its host says why` : cause
-    await Promise.all([services.restarts.failed(entry, reported, how), sleep(services.clock, pause.next())])
+    const counted = services.members.detach(entry, this.#init.log.details).then(
+      () => services.restarts.failed(entry, reported, how),
+      () => {}, // the next failure is reported again
+    )
+    await Promise.all([counted, sleep(services.clock, pause.next())])
   }
 
   #succeeded(): void {
     this.#init.jobs.report('')
     this.#init.services.restarts.succeeded(this.#init.entry)
+  }
+
+  /** A shard is never halted. So a member whose restarts are limited counts them in an entry of its own. */
+  async #countLoss(): Promise<void> {
+    const { entry, services, log, owner } = this.#init
+    while (
+      entry.options.maxRestarts >= 0 &&
+      entry.failures !== undefined &&
+      services.members.shardOf(entry)
+    ) {
+      await services.members.detach(entry, { ...log.details, wasLost: true }).catch(() => {})
+      owner.checkStaying()
+    }
   }
 
   /** An actor that has lost several hosts may have caused that. */
@@ -274,7 +296,7 @@ export class Activator {
   async #origin({ check }: Attempt): Promise<Origin> {
     const { entry, info, services, log, jobs } = this.#init
     if (info === undefined) throw new Error(`this peer does not have the class of ${entry.key}`)
-    const { init, copyOf, isFork } = decodeInit(initOf(entry, services.cipher), services.makeRef)
+    const { init, copyOf, isFork } = decodeInit(log.init, services.makeRef)
     if (copyOf !== undefined && log.now === undefined)
       await waitForFirstState(entry, { copyOf, services, log, jobs, check })
     return { info, init, restored: (log.now?.sequence ?? 0) > (isFork ? RECORDS_OF_A_FORK : 0) }

@@ -3,9 +3,12 @@
 //
 //  Y1 A boot is over when it is dead. An actor's incarnation is over when it was stopped, has died, or was replaced by
 //     the next one. Both are committed and final, so the results that were kept for such a caller can go.
+//  Y2 The registry remembers only the newest deletions. So a call of a shard's member counts only if its sender knew all
+//     older ones.
 
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { actorOfCaller, type CallerId, isBoot } from '../../../mesh/ids.ts'
+import { isReplaced } from '../../../mesh/registry/life-numbers.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import type { CallFrame } from '../messages/frames.ts'
 
@@ -19,9 +22,10 @@ export function standingOf(registry: RegistryState, caller: CallerId): Standing 
     return boot.status === 'dead' ? 'over' : 'live'
   }
   const { actor, incarnation } = actorOfCaller(caller)!
-  const entry = registry.actors.get(actor)
+  if (isReplaced(registry, actor, incarnation)) return 'over'
+  const entry = registry.actors.groupOf(actor)
+  if (entry?.census !== undefined) return 'live'
   if (entry === undefined || entry.incarnation < incarnation) return 'unknown'
-  if (entry.incarnation > incarnation) return 'over'
   return entry.status.kind === 'stopped' || entry.status.kind === 'dead' ? 'over' : 'live'
 }
 
@@ -44,6 +48,7 @@ export const attemptOf = ({ id, failures = 0 }: Pick<CallFrame, 'id' | 'failures
 export function isOver(registry: RegistryState | undefined, caller: CallerId): boolean {
   if (registry === undefined) return true
   const self = actorOfCaller(caller)
-  if (self !== undefined && registry.actors.has(self.actor)) return standingOf(registry, caller) === 'over'
+  if (self !== undefined && registry.actors.groupOf(self.actor))
+    return standingOf(registry, caller) === 'over'
   return standingOf(registry, caller) !== 'live'
 }

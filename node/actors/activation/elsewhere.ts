@@ -3,6 +3,7 @@
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
+import { groupAt } from '../../../mesh/registry/shards.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
@@ -27,9 +28,13 @@ export class Elsewhere {
     this.#clock = clock
   }
 
-  /** Why the method has to wait for another home; undefined if it runs here, or no other peer has it either. */
-  moveFor({ key: actor, epoch }: ActorEntry, info: TypeInfo, method: string): string | undefined {
+  /**
+   * Why the method has to wait for another home of the group; undefined if it runs here, or no other peer has it
+   * either.
+   */
+  moveFor(entry: ActorEntry, info: TypeInfo, method: string): string | undefined {
     if (info.allMethods.has(method) || SYSTEM_CALLS.has(method)) return undefined
+    const { key: actor, epoch } = groupAt(this.#mesh.registry, entry) ?? entry
     const to = this.#mesh.homeWith(actor, method)
     if (to === undefined) return undefined
     if (!this.#asked.has(actor)) {

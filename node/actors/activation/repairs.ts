@@ -139,9 +139,10 @@ export class ActorRepairs {
     const { entry, services } = this.#init
     const { mesh, trials } = services
     const { key: actor, incarnation } = entry
-    if (!isHalted(mesh.registry?.actors.get(actor) ?? entry) && trials.lostWith(entry, () => START) === 0)
+    if (!isHalted(mesh.registry?.actors.groupOf(actor) ?? entry) && trials.lostWith(entry, () => START) === 0)
       return
     try {
+      await services.members.detach(entry, this.#init.log.details)
       await mesh.command({ kind: 'restart', actor, incarnation })
       await mesh.catchUp() // so the next call is not refused here
     } catch {

@@ -3,11 +3,12 @@
 // goes, and is halted if its class limits its restarts (`maxRestarts`).
 
 import type { BootId } from '../../../mesh/ids.ts'
+import { groupAt } from '../../../mesh/registry/shards.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { Batches } from '../../command-batches.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { Debounce } from '../../timing.ts'
-import { Batches } from './command-batches.ts'
 
 /** After this many lost hosts in a row, pauses begin. Usually the peers are to blame, not their actors. */
 const FREE_STARTS = 3
@@ -77,7 +78,9 @@ export class Restarts {
     const now = this.#present(entry)
     if (this.#stopped || now?.failures === undefined) return
     if (now.failures.cause !== '') this.#batches.add(false, now).catch(() => {})
-    this.#watch(now, this.#init.clock.now())
+    // In a busy shard, some member is always starting.
+    if (now.census === undefined || this.#since.get(now.key)?.entry.epoch !== now.epoch)
+      this.#watch(now, this.#init.clock.now())
   }
 
   #watch(entry: ActorEntry, at: number): void {
@@ -108,9 +111,8 @@ export class Restarts {
     if (this.#since.size > 0) this.#look.ask()
   }
 
-  #present({ key, epoch, incarnation }: ActorEntry): ActorEntry | undefined {
-    const now = this.#init.mesh.registry?.actors.get(key)
-    return now?.epoch === epoch && now.incarnation === incarnation ? now : undefined
+  #present(entry: ActorEntry): ActorEntry | undefined {
+    return groupAt(this.#init.mesh.registry, entry)
   }
 
   async #report(steady: boolean, actors: readonly Pick<ActorEntry, 'key' | 'epoch'>[]): Promise<void> {

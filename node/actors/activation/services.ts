@@ -21,6 +21,7 @@ import type { HostedWatches } from '../watch/hosted-watches.ts'
 import type { Backlog } from './backlog.ts'
 import type { Elsewhere } from './elsewhere.ts'
 import type { Restarts } from './restarts.ts'
+import type { ShardMembers } from './shard-members.ts'
 import type { Trials } from './trials.ts'
 import type { ActorTurns } from './turns.ts'
 import type { Versions } from './versions.ts'
@@ -51,6 +52,7 @@ export interface HomeServices {
   readonly turns: ActorTurns
   readonly backlog: Backlog
   readonly restarts: Restarts
+  readonly members: ShardMembers
   readonly trials: Trials
   readonly versions: Versions
   readonly elsewhere: Elsewhere

@@ -24,18 +24,27 @@ import type { HomeServices } from './services.ts'
 /** A state as calls carry it. */
 export interface SentState extends Omit<StoredState, 'state'> {
   readonly state: Uint8Array
+  /** The encoded arguments of its constructor, if it has any. */
+  readonly init?: Uint8Array | undefined
   /** Sets the alarms and workflows of a former life of the actor. */
   readonly alarms?: readonly AgendaChange[] | undefined
 }
 
 const sentState = object<SentState>({
   state: bytes,
+  init: optional(bytes),
   version: count,
   fields: list(text()),
   alarms: optional(list(agendaChange)),
 })
 
-export const toSend = ({ state, version, fields }: StoredState): SentState => ({
+export const toSend = ({
+  state,
+  version,
+  fields,
+  init,
+}: StoredState & Pick<SentState, 'init'>): SentState => ({
+  ...(init && { init }),
   state: encode(state),
   version,
   fields,

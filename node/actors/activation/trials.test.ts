@@ -15,7 +15,6 @@ const entry: ActorEntry = {
   epoch: 5,
   home: boot,
   sources: [],
-  base: 0,
   restarts: 0,
   status: { kind: 'running' },
 }
@@ -43,7 +42,9 @@ function trialsWith(blamed: readonly string[], lost = 1, lostAgoMs = 0) {
     return end
   }
   const onRecord = () =>
-    (registry.actors.get(entry.key)!.trials ?? []).filter(({ epoch }) => epoch === 5).map(({ args }) => args)
+    (registry.actors.groupOf(entry.key)!.trials ?? [])
+      .filter(({ epoch }) => epoch === 5)
+      .map(({ args }) => args)
   return { clock, on, begin, begun, onRecord, made }
 }
 

@@ -6,13 +6,13 @@ import { type BootId, typeOfActor } from '../../../mesh/ids.ts'
 import { isSame, MOST_LOST } from '../../../mesh/registry/trials.ts'
 import type { ActorEntry, ActorWork, Trial, Work } from '../../../mesh/registry/types.ts'
 import { SetAsideError } from '../../api/errors.ts'
+import { Batches } from '../../command-batches.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { Backoff, Debounce, sleep, within } from '../../timing.ts'
 import { digestOf } from '../call/unanswered.ts'
 import type { CallFrame } from '../messages/frames.ts'
 import { isReserved } from '../type/reserved.ts'
-import { Batches } from './command-batches.ts'
 
 /** Work that ends its host usually does so within this time. Longer work can meet two lost hosts by chance. */
 const TRIAL_MS = 10_000
@@ -115,8 +115,10 @@ export class Trials {
   }
 
   #blameOf({ key }: ActorEntry, work: () => Work): Pick<Trial, 'lost' | 'lostAt'> {
-    const trials = this.#init.mesh.registry?.actors.get(key)?.trials
-    if (trials === undefined) return BLAMELESS
+    const trials = this.#init.mesh.registry?.actors
+      .groupOf(key)
+      ?.trials?.filter(({ actor = key }) => actor === key)
+    if (!trials?.length) return BLAMELESS
     const wanted = work()
     return trials.find((trial) => isSame(trial, wanted)) ?? BLAMELESS
   }
@@ -127,7 +129,7 @@ export class Trials {
    */
   isSuspectStart(entry: ActorEntry, wasServing: boolean): boolean {
     if (isReserved(typeOfActor(entry.key))) return false
-    const failures = this.#init.mesh.registry?.actors.get(entry.key)?.failures
+    const failures = this.#init.mesh.registry?.actors.groupOf(entry.key)?.failures
     const isCleared = failures === undefined || (wasServing && failures.count === 1)
     return !isCleared || this.lostWith(entry, () => START) > 0
   }

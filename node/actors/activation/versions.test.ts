@@ -59,7 +59,7 @@ async function peers(names: string, type: ActorClass): Promise<RuntimeMesh> {
   return mesh
 }
 const key = 'Person/x' as ActorKey
-const entry = (mesh: RuntimeMesh) => mesh.registry.actors.get(key)!
+const entry = (mesh: RuntimeMesh) => mesh.registry.actors.groupOf(key)!
 const call = (mesh: RuntimeMesh, from: string, method: string, ...args: unknown[]): Promise<unknown> =>
   mesh.await(mesh.node(from).runtime.call('Person', 'x', method, args))
 async function moved(mesh: RuntimeMesh, to: string): Promise<void> {
@@ -122,7 +122,7 @@ describe('versions of a state', () => {
     await call(mesh, 'a', 'add', 'Byron')
     const { version, ...before } = entry(mesh)
     expect(version).toBe(3)
-    for (const { peer } of mesh.nodes.values()) (peer.registry!.actors as ActorTable).set(key, before)
+    for (const { peer } of mesh.nodes.values()) (peer.registry!.actors as ActorTable).set(before.key, before)
     mesh.crash('e')
     await mesh.untilTrue(() => entry(mesh).epoch > before.epoch)
     const why = /version 3 of Person, but this peer has version 0. Start this peer with the newer class/

@@ -3,10 +3,10 @@
 
 import type { BootId } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { Batches } from '../../command-batches.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { Backoff, sleep } from '../../timing.ts'
-import { Batches } from './command-batches.ts'
 
 const RETRY_FIRST_MS = 50
 const RETRY_MOST_MS = 2000
@@ -30,7 +30,7 @@ export class Versions {
   async announce(entry: ActorEntry, version: number, check: () => void): Promise<void> {
     const { mesh, clock } = this.#init
     const backoff = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
-    while (version > (mesh.registry?.actors.get(entry.key)?.version ?? 0)) {
+    while (version > (mesh.registry?.actors.groupOf(entry.key)?.version ?? 0)) {
       try {
         return await this.#batches.add(version, entry)
       } catch {

@@ -164,10 +164,13 @@ export class AgendaRunner {
 
   /** Asks the host to wake the actor for what is due next. Alarms that are ringing look for the next one themselves. */
   arm(): void {
-    const { log, entry } = this.#init
-    const alarm = this.#alarms?.isRinging ? undefined : log.agenda.first()
+    if (!this.#stopped) this.#services.wakeAt(this.#init.entry.key, this.dueAt)
+  }
+
+  get dueAt(): number | undefined {
+    const alarm = this.#alarms?.isRinging ? undefined : this.#init.log.agenda.first()
     const at = Math.min(alarm?.at ?? Infinity, this.#workflows?.dueAt ?? Infinity)
-    if (!this.#stopped) this.#services.wakeAt(entry.key, at === Infinity ? undefined : at)
+    return at === Infinity ? undefined : at
   }
 
   #followWorkflows(): void {

@@ -1,7 +1,7 @@
 // When each actor of this boot must be awake for its alarms. Only one number per actor is kept, so sleeping actors need
 // no object. The clock follows the wall clock, which may be set at any time, so it checks at least every {@link
 // LOOK_MS}. If the wall clock was set back, it wakes all actors, so that no interval waits for the difference (alarms
-// M4).
+// M4). For the actors in an archive, there is one number for all of them (host/waker.ts).
 
 import type { ActorKey } from '../../../mesh/ids.ts'
 import type { Clock } from '../../ports.ts'
@@ -10,17 +10,17 @@ import { STEP_MS } from './settled-clock.ts'
 /** After the clock was set or the machine slept, alarms are late by at most this, plus the time until the clock has settled. */
 const LOOK_MS = 5000
 
-export class WakeUps {
+export class WakeUps<Key = ActorKey> {
   readonly #clock: Clock
-  readonly #wake: (actor: ActorKey) => void
-  readonly #due = new Map<ActorKey, number>()
+  readonly #wake: (actor: Key, isSetBack: boolean) => void
+  readonly #due = new Map<Key, number>()
   /** Difference between wall-clock and monotonic time. */
   #offset: number
   #timer: { cancel(): void } | undefined
   /** When the timer will fire. */
   #next = Number.POSITIVE_INFINITY
 
-  constructor(clock: Clock, wake: (actor: ActorKey) => void) {
+  constructor(clock: Clock, wake: (actor: Key, isSetBack: boolean) => void) {
     this.#clock = clock
     this.#wake = wake
     this.#offset = clock.wall() - clock.now()
@@ -32,11 +32,11 @@ export class WakeUps {
   }
 
   /** Wall-clock milliseconds; undefined if the actor has no alarm. */
-  dueAt(actor: ActorKey): number | undefined {
+  dueAt(actor: Key): number | undefined {
     return this.#due.get(actor)
   }
 
-  set(actor: ActorKey, at: number | undefined): void {
+  set(actor: Key, at: number | undefined): void {
     if (at === undefined) {
       this.#due.delete(actor)
       return
@@ -63,7 +63,7 @@ export class WakeUps {
     const offset = now - this.#clock.now()
     const isSetBack = offset <= this.#offset - STEP_MS
     this.#offset = offset
-    const due: ActorKey[] = []
+    const due: Key[] = []
     let next = Number.POSITIVE_INFINITY
     for (const [actor, at] of this.#due) {
       if (at <= now || isSetBack) due.push(actor)
@@ -73,7 +73,7 @@ export class WakeUps {
     if (next !== Number.POSITIVE_INFINITY) this.#arm(next)
     for (const actor of due) {
       this.#due.delete(actor) // the actor will report its next alarm
-      this.#wake(actor)
+      this.#wake(actor, isSetBack)
     }
   }
 }

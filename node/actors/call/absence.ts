@@ -1,5 +1,6 @@
 // A call to an actor that does not exist. One that may change the actor creates it. Any other goes to a stand-in
-// (host/stand-ins.ts), so that nobody can fill the registry by asking for names.
+// (host/stand-ins.ts), so that nobody can fill the mesh by asking for names. If the name's shard exists, its home decides
+// all this. The class here is for names without one.
 //
 //  A1 Only a method that may change the actor creates it: no read, no generator, and no method that does not exist. The
 //     registry says which is which, so a peer needs no class to know.
@@ -9,20 +10,22 @@
 //  A4 A call that has lost two stand-ins fails. It may end their processes, and there is no actor to put that on record.
 
 import { isReadOnly, needsActor } from '../../../mesh/abilities.ts'
-import type { BootId } from '../../../mesh/ids.ts'
+import { type BootId, peerOfBoot } from '../../../mesh/ids.ts'
+import { Reach } from '../../../mesh/membership/reach.ts'
 import { hasKey, hasLabels } from '../../../mesh/placement/candidates.ts'
 import { hasRoom } from '../../../mesh/placement/fit.ts'
 import { rendezvousScore } from '../../../mesh/placement/hash.ts'
 import { Occupancy } from '../../../mesh/placement/occupancy.ts'
 import type { PeerEntry } from '../../../mesh/registry/types.ts'
 import { live } from '../../driver/presence.ts'
+import type { Signal } from '../../timing.ts'
 import { abilityOf, type TypeInfo } from '../type/type-info.ts'
 import { standInsLost } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import type { Target } from './target.ts'
 
 /** The numbers of a stand-in. Those of an actor begin at 1. */
-export const STAND_IN = { incarnation: 0, epoch: 0, restarts: 0 } as const
+export const STAND_IN = { incarnation: 0, epoch: 0, restarts: 0, mayBeAbsent: true } as const
 
 export const isStandIn = (life: { readonly incarnation: number } | undefined): boolean =>
   life?.incarnation === STAND_IN.incarnation
@@ -36,7 +39,7 @@ export const UNFIT =
   'it does not exist, and no peer that was asked has the class, labels and resources to answer for it'
 
 /** A4 */
-const MOST_LOST = 2
+export const MOST_LOST = 2
 
 export class Absence {
   readonly #services: Pick<CallServices, 'mesh' | 'creation'>
@@ -45,6 +48,7 @@ export class Absence {
   readonly #isStream: boolean
   #isConfirmed = false
   #hasAsked = false
+  #asking: Promise<string | undefined> | undefined
   /** Boots that have refused the call, or could not be reached. */
   readonly #passed = new Set<BootId>()
   #lost = 0
@@ -76,10 +80,20 @@ export class Absence {
     return this.#isConfirmed
   }
 
-  /** A2. Resolves with a reason to wait, or with undefined if the caller should look again. Throws UnknownTypeError. */
-  async confirm(timeoutMs: number): Promise<string | undefined> {
-    const { mesh } = this.#services
+  /**
+   * A2. Resolves with a reason to wait, or with undefined if the caller should look again. That is also so at any `news`:
+   * if the name has got a home, no head is needed any more. Throws UnknownTypeError.
+   */
+  async confirm(timeoutMs: number, news: Signal): Promise<string | undefined> {
     this.#checkKnown()
+    this.#asking ??= this.#askHead(timeoutMs).finally(() => {
+      this.#asking = undefined
+    })
+    return news.unless(this.#asking)
+  }
+
+  async #askHead(timeoutMs: number): Promise<string | undefined> {
+    const { mesh } = this.#services
     this.#hasAsked = true
     try {
       await mesh.catchUp(timeoutMs)
@@ -116,8 +130,11 @@ export class Absence {
     return `it does not exist, and no peer that could run a ${this.#target.type} is there to answer for it. Start one with its class, labels and resources`
   }
 
+  /** A peer without a working link may be beyond any detour. Nobody waits for it once the name has a home. */
   isThere(boot: BootId): boolean {
     const { mesh } = this.#services
+    const hasHome = !!mesh.registry?.actors.groupOf(this.#target.key)?.home
+    if (hasHome && new Reach(live(mesh)).areApart(mesh.self, peerOfBoot(boot))) return false
     return (
       mesh.registry?.boots.get(boot)?.status === 'live' && live(mesh).some((member) => member.boot === boot)
     )

@@ -6,6 +6,7 @@ import {
   ActorDiedError,
   ActorError,
   ActorUnavailableError,
+  BadInputError,
   CallCancelledError,
   CallTimeoutError,
   type Executed,
@@ -99,7 +100,7 @@ export function standInsLost(
   return new ActorUnavailableError(message, why, 0, { executed: 'unknown' })
 }
 
-export function recreated({ key }: Target): ActorDiedError {
+export function recreated({ key }: Pick<Target, 'key'>): ActorDiedError {
   const message = `${key} was stopped or deleted before it answered this call. A new call reaches the present actor of this name, or creates one`
   return new ActorDiedError(message, { executed: 'unknown' })
 }
@@ -159,7 +160,7 @@ export class ActorHookTimeout extends Error {
  */
 export const maybeCreated = (key: ActorKey): MeshUnavailableError =>
   new MeshUnavailableError(
-    `this peer was cut off while it created ${key}, so the actor may exist or not. Look with \`mesh actors\`, and create it again if it is missing`,
+    `a peer was cut off while it created ${key}, so the actor may exist or not. Look with \`mesh actors\`, and create it again if it is missing`,
     { executed: 'unknown' },
   )
 
@@ -170,3 +171,6 @@ export function diedError(entry: ActorEntry): ActorDiedError {
     { executed: 'unknown' },
   )
 }
+
+export const noSuchActor = (actor: ActorKey): BadInputError =>
+  new BadInputError(`there is no actor ${actor}, or it was deleted. A call creates a new one`)

@@ -1,4 +1,5 @@
-// Creates an actor in the registry. Its options come from its class, so a peer without the class asks another one.
+// Creates an actor in the registry, or its shard. The options come from its class, so a peer without the class asks
+// another one.
 
 import { isError } from '../../../checkpoint/realms.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
@@ -9,15 +10,14 @@ import { peerId } from '../../../mesh/ids.ts'
 import type { Member } from '../../../mesh/membership/types.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { hasKey } from '../../../mesh/placement/candidates.ts'
-import type { ActorOptions, CommandResult, RegistryState } from '../../../mesh/registry/types.ts'
+import type { ActorOptions, RegistryState } from '../../../mesh/registry/types.ts'
 import { BadInputError, UnknownTypeError } from '../../api/errors.ts'
-import { Fenced, type MeshHandle, question, SilentPeer } from '../../driver/mesh-handle.ts'
+import { type MeshHandle, question, SilentPeer } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
 import type { Clock } from '../../ports.ts'
-import { encrypted, type Made } from '../messages/encryption.ts'
+import { encrypted } from '../messages/encryption.ts'
 import { isReserved } from '../type/reserved.ts'
-import type { TypeInfo } from '../type/type-info.ts'
-import { maybeCreated } from './call-errors.ts'
+import { isSharded, type TypeInfo } from '../type/type-info.ts'
 import type { Target } from './target.ts'
 
 /** Time for one attempt. The caller keeps trying until its own time is up. */
@@ -79,7 +79,7 @@ export class Creation {
   /** Sends the calls in line, if the actor has a home by now. */
   sendWaiting(actor: ActorKey): void {
     const line = this.#waiting.get(actor)
-    if (line === undefined || !this.#mesh.registry?.actors.get(actor)?.home) return
+    if (line === undefined || !this.#mesh.registry?.actors.groupOf(actor)?.home) return
     this.#waiting.delete(actor)
     for (const send of line) send()
   }
@@ -119,10 +119,14 @@ export class Creation {
     const made = encrypted(key, { options, init }, this.#cipher)
     try {
       const result = await this.#mesh.command(
-        { kind: 'create', again: false, actor: key, ...made, home: null },
+        isSharded(info)
+          ? { kind: 'shard', actor: key, options: made.options, home: null }
+          : { kind: 'create', again: false, actor: key, ...made, home: null },
         ATTEMPT_MS,
       )
-      return result.ok || result.why === 'name-taken' ? '' : `the head refused to create it: ${result.detail}`
+      return result.ok || result.why === 'name-taken' || result.why === 'in-shard'
+        ? ''
+        : `the head refused to create it: ${result.detail}`
     } catch (error) {
       return `creating it failed: ${isError(error) ? error.message : String(error)}`
     }
@@ -163,25 +167,6 @@ export class Creation {
         .filter((type) => !isReserved(type)),
     )
     return types.size === 0 ? 'no classes are known' : `known are ${[...types].sort().join(', ')}`
-  }
-}
-
-/** Creates an actor, even if its name was stopped. Rejects if this boot ends before it knows the result. */
-export async function createAgain(
-  mesh: MeshHandle,
-  actor: ActorKey,
-  plain: Made,
-  cipher: Keyring | undefined,
-): Promise<CommandResult> {
-  for (;;) {
-    const made = encrypted(actor, plain, cipher)
-    const result = await mesh
-      .command({ kind: 'create', again: true, actor, ...made, home: null })
-      .catch((error: unknown) => {
-        throw error instanceof Fenced ? maybeCreated(actor) : error
-      })
-    // The mesh may have changed its key while the command was on its way.
-    if (result.ok || result.why !== 'wrong-key' || made.options.keyId === cipher?.keyId) return result
   }
 }
 

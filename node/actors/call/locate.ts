@@ -2,7 +2,8 @@
 
 import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
-import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { calledEpoch, isReplaced } from '../../../mesh/registry/life-numbers.ts'
+import type { ActorEntry, LifeNumbers } from '../../../mesh/registry/types.ts'
 import { ActorDiedError, type Executed } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { missingRegistryKeepers } from '../../driver/presence.ts'
@@ -10,10 +11,11 @@ import { diedError } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import type { Target } from './target.ts'
 
+/** `entry` is that of the actor's group. */
 export type Located =
   | { readonly kind: 'home'; readonly entry: ActorEntry; readonly home: BootId }
   | { readonly kind: 'nowhere'; readonly entry: ActorEntry | undefined; readonly why: string }
-  /** The actor does not exist yet. */
+  /** Neither the actor nor its shard exists yet. */
   | { readonly kind: 'missing' }
   /** Stopped or dead. This counts only after catching up with the head (outgoing-call C4). */
   | { readonly kind: 'over'; readonly entry: ActorEntry }
@@ -34,12 +36,29 @@ export function locate(mesh: MeshHandle, key: ActorKey): Located {
   const { registry } = mesh
   if (registry === undefined || !mesh.admitted)
     return { kind: 'nowhere', entry: undefined, why: 'this peer is not admitted to the mesh yet' }
-  const entry = registry.actors.get(key)
+  const entry = registry.actors.groupOf(key)
   if (entry === undefined) return { kind: 'missing' }
   if (entry.status.kind === 'stopped' || entry.status.kind === 'dead') return { kind: 'over', entry }
   if (entry.home === null) return { kind: 'nowhere', entry, why: whyNoHome(mesh, key) }
   return { kind: 'home', entry, home: entry.home }
 }
+
+/** What a frame says about the life that it is meant for. */
+export interface Address extends LifeNumbers, Pick<ActorEntry, 'restarts'> {
+  /** Then the frame brings the arguments of the constructor. */
+  readonly mayBeAbsent: boolean
+}
+
+/** `meant`: the incarnation to which the call belongs already. */
+export function addressOf({ registry }: MeshHandle, group: ActorEntry, meant?: number): Address {
+  const mayBeAbsent = group.census !== undefined
+  const incarnation = mayBeAbsent ? (meant ?? registry!.forgotten.next.incarnation) : group.incarnation
+  return { incarnation, epoch: calledEpoch(group), restarts: group.restarts, mayBeAbsent }
+}
+
+/** That life was deleted, or another one has its name. */
+export const hasEnded = ({ registry }: MeshHandle, key: ActorKey, incarnation: number): boolean =>
+  registry !== undefined && isReplaced(registry, key, incarnation)
 
 function whyNoHome(mesh: MeshHandle, key: ActorKey): string {
   const why = mesh.whyNoHome(key)
@@ -59,7 +78,7 @@ export async function createOrConfirm(
 ): Promise<ActorDiedError | string | undefined> {
   if (located.kind === 'missing') {
     const why = await creation.create(target)
-    return why || (mesh.registry?.actors.has(target.key) ? undefined : NOT_HEARD)
+    return why || (mesh.registry?.actors.groupOf(target.key) ? undefined : NOT_HEARD)
   }
   const { entry } = located
   try {

@@ -28,9 +28,16 @@
 //     wait for the creation, or it would overtake them.
 
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
-import { type ActorKey, type BootId, type CallerId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
-import { nextLife } from '../../../mesh/registry/life-numbers.ts'
-import type { ActorEntry, LifeNumbers } from '../../../mesh/registry/types.ts'
+import {
+  type ActorKey,
+  type BootId,
+  type CallerId,
+  isBoot,
+  type PeerId,
+  peerOfBoot,
+} from '../../../mesh/ids.ts'
+import { calledEpoch } from '../../../mesh/registry/life-numbers.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { Durability } from '../../api/call-options.ts'
 import { callEnded } from '../../api/channels.ts'
 import { CallExpiredError, type Executed, MeshUnavailableError } from '../../api/errors.ts'
@@ -46,8 +53,18 @@ import { cancelled, halted, recreated, retriesUsedUp } from './call-errors.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
-import { type Absent, createOrConfirm, HAS_ENDED, type Located, locate, notConnected } from './locate.ts'
+import {
+  type Absent,
+  type Address,
+  addressOf,
+  createOrConfirm,
+  HAS_ENDED,
+  hasEnded,
+  locate,
+  notConnected,
+} from './locate.ts'
 import { Outage, type Outgoing, PAUSE_MOST_MS, REFUSAL_PAUSE_MS } from './outage.ts'
+import { initFor, noteExists } from './target.ts'
 import type { Waiting } from './waits.ts'
 
 /**
@@ -61,10 +78,7 @@ const ASK_MS = 500
 const SLOWEST_BYTES_PER_MS = 1024
 
 export interface OutgoingCallInit extends Outgoing {
-  /**
-   * The only incarnation of the target that may get the call. 0 is the first, which does not exist yet; -1 is the
-   * second if one was deleted, and so on. Undefined: any.
-   */
+  /** Names the only life of the target that may get the call, which need not exist yet. Undefined: any. */
   readonly incarnation?: number
   readonly args: Uint8Array
   readonly chain: readonly ActorKey[]
@@ -100,12 +114,9 @@ export type Result = Extract<Answer, { readonly kind: 'result' }>
 /** Called once, with the result or with the error. */
 export type OnCallEnd = (result: Result | undefined, error?: unknown) => void
 
-interface Sent {
+/** A lost host and a kill raise `restarts`. */
+interface Sent extends Address {
   readonly boot: BootId
-  readonly epoch: number
-  readonly incarnation: number
-  /** Those of the actor at that time. A lost host and a kill raise them. */
-  readonly restarts: number
   /** Its host has answered that it does not run the call. */
   isSentBack: boolean
   readonly token: string
@@ -230,8 +241,8 @@ export class OutgoingCall implements Waiting, Listener {
     if (closed() || isTooLate || clock.now() >= this.#deadline) return false
     const located = locate(mesh, target.key)
     if (located.kind !== 'home' || repeats.holds(located.home, target.key)) return false // C7
-    if (incarnation !== undefined && meantLife(incarnation) !== located.entry.incarnation) return false // C3
-    return this.#send(located.entry, located.home, true)
+    if (incarnation !== undefined && hasEnded(mesh, target.key, incarnation)) return false // C3
+    return this.#send(addressOf(mesh, located.entry, incarnation), located.home, true)
   }
 
   /** Something unusual may have happened. */
@@ -244,9 +255,11 @@ export class OutgoingCall implements Waiting, Listener {
   /** The registry has changed. Does nothing if its change is about others, or while the actor is where the call was sent. */
   registryChanged(): void {
     const sent = this.#sent
-    const entry = this.#services.mesh.registry?.actors.get(this.#init.target.key)
+    const entry = this.#services.mesh.registry?.actors.groupOf(this.to)
+    if (sent !== undefined && !isStandIn(sent) && hasEnded(this.#services.mesh, this.to, sent.incarnation))
+      return this.look()
     if (entry !== undefined && entry === this.#seen) return // C6
-    const isThere = sent?.delivered && entry?.home === sent.boot && entry.epoch === sent.epoch
+    const isThere = sent?.delivered && entry?.home === sent.boot && calledEpoch(entry) === sent.epoch
     if (!isThere || entry.status.kind !== 'running' || this.#knownOutage?.why !== undefined) this.look()
   }
 
@@ -319,22 +332,22 @@ export class OutgoingCall implements Waiting, Listener {
     if (this.#expired === this.#services.mesh.boot) return this.#awaitBoot()
     if (isStandIn(this.#sent)) return this.#stayWithStandIn(this.#sent!, this.#absence!) // C12
     const located = locate(this.#services.mesh, this.#init.target.key)
-    if (this.#sent !== undefined && isReplaced(this.#sent, located)) {
+    const meant = this.#sent?.incarnation ?? this.#init.incarnation
+    const isReplaced = meant !== undefined && hasEnded(this.#services.mesh, this.to, meant)
+    if (this.#sent !== undefined && isReplaced) {
       if (this.#attempts === 0) return this.#withdraw() // C8
       if (await this.#askFormerHost(this.#sent)) return
     }
+    if (isReplaced && located.kind !== 'over') throw this.#recreated() // C3
     if (located.kind === 'missing' || located.kind === 'over') return this.#createOrConfirm(located)
-    const { entry } = located
-    const meant = this.#sent?.incarnation ?? meantLife(this.#init.incarnation)
-    if (meant !== undefined && (entry?.incarnation ?? 0) > meant) throw this.#recreated() // C3
-    this.#seen = entry
+    this.#seen = located.entry
     if (located.kind === 'nowhere') return this.#unavailable(located.why, PAUSE_MOST_MS)
-    await this.#deliver(located.entry, located.home)
+    await this.#deliver(addressOf(this.#services.mesh, located.entry, meant), located.home)
   }
 
   async #askStandIn(absence: Absence, leftMs: number): Promise<void> {
     if (!absence.isConfirmed) {
-      const why = await absence.confirm(leftMs)
+      const why = await absence.confirm(leftMs, this.#signal!)
       return why === undefined ? undefined : this.#unavailable(why)
     }
     const boot = absence.choose()
@@ -378,7 +391,7 @@ export class OutgoingCall implements Waiting, Listener {
     this.#attempts = 0
   }
 
-  async #deliver(entry: ActorEntry, home: BootId): Promise<void> {
+  async #deliver(entry: Address, home: BootId): Promise<void> {
     const sent = this.#sent
     const now = this.#services.clock.now()
     const isNew = sent === undefined || sent.boot !== home || sent.epoch !== entry.epoch
@@ -398,7 +411,7 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   /** C10. A boot that has handed everything over is not in the registry any more. */
-  #wasLost({ boot, restarts, isSentBack }: Sent, now: ActorEntry): boolean {
+  #wasLost({ boot, restarts, isSentBack }: Sent, now: Address): boolean {
     if (now.restarts !== restarts) return true
     return !isSentBack && this.#services.mesh.registry?.boots.get(boot)?.status === 'dead'
   }
@@ -440,7 +453,7 @@ export class OutgoingCall implements Waiting, Listener {
     return this.#init.args.length / SLOWEST_BYTES_PER_MS
   }
 
-  #send(entry: LifeNumbers & Pick<ActorEntry, 'restarts'>, home: BootId, isNew: boolean): boolean {
+  #send(entry: Address, home: BootId, isNew: boolean): boolean {
     const { exchange, clock, numbers } = this.#services
     const { target, method, args, chain, system, durability, trace, failures, after, alarm, key } = this.#init
     this.#identity ??= this.#init.identity ?? numbers.take(target.key)
@@ -454,6 +467,7 @@ export class OutgoingCall implements Waiting, Listener {
         epoch,
         incarnation,
         restarts: entry.restarts,
+        mayBeAbsent: entry.mayBeAbsent,
         isSentBack: false,
         token,
         before: this.#sent,
@@ -485,7 +499,11 @@ export class OutgoingCall implements Waiting, Listener {
       ...(failures ? { failures } : {}),
       ...(after !== undefined && { after }),
       ...(alarm && { alarm }),
-      ...(isStandIn(entry) && target.init.length > 0 && { init: target.init }),
+      ...(entry.mayBeAbsent &&
+        target.init.length > 0 && { init: isStandIn(entry) ? target.init : initFor(target) }),
+      ...(!isBoot(this.#identity.id.caller) && {
+        asOf: this.#services.mesh.registry?.forgotten.next.incarnation,
+      }),
       ...(this.#lost > 0 && { lost: this.#lost }),
     }
     if (this.#knownOutage) this.#knownOutage.why = undefined // this peer itself may answer at once that it cannot
@@ -516,6 +534,7 @@ export class OutgoingCall implements Waiting, Listener {
     if (!isLatest && answer.kind !== 'result') return // C2
     if (answer.kind === 'result') {
       this.#isFinal = true
+      noteExists(this.#init.target, true)
       this.#end(answer)
     } else if (answer.kind === 'waiting') this.#outage.note(answer.why)
     else {
@@ -545,6 +564,7 @@ export class OutgoingCall implements Waiting, Listener {
       throw fromFrame(answer.error, this.#services.makeRef)
     }
     if (answer.kind === 'expired') return this.#expire(answer.why, answer.executed)
+    if (answer.kind === 'retry' && answer.needsInit) noteExists(this.#init.target, false)
     if (answer.kind === 'retry' && this.#init.after !== undefined) throw new MeshUnavailableError(answer.why)
     if (answer.kind === 'retry' && answer.isHalted && this.#init.timeoutMs < NO_LIMIT_MS)
       throw halted(
@@ -606,9 +626,8 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   async #createOrConfirm(located: Absent): Promise<void> {
-    const { incarnation = 0, target, method, system, alarm } = this.#init
-    const isBound = this.#sent !== undefined || incarnation > 0
-    if (located.kind === 'missing' && (isBound || this.#isLateFor(target.key))) throw this.#recreated()
+    const { target, method, system, alarm } = this.#init
+    const before = this.#sent
     const leftMs = Math.max(1, this.#deadline - this.#services.clock.now())
     if (located.kind === 'missing' && !system && !alarm) {
       this.#absence ??= new Absence(this.#services, target, method, false)
@@ -617,18 +636,11 @@ export class OutgoingCall implements Waiting, Listener {
     if (located.kind === 'missing')
       this.#leaveLine = this.#services.creation.wait(target.key, () => this.#sendAtOnce())
     const found = await createOrConfirm(this.#services, target, located, leftMs, this.#executed)
-    if (located.kind === 'missing' && this.#sent !== undefined) return // C13
+    if (this.#sent !== before) return // C13
     if (typeof found === 'string') return this.#unavailable(found)
     if (found === undefined) return
     this.#isFinal = true
     throw found // C4
-  }
-
-  /** True if the intended incarnation has ended and was forgotten. A creation now would make another one (C3). */
-  #isLateFor(key: ActorKey): boolean {
-    const meant = meantLife(this.#init.incarnation)
-    const { registry } = this.#services.mesh
-    return meant !== undefined && registry !== undefined && nextLife(registry, key).incarnation > meant
   }
 
   /** Records the reason, and waits for a change. The pause can be long if a new home or a new link ends the wait (C6). */
@@ -667,11 +679,3 @@ export class OutgoingCall implements Waiting, Listener {
     return recreated(this.#init.target)
   }
 }
-
-/** The actor of that attempt was deleted, or another one has its name. */
-const isReplaced = ({ incarnation }: Sent, located: Located): boolean =>
-  located.kind === 'missing' || (located.entry?.incarnation ?? 0) > incarnation
-
-/** The incarnation that a number stands for. See {@link OutgoingCallInit.incarnation}. */
-const meantLife = (incarnation: number | undefined): number | undefined =>
-  incarnation === undefined || incarnation > 0 ? incarnation : 1 - incarnation

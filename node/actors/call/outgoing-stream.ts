@@ -11,7 +11,6 @@
 import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import type { ActorKey, BootId, PeerId } from '../../../mesh/ids.ts'
 import { peerOfBoot } from '../../../mesh/ids.ts'
-import type { ActorEntry, LifeNumbers } from '../../../mesh/registry/types.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
@@ -25,7 +24,15 @@ import { cancelled, deleted, halted, lostInStream } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { unlessAborted } from './cancellation.ts'
 import type { Listener } from './exchange.ts'
-import { createOrConfirm, HAS_ENDED, locate, notConnected } from './locate.ts'
+import {
+  type Address,
+  addressOf,
+  createOrConfirm,
+  HAS_ENDED,
+  hasEnded,
+  locate,
+  notConnected,
+} from './locate.ts'
 import { Outage, type Outgoing } from './outage.ts'
 import type { Waiting } from './waits.ts'
 
@@ -69,6 +76,8 @@ export class OutgoingStream implements Waiting, Listener {
   #timer: { cancel(): void } | undefined
   /** How often the stream was sent to an actor that may have had it. */
   #openings = 0
+  /** The incarnation of the last of them. */
+  #meant: number | undefined
   /** The host refused the stream, so it waits for a moment or goes to another host. */
   #refused = false
 
@@ -166,22 +175,29 @@ export class OutgoingStream implements Waiting, Listener {
     if (left <= 0) throw this.#outage.timedOut(this.#init, 'unknown')
     if (isStandIn(this.#opened)) return this.#stayWithStandIn(this.#opened!, left) // I4
     const located = locate(mesh, target.key)
-    if (located.kind === 'home') return this.#read(located.entry, located.home, left)
+    if (
+      this.#meant !== undefined &&
+      !mesh.registry?.actors.has(target.key) &&
+      hasEnded(mesh, target.key, this.#meant)
+    ) {
+      if (this.#opened?.delivered === true && this.#received === 0) await this.#hearFormerHost(left)
+      if (this.#openings > 0) throw this.#deleted()
+      this.#meant = undefined
+      return
+    }
+    if (located.kind === 'home')
+      return this.#read(addressOf(mesh, located.entry, this.#meant), located.home, left)
     if (located.kind === 'nowhere') {
       if (this.#opened !== undefined) this.#lost(located.why)
       return this.#unavailable(located.why, left)
     }
-    if (located.kind === 'missing') {
-      if (this.#opened?.delivered === true && this.#received === 0) await this.#hearFormerHost(left)
-      if (this.#openings > 0) throw this.#deleted()
-      if (!this.#absence.creates) return this.#askStandIn(left)
-    }
+    if (located.kind === 'missing' && !this.#absence.creates) return this.#askStandIn(left)
     const found = await createOrConfirm(this.#services, target, located, left, 'unknown')
     if (typeof found === 'string') await this.#unavailable(found, left)
     else if (found !== undefined) throw found
   }
 
-  async #read(entry: ActorEntry, home: BootId, left: number): Promise<void> {
+  async #read(entry: Address, home: BootId, left: number): Promise<void> {
     const at = this.#opened
     if (at !== undefined && !isSame(at, entry, home)) this.#lost('its host was lost, or it moved')
     if (this.#refused) await this.#pause(left)
@@ -194,7 +210,7 @@ export class OutgoingStream implements Waiting, Listener {
     const absence = this.#absence
     this.#close() // an attempt that reached nobody
     if (!absence.isConfirmed) {
-      const why = await absence.confirm(left)
+      const why = await absence.confirm(left, this.#signal)
       return why === undefined ? undefined : this.#unavailable(why, left)
     }
     if (this.#refused) return this.#pause(left)
@@ -234,7 +250,7 @@ export class OutgoingStream implements Waiting, Listener {
     )
   }
 
-  #open({ epoch, incarnation }: LifeNumbers, home: BootId): boolean {
+  #open({ epoch, incarnation, mayBeAbsent }: Address, home: BootId): boolean {
     const { exchange, mesh } = this.#services
     const { target, method, args, chain, timeoutMs } = this.#init
     const token = this.#opened?.token ?? exchange.token()
@@ -246,6 +262,7 @@ export class OutgoingStream implements Waiting, Listener {
     const opened = this.#opened
     const counts = isStandIn(opened) ? 0 : 1
     this.#openings += counts
+    if (counts > 0) this.#meant = incarnation
     opened.delivered = exchange.send(home, {
       kind: 'call',
       stream: true,
@@ -255,7 +272,7 @@ export class OutgoingStream implements Waiting, Listener {
       chain,
       leftMs: timeoutMs,
       ...about,
-      ...(isStandIn(opened) && target.init.length > 0 && { init: target.init }),
+      ...(mayBeAbsent && target.init.length > 0 && { init: target.init }),
     })
     if (!opened.delivered) this.#openings -= counts
     this.#keepAlive()
@@ -369,5 +386,5 @@ export class OutgoingStream implements Waiting, Listener {
   }
 }
 
-const isSame = (at: Opened, entry: ActorEntry, home: BootId): boolean =>
-  at.boot === home && at.epoch === entry.epoch && at.incarnation === entry.incarnation
+const isSame = (at: Opened, entry: Address, home: BootId): boolean =>
+  at.boot === home && at.epoch === entry.epoch && at.incarnation >= entry.incarnation

@@ -51,6 +51,21 @@ export function makeTarget(
   }
 }
 
+/** Smaller arguments of a constructor go with every call, because any call may be the one that creates its actor. */
+const SMALL_INIT_BYTES = 1024
+
+/** Targets with larger ones whose actors have answered. */
+const existing = new WeakSet<Target>()
+
+export function noteExists(target: Target, exists: boolean): void {
+  if (target.init.length <= SMALL_INIT_BYTES) return
+  if (exists) existing.add(target)
+  else existing.delete(target)
+}
+
+/** For {@link CallFrame.init}. */
+export const initFor = (target: Target): Uint8Array => (existing.has(target) ? NO_ARGUMENTS : target.init)
+
 export function encodeArguments(args: readonly unknown[], what: string): Uint8Array {
   try {
     return encodeUser([...args], 'arguments')

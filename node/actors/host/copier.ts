@@ -1,239 +1,203 @@
-// Keeps old journals short-lived. If an actor's state is in older journals (of a lost boot, or of a journal that this
-// boot has rolled), the copier loads the actor in the background, writes it into the present journal, and reports that
-// with `trim`. Then the old journals can be retired. It works through the registry's `sources`, so it continues after
-// any interruption.
+// Writes what some actors have in older journals into the present one: their states, the history that their types promise,
+// and tombstones. cleaner.ts says when. An actor that sleeps gets no object for that.
 //
-//  T1 The old journals may have been on disk for long. So the copy is on the disks of a majority before `trim`,
+//  T1 The old journals may have been on disk for long. So what replaces their records is on the disks of a majority first,
 //     whatever the class asks for new records. Otherwise a power failure could destroy data that would have survived
 //     without the copy.
-//  T2 An actor that has waited for its turn is copied as the registry has it by then. Otherwise an earlier life of the
-//     name could take its place.
-//  T3 A log in memory is copied whether or not it has an object, because its start may fail for a long time.
-//  T4 A crowd of calls for such actors comes first, for a few seconds at most. These calls write the states anyway.
+//  T2 A name is copied as it is known in its turn. Otherwise an earlier life of it could take the place of the present
+//     one.
+//  T3 A log is copied whether or not it has an object, because its start may fail for a long time.
+//  T4 A tombstone stays as long as an older source has a record of its name.
 
 import type { Position } from '../../../checkpoint/records/actor-log.ts'
-import type { ActorKey, BootId, LogKey } from '../../../mesh/ids.ts'
+import { type ActorKey, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
-import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
-import type { Clock } from '../../ports.ts'
-import { Debounce, within } from '../../timing.ts'
+import { isOnDisks } from '../../../mesh/registry/archived.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { within } from '../../timing.ts'
 import type { Activation } from '../activation/activation.ts'
-import { Batches } from '../activation/command-batches.ts'
-import type { HomeServices } from '../activation/services.ts'
-import type { KeptHistory } from '../type/kept-history.ts'
-import { carryHistories, newKeyFor, olderAreClosed, type Promised } from './history-carrier.ts'
+import { newestFirst, newestOf } from '../journal/restore.ts'
+import { carryHistories, newKeyFor, type Promised } from './history-carrier.ts'
+import type { HostParts, Resident } from './residents.ts'
 
-/** Actors that are loaded at a time: enough to overlap their round trips, few enough to leave room for calls. */
-const MAX_COPYING = 8
-/**
- * A state that is in memory counts by its size, and at most as much as one that has to be loaded. So many small ones fill
- * a block together.
- */
-const LOADING_BYTES = 32 * 1024
-const LEAST_BYTES = 1024
-/** If an actor cannot be restored within this time, the next one has its turn. The first one continues to try. */
+/** If an actor cannot be copied within this time, the others go on without it. It continues to try. */
 const PATIENCE_MS = 5000
-const RETRY_MS = 1000
-/** Calls are a crowd while this many of their starts begin or end in each round (T4). */
-const CROWD = 16
-const ROUND_MS = 250
-/** Calls that have waited for a recovery arrive within this time after it. */
-const ARRIVAL_MS = 30
-/** Actors that nobody calls wait meanwhile, with their alarms and sends. */
-const MOST_ROUNDS = 20
+/** Each roll in between makes the next journal larger, so few tries are enough. */
+const MOST_TRIES = 8
+const NO_BODY = new Uint8Array()
 
-interface Copied {
-  readonly actor: ActorKey
-  readonly epoch: number
-  readonly class: JournalClass
-  readonly index: number
-}
+/**
+ * Makes sure that nothing of the name depends on some journals. Resolves with the place in a journal of this boot on
+ * which it depends instead.
+ */
+type Move = (resident: Resident) => Promise<Position | undefined>
 
-interface CarriedHistory extends Promised {
-  /** The last block with the actor's data. */
-  last: number
-}
-
-export interface CopierInit extends HomeServices {
-  readonly boot: BootId
-  readonly clock: Clock
-  readonly activationOf: (entry: ActorEntry) => Activation
+export interface Copied {
+  /** The present journal, which has it all. */
+  readonly journal: LogKey
+  readonly failed: ReadonlySet<ActorKey>
 }
 
 export class Copier {
-  readonly #init: CopierInit
-  readonly #wanted = new Set<ActorKey>()
-  /** Actors that are tried again after a pause, so that nothing runs in a tight loop. */
-  readonly #later = new Set<ActorKey>()
-  /** Actors that are being copied, from the first step to the report. */
-  readonly #copying = new Set<ActorKey>()
-  /** What is being loaded or written; see {@link LOADING_BYTES}. */
-  #busyBytes = 0
-  readonly #trims: Batches<LogKey, Copied>
-  readonly #histories: Batches<LogKey, CarriedHistory>
-  /** The last report for each actor, so that a trim without effect is not repeated for ever. */
-  readonly #reported = new Map<ActorKey, string>()
-  readonly #again: Debounce
-  /** Starts for calls that have begun or ended in this round, and the rounds in a row with a crowd. */
-  #called = 0
-  #crowdedRounds = 0
-  /** Actors of this boot at the last change of the registry. */
-  #load = 0
-  readonly #round: Debounce
-  #stopped = false
+  readonly #init: HostParts
 
-  constructor(init: CopierInit) {
+  constructor(init: HostParts) {
     this.#init = init
-    this.#again = new Debounce(init.clock, RETRY_MS, () => {
-      for (const key of this.#later) if (!this.#copying.has(key)) this.#wanted.add(key)
-      this.#later.clear()
-      this.#work()
-    })
-    this.#round = new Debounce(init.clock, ROUND_MS, () => this.#endRound())
-    this.#trims = new Batches(init.clock, (journal, copied) => this.#trim(journal, copied))
-    this.#histories = new Batches(init.clock, (journal, histories) => this.#carryAll(journal, histories))
   }
 
-  /** Checks a running actor of this boot in the committed registry. */
-  consider(
-    entry: ActorEntry,
-    position: Pick<Position, 'journal'> | undefined,
-    registry: RegistryState,
-  ): void {
-    if (this.#wanted.has(entry.key)) return
-    const stale = position !== undefined && registry.journals.get(position.journal)?.status.kind !== 'open'
-    if (entry.sources.length === 0) this.#reported.delete(entry.key)
-    if (entry.sources.length === 0 && !stale) return
-    if (position !== undefined && this.#reported.get(entry.key) === reportOf(entry, position.journal)) return
-    if (!this.#copying.has(entry.key)) this.#wanted.add(entry.key)
-    this.#work()
-  }
-
-  /** If many actors have come at once, their calls may be on the way (T4). */
-  registryChanged(): void {
-    const load = this.#init.mesh.registry?.actors.at(this.#init.boot).load ?? 0
-    if (load - this.#load >= MAX_COPYING && !this.#stopped) {
-      this.#crowdedRounds ||= 1
-      this.#round.ask(ARRIVAL_MS)
-    }
-    this.#load = load
-  }
-
-  /** A call loads an actor that has to be copied (T4). */
-  giveWay(start: Promise<unknown>): void {
-    this.#count()
-    start.then(this.#count, this.#count)
-  }
-
-  readonly #count = (): void => {
-    this.#called++
-    if (!this.#stopped) this.#round.ask()
-  }
-
-  stop(): void {
-    this.#stopped = true
-    this.#wanted.clear()
-    this.#again.stop()
-    this.#round.stop()
-    this.#trims.stop()
-    this.#histories.stop()
-  }
-
-  #endRound(): void {
-    this.#crowdedRounds = this.#called >= CROWD ? this.#crowdedRounds + 1 : 0
-    this.#called = 0
-    if (this.#crowdedRounds > 0) this.#round.ask()
-    this.#work()
-  }
-
-  /** T4 */
-  get #givesWay(): boolean {
-    return (this.#called >= CROWD || this.#crowdedRounds > 0) && this.#crowdedRounds < MOST_ROUNDS
-  }
-
-  #work(): void {
-    if (this.#givesWay) return
-    for (const key of this.#wanted) {
-      if (this.#stopped || this.#busyBytes >= MAX_COPYING * LOADING_BYTES) return
-      this.#wanted.delete(key)
-      const entry = this.#init.mesh.registry?.actors.get(key)
-      if (entry?.home !== this.#init.boot || entry.status.kind !== 'running') continue // T2
-      this.#copying.add(key)
-      void this.#copy(entry).finally(() => {
-        this.#copying.delete(key)
-        this.#work()
-      })
-    }
-  }
-
-  async #copy(entry: ActorEntry): Promise<void> {
-    const { activationOf, mesh, clock } = this.#init
-    const actor = activationOf(entry)
-    const bytes = Math.min(LOADING_BYTES, LEAST_BYTES + (actor.log.now?.bytes ?? LOADING_BYTES))
-    const copied = actor.copy(({ journal }) => mesh.registry?.journals.get(journal)?.status.kind !== 'open')
-    try {
-      this.#busyBytes += bytes
-      const position = await within(clock, copied, PATIENCE_MS, undefined).finally(() => this.#copied(bytes))
-      if (this.#stopped) return
-      if (this.#givesWay) return void this.#wanted.add(entry.key)
-      if (position !== undefined) {
-        const { key, epoch, options } = entry
-        const kept = actor.info?.history
-        const index = kept ? await this.#carry(entry, kept, position) : position.index
-        await this.#trims.add(position.journal, { actor: key, epoch, class: options.class, index })
-        this.#reported.set(entry.key, reportOf(entry, position.journal))
-        return
+  /**
+   * Afterwards these actors need nothing in that journal; without one, in any but the present. Rejects if none can be
+   * copied.
+   */
+  copy(wanted: JournalClass, names: readonly ActorKey[], from: LogKey | undefined): Promise<Copied> {
+    const { types, reader, journals, mesh, cipher, slicing } = this.#init
+    const room = { bytes: 0 }
+    return this.#inOneJournal(wanted, names, (to) => {
+      const promised: Promised[] = []
+      const newKey = cipher && newKeyFor(to, mesh.registry!, { keys: cipher, pause: slicing.pause })
+      return {
+        move: (resident) => {
+          const { key, entry, group } = resident
+          const kept = types.find(typeOfActor(key))?.history
+          if (entry && kept) promised.push({ entry: { ...entry, sources: group.sources }, kept })
+          return entry ? this.#copyState(resident, entry, from, to) : this.#keepTombstone(resident, from, to)
+        },
+        finish: () =>
+          carryHistories(reader, promised, { side: journals.side(wanted), from, to, newKey, room }),
       }
-    } catch {
-      // The actor ended or was released, or there was no head. The registry still says what has to be done.
+    })
+  }
+
+  /** Afterwards the log of their shards says that the actors with these names and incarnations are deleted (shards S3). */
+  bury(wanted: JournalClass, deleted: ReadonlyMap<ActorKey, number>): Promise<Copied> {
+    return this.#inOneJournal(wanted, [...deleted.keys()], (to) => ({
+      move: async (resident) => {
+        const { key, entry, group, passive } = resident
+        // An index on disk has only the last of two equal tombstones, which may be beyond the shard's release.
+        if (passive?.isTombstone && passive.journal === to && passive.incarnation === deleted.get(key))
+          return passive
+        if (entry === undefined) return this.#entomb(resident, deleted.get(key)!, to)
+        if (group.key === key) return undefined // shards S1
+        return this.#copyState(resident, entry, undefined, to) // a record of the next life says it, too
+      },
+      finish: async () => -1,
+    }))
+  }
+
+  /** T4. Throws SourceUnreachable. */
+  async needsTombstone(key: ActorKey, { sources }: ActorEntry, journal: LogKey): Promise<boolean> {
+    if (!this.#init.journals.olderAreClosed(journal)) return true // they are no sources yet
+    const sorted = newestFirst(sources)
+    const older = sorted
+      .slice(sorted.findIndex((source) => source.journal === journal))
+      .filter((source) => source.journal !== journal)
+    return (await newestOf(this.#init.reader, key, older)) !== undefined
+  }
+
+  /**
+   * Begins again if the journal is rolled, because only the present one can be synced (T1). `finish` is like
+   * {@link carryHistories}.
+   */
+  async #inOneJournal(
+    wanted: JournalClass,
+    names: readonly ActorKey[],
+    plan: (to: LogKey) => { readonly move: Move; readonly finish: () => Promise<number | undefined> },
+  ): Promise<Copied> {
+    const { journals, residents, clock } = this.#init
+    for (let tries = 0; tries < MOST_TRIES; tries++) {
+      const journal = await journals.current(wanted)
+      const { move, finish } = plan(journal.key)
+      const open = new Set(names)
+      let index = -1
+      const moves = names.map(async (key) => {
+        const position = await residents.with(key, (resident) => move(staying(resident))) // T2
+        index = Math.max(index, position?.index ?? -1)
+        open.delete(key)
+      })
+      await within(clock, Promise.allSettled(moves), PATIENCE_MS, undefined)
+      const failed = new Set(open)
+      const carried = journal.rolled ? undefined : await finish()
+      if (carried === undefined || journal.rolled) continue
+      const last = { journal: journal.key, index: Math.max(index, carried) }
+      if (last.index < 0 || (await within(clock, journals.side(wanted).sync(last), PATIENCE_MS, false)))
+        return { journal: journal.key, failed } // T1
+      if (!journal.rolled) break
     }
-    this.#retry(entry)
+    throw new Error('no journal took the copies')
   }
 
-  /** Copies the promised history into the journal of the state. Resolves with the last block that must be durable there. */
-  async #carry(entry: ActorEntry, kept: KeptHistory, { journal, index }: Position): Promise<number> {
-    const { registry } = this.#init.mesh
-    const now = registry?.actors.get(entry.key)
-    if (now?.epoch !== entry.epoch || !olderAreClosed(now, journal, registry!))
-      throw new Error('an older journal is not closed yet') // history-carrier C1
-    const history: CarriedHistory = { entry: now, kept, last: -1 }
-    await this.#histories.add(journal, history)
-    return Math.max(index, history.last)
+  async #copyState(
+    { activation, passive, newest }: Resident,
+    entry: ActorEntry,
+    from: LogKey | undefined,
+    to: LogKey,
+  ): Promise<Position | undefined> {
+    if (passive?.journal === to) return passive
+    if (activation === undefined) {
+      const at = passive?.journal ?? newest?.source.journal
+      if (at === undefined) return undefined
+      const journal = this.#init.mesh.registry?.journals.get(at)
+      if (at !== (from ?? at) && journal !== undefined && isOnDisks(journal)) return undefined // T1
+    }
+    const { residents, members } = this.#init
+    const position = await residents.activationOf(entry, newest).copy(({ journal }) => journal !== to)
+    if (position === undefined && members.shardOf(entry)) return this.#firstRecord(activation!, to)
+    return position
   }
 
-  async #carryAll(to: LogKey, histories: readonly CarriedHistory[]): Promise<void> {
-    const { reader, journals, mesh, cipher, slicing } = this.#init
-    const side = journals.side(histories[0]!.entry.options.class)
-    const newKey = cipher && newKeyFor(to, mesh.registry!, { keys: cipher, pause: slicing.pause })
-    const last = await carryHistories(reader, histories, { side, to, newKey })
-    if (last === undefined) throw new Error(`${to} was rolled`)
-    for (const history of histories) history.last = last
+  /**
+   * If the first start of a member never ends, only a tombstone would keep a former life of its name away. An entry
+   * does that, too.
+   */
+  async #firstRecord(activation: Activation, to: LogKey): Promise<Position | undefined> {
+    const { entry, log } = activation
+    await within(this.#init.clock, activation.activate(), PATIENCE_MS / 2, undefined)
+    if (log.now !== undefined) return activation.copy(({ journal }) => journal !== to)
+    await this.#init.members.detach(entry, log.details)
+    return undefined
   }
 
-  #copied(bytes: number): void {
-    this.#busyBytes -= bytes
-    this.#work()
+  async #keepTombstone(
+    resident: Resident,
+    from: LogKey | undefined,
+    to: LogKey,
+  ): Promise<Position | undefined> {
+    const { key, group, passive, newest } = resident
+    const record = passive ?? newest
+    const at = passive?.journal ?? newest?.source.journal
+    if (at === to && passive) return passive
+    if (!record?.isTombstone) return undefined // the registry remembers the deletion (shards S3)
+    return this.#entomb(
+      resident,
+      record.incarnation,
+      to,
+      at === from && this.needsTombstone(key, group, from!),
+    )
   }
 
-  async #trim(journal: LogKey, copied: readonly Copied[]): Promise<void> {
-    const { journals, mesh, clock, boot } = this.#init
-    const index = Math.max(...copied.map((each) => each.index))
-    const synced = journals.side(copied[0]!.class).sync({ journal, index })
-    if (!(await within(clock, synced, PATIENCE_MS, false)))
-      throw new Error(`syncing journal ${journal.slice(0, 8)} failed`) // T1
-    const actors = copied.map(({ actor, epoch }) => ({ actor, epoch }))
-    await mesh.command({ kind: 'trim', journal, boot, actors })
-  }
-
-  #retry(entry: ActorEntry): void {
-    const now = this.#init.mesh.registry?.actors.get(entry.key)
-    const same =
-      now?.epoch === entry.epoch && now.incarnation === entry.incarnation && now.home === this.#init.boot
-    if (this.#stopped || !same || now.status.kind !== 'running' || now.sources.length === 0) return
-    this.#later.add(entry.key)
-    this.#again.ask()
+  #entomb(
+    { key: actor, group }: Resident,
+    incarnation: number,
+    to: LogKey,
+    isNeeded: boolean | Promise<boolean> = true,
+  ): Promise<Position | undefined> {
+    const { journals, residents } = this.#init
+    const write = async (): Promise<Position | undefined> => {
+      if (!(await isNeeded)) return undefined
+      const life = { incarnation, epoch: group.epoch, sequence: 0 }
+      const index = await journals
+        .side(group.options.class)
+        .carry(to, [{ head: { actor, ...life, kind: 'tombstone' }, body: NO_BODY }])
+      if (index === undefined) throw new Error(`${to} was rolled`)
+      residents.entombed(actor, { ...life, journal: to, index, bytes: 0, isTombstone: true })
+      return { journal: to, index }
+    }
+    return residents.hold(actor, write()) // the first record of a next life must come after it
   }
 }
 
-const reportOf = (entry: ActorEntry, journal: LogKey): string =>
-  [entry.epoch, journal, ...entry.sources.map((source) => source.journal)].join(' ')
+/** Nothing more may come into memory for a group that is being released. */
+function staying(resident: Resident): Resident {
+  if (resident.group.status.kind === 'running') return resident
+  throw new Error(`${resident.key} is leaving`)
+}

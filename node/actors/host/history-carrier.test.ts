@@ -48,6 +48,8 @@ async function carried(...journals: readonly (readonly Uint8Array[])[]): Promise
     side: { carry } as JournalSide,
     to: 'present' as LogKey,
     newKey: undefined,
+    from: undefined,
+    room: { bytes: 0 },
   })
   return written
 }

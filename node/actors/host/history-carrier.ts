@@ -2,8 +2,9 @@
 // can be retired. Records are copied as they were written, and decrypted only when the key changes. Each old block is
 // read once for all actors, because most blocks have records of many.
 //
-//  C1 No journal is retired while it has the only copy of a promised record. All journals before the present one are
-//     closed and read to their ends, and their promised records are acknowledged in the present one.
+//  C1 No journal is retired while it has the only copy of a promised record. It is read to the end of its source, and its
+//     promised records are acknowledged in the present one. Those of one actor stay together, because deltas need their
+//     snapshot.
 //  C2 The carried history begins with a whole state, so that each of its records can be restored.
 //  C3 What is carried into a journal from after a change of the key has the new key.
 //  C4 A record that its journal cut off is not carried. The snapshot that replaced it may have the same number, and
@@ -14,7 +15,6 @@ import { type EncodedRecord, piecesOf } from '../../../checkpoint/records/record
 import { Reencryption } from '../../../checkpoint/records/reencryption.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
-import { sameClass } from '../../../mesh/registry/class.ts'
 import { isBeforeChange } from '../../../mesh/registry/keys.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { JournalReader } from '../journal/journal-reader.ts'
@@ -27,22 +27,6 @@ const READ_BLOCKS = 16
 const WRITE_BYTES = 256 * 1024
 /** After this many pieces of an actor, those that are not needed are dropped. */
 const MANY_PIECES = 1024
-
-/** Whether all older journals of the home have their final length, and are sources of the actor if they may have its records. */
-export function olderAreClosed(
-  { home, options }: ActorEntry,
-  present: LogKey,
-  { journals }: RegistryState,
-): boolean {
-  const order = journals.get(present)?.order ?? 0
-  return [...journals.values()].every(
-    (journal) =>
-      journal.boot !== home ||
-      journal.status.kind !== 'open' ||
-      journal.order >= order ||
-      !sameClass(journal.class, options.class),
-  )
-}
 
 interface NewKey {
   readonly keys: Keyring
@@ -121,6 +105,16 @@ class Choice {
   }
 }
 
+export interface Carriage {
+  readonly side: JournalSide
+  /** Only what is in this journal is carried. Undefined: what is in any source. */
+  readonly from: LogKey | undefined
+  readonly to: LogKey
+  readonly newKey: NewKey | undefined
+  /** What was carried so far, also in vain. The journal makes room for that, so a repeat gets further. */
+  readonly room: { bytes: number }
+}
+
 /**
  * Resolves with the last block that was written, or -1 if there was nothing to write. Undefined: the journal was rolled
  * meanwhile.
@@ -128,41 +122,42 @@ class Choice {
 export async function carryHistories(
   reader: JournalReader,
   promised: readonly Promised[],
-  {
-    side,
-    to,
-    newKey,
-  }: { readonly side: JournalSide; readonly to: LogKey; readonly newKey: NewKey | undefined },
+  { side, from, to, newKey, room }: Carriage,
 ): Promise<number | undefined> {
   const choices = new Map(promised.map((each) => [nameOf(each.entry), new Choice(each)]))
   const all = await placesOf(reader, promised, to)
   // The last copy of a piece is chosen. A newer journal may have only some parts of a record, under another key.
-  const isOld = ({ journal }: Place): number => Number(newKey?.old.has(journal) === true)
+  const isOld = ({ journal }: Place): number =>
+    journal === from ? 2 : Number(newKey?.old.has(journal) === true)
   const oldLast = all.toSorted((a, b) => isOld(a) - isOld(b))
   for await (const [choice, piece] of look(reader, choices, oldLast)) choice.add(piece)
   for (const choice of choices.values()) choice.choose()
-  const records = chosen(reader, choices)
+  const records = chosen(reader, choices, from)
   let last: number | undefined = -1
   let batch: EncodedRecord[] = []
   let bytes = 0
   for await (const record of newKey ? reencrypted(records, newKey) : records) {
     batch.push(record)
     bytes += record.body.length
+    room.bytes += record.body.length
     if (bytes < WRITE_BYTES) continue
-    last = await side.carry(to, batch)
+    last = await side.carry(to, batch, room.bytes)
     if (last === undefined) return undefined
     batch = []
     bytes = 0
   }
-  return batch.length === 0 ? last : side.carry(to, batch)
+  return batch.length === 0 ? last : side.carry(to, batch, room.bytes)
 }
 
 /** A carried record for each chosen piece. */
 async function* chosen(
   reader: JournalReader,
   choices: ReadonlyMap<string, Choice>,
+  from: LogKey | undefined,
 ): AsyncGenerator<EncodedRecord> {
-  const places = [...choices.values()].flatMap((choice) => choice.places)
+  const places = [...choices.values()]
+    .flatMap((choice) => choice.places)
+    .filter(({ journal }) => journal === (from ?? journal))
   for await (const [choice, piece, block] of look(reader, choices, places)) {
     if (!choice.has(piece)) continue
     const { key: actor, incarnation, epoch } = choice.entry
@@ -186,15 +181,16 @@ async function placesOf(
   promised: readonly Promised[],
   present: LogKey,
 ): Promise<readonly Place[]> {
-  const places: Place[] = []
-  for (const { entry } of promised)
-    for (const source of entry.sources) {
+  const places = promised.map(async ({ entry: { key: actor, sources } }) => {
+    const own: Place[] = []
+    for (const source of sources) {
       const { journal, length } = source
       if (journal === present || length === 0) continue
-      const name = { actor: entry.key, incarnation: entry.incarnation }
-      for (const index of await reader.placesOf(source, name)) places.push({ journal, index })
+      for (const index of await reader.placesOf(source, { actor })) own.push({ journal, index })
     }
-  return places
+    return own
+  })
+  return (await Promise.all(places)).flat()
 }
 
 /** Reads each block once, and returns the records of those actors in it, with their bytes if requested. */

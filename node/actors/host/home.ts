@@ -19,6 +19,7 @@ import { Backlog } from '../activation/backlog.ts'
 import { isOver } from '../activation/callers.ts'
 import { Elsewhere } from '../activation/elsewhere.ts'
 import { Restarts } from '../activation/restarts.ts'
+import { ShardMembers } from '../activation/shard-members.ts'
 import { Trials } from '../activation/trials.ts'
 import { ActorTurns } from '../activation/turns.ts'
 import { Versions } from '../activation/versions.ts'
@@ -36,8 +37,9 @@ import { plainError, toFrame } from '../messages/remote-error.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { HostedWatches } from '../watch/hosted-watches.ts'
 import { Host } from './host.ts'
+import type { HostInit } from './residents.ts'
 
-export interface HomeInit {
+export interface HomeInit extends Pick<HostInit, 'isOnDisk' | 'heapUsed'> {
   readonly mesh: MeshHandle
   readonly clock: Clock
   readonly reader: JournalReader
@@ -66,7 +68,6 @@ export interface HomeInit {
 export interface Home {
   readonly host: Host
   readonly journals: JournalWriter
-  readonly wakeUps: WakeUps
   readonly watches: HostedWatches
 }
 
@@ -103,7 +104,7 @@ export function makeHome(init: HomeInit): Home {
     ...init.limits,
     clock,
     makeRef: init.makeRef,
-    admit: (frame) => host.admitWatch(frame),
+    admit: (frame, later) => host.admitWatch(frame, later),
     watchable: (entry) => host.watchable(entry),
     statusOf: (watcher) => mesh.registry?.boots.get(watcher)?.status,
   })
@@ -133,6 +134,9 @@ export function makeHome(init: HomeInit): Home {
     isGone: (caller) => isOver(mesh.registry, caller),
     turns,
     backlog: new Backlog(clock, turns, init.limits),
+    isOnDisk: init.isOnDisk,
+    heapUsed: init.heapUsed,
+    members: new ShardMembers({ mesh, clock }),
     restarts: new Restarts({ mesh, clock, boot }),
     trials: new Trials({ mesh, clock, boot }),
     versions: new Versions({ mesh, clock, boot }),
@@ -144,7 +148,7 @@ export function makeHome(init: HomeInit): Home {
       events.recovered?.({ actor: key, epoch, sequence, journal: source.journal })
     },
   })
-  return { host, journals, wakeUps, watches }
+  return { host, journals, watches }
 }
 
 function agendaServices(

@@ -1,41 +1,48 @@
-// The actors of one boot of this peer. It follows the committed registry (guarantees R9): it serves the actors that the
-// registry gives to this boot, copies them into the present journal or releases them, and drops those that the registry
+// The actors of one boot of this peer. It follows the committed registry (guarantees R9): it serves the groups that the
+// registry gives to this boot, looks after their sources or releases them, and drops those that the registry
 // takes away. When the boot is over, a new host replaces this one, and nothing of the old boot can reach it (guarantees
 // R6).
 
-import { type ActorKey, type BootId, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { kept } from '../../../checkpoint/records/kept.ts'
+import { type Abilities, needsActor } from '../../../mesh/abilities.ts'
+import { type ActorKey, isBoot, isShard, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { isOver, livingIn, sizeOf } from '../../../mesh/registry/actor-table.ts'
 import { isHalted, whyHalted } from '../../../mesh/registry/endings.ts'
-import { nextLife } from '../../../mesh/registry/life-numbers.ts'
+import { calledEpoch, isReplaced, lastOf, nextLife } from '../../../mesh/registry/life-numbers.ts'
+import { fitsShard, groupAt } from '../../../mesh/registry/shards.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError, UnknownTypeError } from '../../api/errors.ts'
-import { Debounce, Sweep, within } from '../../timing.ts'
+import { Debounce, within } from '../../timing.ts'
 import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
 import { type Activity, type ActivityDetails, IDLE, type Unfinished } from '../activation/activity.ts'
 import { isSend, standingOf } from '../activation/callers.ts'
 import type { Jobs } from '../activation/jobs.ts'
-import type { HomeServices } from '../activation/services.ts'
-import type { WakeUps } from '../agenda/alarm-clock.ts'
+import { asMember } from '../activation/shard-members.ts'
 import { ALARM_LATE_MS } from '../agenda/limits.ts'
-import { isStandIn } from '../call/absence.ts'
-import { callerGone, diedError, inCycle } from '../call/call-errors.ts'
+import { isStandIn, MOST_LOST } from '../call/absence.ts'
+import { callerGone, diedError, inCycle, noSuchActor, recreated, standInsLost } from '../call/call-errors.ts'
 import type { Holder } from '../call/cycles.ts'
-import type { Passive } from '../journal/passive.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
+import { encrypted } from '../messages/encryption.ts'
 import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
 import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
-import type { ActorTypes } from '../type/known-types.ts'
 import { isReserved } from '../type/reserved.ts'
-import { checkMethod } from '../type/type-info.ts'
+import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import { NOT_HERE, type Watchable } from '../watch/watched-actor.ts'
+import { Cleaner, usesOf } from './cleaner.ts'
 import { Copier } from './copier.ts'
 import { EarlyCalls } from './early-calls.ts'
+import { Passivator } from './passivator.ts'
 import { Rekeyer } from './rekeyer.ts'
 import { Releaser } from './releaser.ts'
+import { type HostInit, type HostParts, moved, type Resident, Residents, type Waiter } from './residents.ts'
 import { SeenCalls } from './seen-calls.ts'
+import { ShardHome } from './shard-home.ts'
 import { StandIns } from './stand-ins.ts'
+import { Waker } from './waker.ts'
 
 /** Who looks at an actor waits no longer for its last changes. */
 const SAVE_MS = 1000
@@ -52,44 +59,55 @@ const CLOSE_HOOKS_MS = 3000
 /** The part of it for running calls. */
 const CLOSE_CALLS_MS = 1500
 
-/** A check of 10,000 actors takes a millisecond, which does not matter at this interval. */
-const IDLE_LOOK_MOST_MS = 30_000
+const NO_ARGUMENTS = new Uint8Array()
 
-export interface HostInit extends HomeServices {
-  readonly boot: BootId
-  readonly types: ActorTypes
-  readonly wakeUps: WakeUps
-}
+type Decision = Activation | Answer | 'hold' | 'stand in' | undefined
 
 export class Host {
-  readonly #init: HostInit
-  readonly #activations = new Map<ActorKey, Activation>()
-  readonly #passive = new Map<ActorKey, Passive>()
+  readonly shards: ShardHome
+  readonly #init: HostParts
+  readonly #abilities: Abilities
+  readonly #residents: Residents
+  readonly #activations: ReadonlyMap<ActorKey, Activation>
   readonly #standIns: StandIns
   readonly #early: EarlyCalls
   readonly #seen = new SeenCalls()
-  readonly #copier: Copier
+  readonly #cleaner: Cleaner
+  readonly #waker: Waker
+  readonly #passivator: Passivator
   readonly #releaser: Releaser
   readonly #rekeyer: Rekeyer
-  readonly #scan: Sweep
-  readonly #idle: Debounce
-  readonly #idleEveryMs: number
+  readonly #scan: Debounce
   /** True while calls from outside have to wait (moment M1). */
   #isQuiet = false
   #over = false
   #isClosing = false
 
-  constructor(init: HostInit) {
+  constructor(services: HostInit) {
+    const residents = new Residents(services, {
+      woken: () => this.#passivator.used(),
+      asleep: (actor) => services.mesh.registry?.actors.has(actor) && this.shards.look(),
+    })
+    const init = { ...services, residents }
+    const copier = new Copier(init)
     this.#init = init
+    this.#abilities = init.types.abilities
+    this.#residents = residents
+    this.#activations = residents.awake
     this.#standIns = new StandIns(init)
     this.#early = new EarlyCalls(init.clock)
-    const activationOf = (entry: ActorEntry): Activation => this.#activationFor(entry)
-    this.#copier = new Copier({ ...init, activationOf })
-    this.#releaser = new Releaser({ ...init, activationOf })
+    this.#cleaner = new Cleaner(init, copier)
+    this.#waker = new Waker(init)
+    this.#passivator = new Passivator(init)
+    this.#releaser = new Releaser(init)
     this.#rekeyer = new Rekeyer(init)
-    this.#scan = new Sweep(init.clock, SCAN_DELAY_MS, () => this.#lookThrough())
-    this.#idleEveryMs = idleEvery(init)
-    this.#idle = new Debounce(init.clock, this.#idleEveryMs, () => this.#passivate())
+    this.shards = new ShardHome({
+      ...init,
+      copier,
+      isOpen: (group) => !this.#isClosing && this.#isOpen(group),
+      buried: () => this.#cleaner.outdated(),
+    })
+    this.#scan = new Debounce(init.clock, SCAN_DELAY_MS, () => this.#lookThrough())
     this.#scan.ask()
   }
 
@@ -97,9 +115,14 @@ export class Host {
   get count(): number {
     return this.#activations.size + this.#standIns.count
   }
-  /** Number of passivated actors here. */
+  /** About the number of actors here that are not in memory. */
   get passive(): number {
-    return this.#passive.size
+    return Math.max(0, livingIn(this.#residents.running()) - this.#activations.size)
+  }
+
+  /** No actor here is due before this time of the wall clock. */
+  get nextAlarmAt(): number {
+    return Math.min(this.#init.wakeUps.next, this.#waker.next)
   }
 
   /** Until {@link goOn}, accepts only calls that other calls make. */
@@ -152,6 +175,7 @@ export class Host {
   /** Begins no more alarms and sends of the actors in memory. They are stored, and wait for the next start. */
   stopAgendas(): void {
     this.#init.wakeUps.stop()
+    this.#waker.stop()
     for (const { live } of this.#activations.values()) live?.agenda.stop()
   }
 
@@ -172,12 +196,14 @@ export class Host {
   }
 
   problemOf(actor: ActorKey): string {
-    return this.#activations.get(actor)?.jobs.problem ?? ''
+    return this.#residents.problemOf(actor)
   }
 
   savedOf(actor: ActorKey): Saved | undefined {
-    const passive = this.#passive.get(actor)
-    return passive ? { durable: passive.sequence, unsaved: 0 } : this.#activations.get(actor)?.log.saved
+    const passive = this.#residents.passive.get(actor)
+    return passive && !passive.isTombstone
+      ? { durable: passive.sequence, unsaved: 0 }
+      : this.#activations.get(actor)?.log.saved
   }
 
   receive(frame: CallFrame, reply: Reply): void {
@@ -188,11 +214,11 @@ export class Host {
     const ended = this.#seen.endOf(frame.token)
     if (ended === 'cancelled') return // a late copy, for whose answer nobody waits
     if (ended !== undefined) return reply(ended)
-    const decision = this.#decide(frame)
+    const decision = this.#decide(frame, reply)
     if (decision === 'hold') this.#early.hold(frame, reply)
     else if (decision === 'stand in') this.#standIns.receive(frame, reply)
     else if (decision instanceof Activation) this.#deliver(decision, frame, reply)
-    else reply(decision)
+    else if (decision !== undefined) reply(decision)
   }
 
   /** Numbers of waiting sends, of alarms, and of overdue ones. An actor that is not loaded yet counts with one alarm. */
@@ -206,16 +232,21 @@ export class Host {
       alarms += log.now?.agenda.alarmCount ?? 1
       for (const { at } of log.now?.agenda.alarms() ?? []) if (at < lateBefore) late++
     }
-    // For a passivated actor, only the next alarm is known.
-    for (const key of this.#passive.keys()) if (this.#init.wakeUps.dueAt(key) !== undefined) alarms++
+    // For a passivated actor, only the next alarm is known, and none in an archive.
+    for (const key of this.#residents.passive.keys())
+      if (this.#init.wakeUps.dueAt(key) !== undefined) alarms++
     return { sends, alarms, late }
   }
 
   /** An alarm of the actor is due. */
   wake(actor: ActorKey): void {
-    const entry = this.#init.mesh.registry?.actors.get(actor)
-    if (entry?.status.kind === 'running' && this.#isHere(entry) && !this.#isClosing)
-      this.#activationFor(entry).wake()
+    const wake = ({ group, entry, newest }: Resident): unknown =>
+      entry &&
+      group.status.kind === 'running' &&
+      !this.#isClosing &&
+      this.#residents.activationOf(entry, newest).wake()
+    this.#passivator.used()
+    this.#residents.with(actor, wake).catch(() => {}) // it has left, and its next home has the alarm
   }
 
   /** The attempt must not begin here any more, whatever has happened to it so far. */
@@ -241,68 +272,103 @@ export class Host {
 
   more(frame: MoreFrame, reply: Reply): void {
     if (this.#early.has(frame.token) || this.#jobsOf(frame.actor).some((jobs) => jobs.more(frame))) return
+    if (this.#residents.isBusy(frame.actor)) return
     reply({ kind: 'retry', why: 'its host does not know it any more' })
   }
 
-  /** Returns the actor's entry, or why the watcher has to try again. Throws if the method cannot be watched. */
-  admitWatch(frame: WatchFrame): ActorEntry | string {
-    const entry = this.#init.mesh.registry?.actors.get(frame.actor)
-    if (!this.#serves(frame.actor, frame) || this.#isQuiet) return NOT_HERE
-    if (entry === undefined) return this.#standIns.admitWatch(frame)
-    if (isPresence(frame)) return entry
-    if (isHalted(entry)) return whyHalted(entry)
-    const info = this.#init.types.find(typeOfActor(entry.key))
-    if (info === undefined) throw new UnknownTypeError(lacksClass(entry.key))
-    const elsewhere = this.#init.elsewhere.moveFor(entry, info, frame.method)
-    if (elsewhere === undefined) checkMethod(info, frame.method, 'watch')
-    return elsewhere ?? entry
+  /** See {@link HostedWatchesInit.admit}. */
+  admitWatch(frame: WatchFrame, later: Waiter): ActorEntry | string | undefined {
+    if (this.#over || this.#isClosing || this.#isQuiet) return NOT_HERE
+    if (this.#init.mesh.registry?.actors.groupOf(frame.actor) === undefined)
+      return isStandIn(frame) ? this.#standIns.admitWatch(frame) : NOT_HERE
+    const group = this.#residents.groupOf(frame.actor)
+    if (
+      group === undefined ||
+      isShard(frame.actor) ||
+      calledEpoch(group) !== frame.epoch ||
+      !this.#isOpen(group)
+    )
+      return NOT_HERE
+    const resident = this.#residents.find(frame.actor, group, () => later)
+    if (resident === undefined) return undefined
+    const { entry } = resident
+    if (entry !== undefined && !this.#serves(entry)) return NOT_HERE
+    if (!isPresence(frame)) {
+      if (isHalted(group)) return whyHalted(group)
+      const info = this.#init.types.find(typeOfActor(frame.actor))
+      if (info === undefined) throw new UnknownTypeError(lacksClass(frame.actor))
+      const elsewhere = this.#init.elsewhere.moveFor(group, info, frame.method)
+      if (elsewhere !== undefined) return elsewhere
+      checkMethod(info, frame.method, 'watch')
+    }
+    return entry ?? this.#standIns.admitWatch(frame)
   }
 
   watchable(entry: ActorEntry): Watchable {
     const { mesh, journals } = this.#init
-    const isServed = (): boolean => this.#serves(entry.key, entry)
-    if (isStandIn(entry))
+    const groupNow = (): ActorEntry | undefined => mesh.registry?.actors.groupOf(entry.key)
+    if (!isStandIn(entry))
       return {
-        isServed,
-        read: (work) => this.#standIns.forWatches(entry, work),
-        confirm: async () => {
-          await mesh.catchUp() // absence A2
-          if (!isServed()) throw new MeshUnavailableError(NOT_HERE)
+        isServed: () => this.#serves(entry),
+        read: async (work) => {
+          if (!this.#serves(entry)) throw new MeshUnavailableError(NOT_HERE)
+          await this.#residents.activationOf(entry).forWatches(work)
         },
-        losses: () => 0,
+        confirm: () => journals.confirm(entry.options.class),
+        losses: () => (mesh.registry?.lostOrders.length ?? 0) + (groupNow()?.losses ?? 0),
       }
+    const shard = groupNow()
+    const isServed = (): boolean => {
+      const now = groupNow()
+      if (this.#over || this.#isClosing || now?.key !== shard?.key || now?.epoch !== shard?.epoch)
+        return false
+      return now === undefined || (this.#isOpen(now) && !this.#residents.has(entry.key))
+    }
     return {
       isServed,
-      read: (work) => this.#activationFor(entry).forWatches(work),
-      confirm: () => journals.confirm(entry.options.class),
-      losses: () =>
-        (mesh.registry?.lostOrders.length ?? 0) + (mesh.registry?.actors.get(entry.key)?.losses ?? 0),
+      read: (work) => this.#standIns.forWatches(entry, work),
+      confirm: async () => {
+        await (shard ? journals.confirm(shard.options.class) : mesh.catchUp()) // absence A2
+        if (!isServed()) throw new MeshUnavailableError(NOT_HERE)
+      },
+      losses: () => 0,
     }
   }
 
   /** Whether that life of the actor is here, and has not begun its release. */
-  #serves(actor: ActorKey, life: LifeNumbers): boolean {
-    const entry = this.#init.mesh.registry?.actors.get(actor)
-    if (this.#over || this.#isClosing) return false
-    if (entry === undefined) return isStandIn(life)
-    if (!this.#isHere(entry) || !isSameLife(entry, life)) return false
-    const activation = this.#activations.get(actor)
-    if (activation !== undefined && isSameLife(activation.entry, life) && !activation.isStaying) return false
-    return entry.status.kind === 'running' || this.#isOpen(entry)
+  #serves(entry: ActorEntry): boolean {
+    const group = groupAt(this.#init.mesh.registry, entry)
+    if (this.#over || this.#isClosing || group === undefined) return false
+    const activation = this.#activations.get(entry.key)
+    return this.#isOpen(group) && (activation?.entry.epoch !== entry.epoch || activation.isStaying)
   }
 
-  mayMove(actor: ActorKey): boolean {
-    return this.#activations.get(actor)?.live?.isBusy !== true
+  /** A few busy members of a shard stay here, with entries of their own (balancer B5). */
+  mayMove(key: ActorKey): boolean {
+    const { mesh } = this.#init
+    const group = this.#residents.groupOf(key)
+    const busy = group ? this.#residents.awakeIn(group).filter(({ live }) => live?.isBusy) : []
+    if (busy.length === 0) return true
+    if (2 * busy.length > sizeOf(group!)) return false
+    const actors = busy.map(({ entry, log }) => asMember(mesh.registry!, entry, log.details))
+    mesh.command({ kind: 'detach', actors }).catch(() => {}) // then they move, too
+    return true
   }
 
   registryChanged(): void {
-    this.#copier.registryChanged()
     this.#early.release((frame, reply) => this.receive(frame, reply))
     this.#scan.ask()
   }
 
+  /** Another archive is in the index on disk. */
+  indexed(): void {
+    if (!this.#over) this.#scan.ask()
+  }
+
   rolled(journal: LogKey): void {
     for (const { log } of this.#activations.values()) log.now?.rolled(journal)
+    this.#cleaner.outdated()
+    void this.#waker.settle()
     this.#scan.ask()
   }
 
@@ -321,6 +387,8 @@ export class Host {
       const withHook = [...this.#activations.values()].filter(({ info }) => info?.hooks.has('onDeactivate'))
       await within(clock, close(withHook), CLOSE_HOOKS_MS, undefined)
       this.#isClosing = true
+      this.#cleaner.stop()
+      this.#waker.stop()
       this.#standIns.stop({ kind: 'retry', why: 'its host is closing' })
       await Promise.all([this.#init.trials.close(), close([...this.#activations.values()])])
     }
@@ -348,20 +416,21 @@ export class Host {
   stop(error: unknown): void {
     this.#over = true
     this.#scan.stop()
-    this.#idle.stop()
-    this.#copier.stop()
+    this.#passivator.stop()
+    this.#cleaner.stop()
+    this.shards.stop()
+    this.#init.members.stop()
     this.#releaser.stop()
     this.#rekeyer.stop()
     this.#init.restarts.stop()
     this.#init.trials.stop()
     this.#init.versions.stop()
     this.#init.wakeUps.stop()
+    this.#waker.stop()
     this.#init.journals.stop()
     const answer: Answer = { kind: 'retry', why: 'its host lost its journals' }
-    for (const actor of this.#activations.values()) actor.end(answer, error)
+    this.#residents.stop(answer, error)
     this.#standIns.stop(answer)
-    this.#activations.clear()
-    this.#passive.clear()
     this.#init.watches.check()
     this.#early.release((_frame, reply) => reply(answer))
   }
@@ -372,93 +441,89 @@ export class Host {
     return [...(own ? [own] : []), ...this.#standIns.jobs(actor)]
   }
 
-  #decide(frame: CallFrame): Activation | Answer | 'hold' | 'stand in' {
+  /** Undefined: the frame is received again when more is known of its name. */
+  #decide(frame: CallFrame, reply: Reply): Decision {
     const registry = this.#init.mesh.registry
+    if (isShard(frame.actor)) return refusal(noSuchActor(frame.actor))
     if (isStandIn(frame)) return this.#isQuiet && frame.id.path === '' ? 'hold' : 'stand in'
-    const entry = registry?.actors.get(frame.actor)
+    const group = registry?.actors.groupOf(frame.actor)
     if (registry !== undefined && hasEnded(registry, frame)) {
       if (this.#seen.cameAfterEnd(frame)) return { kind: 'missed', boot: this.#init.boot } // outgoing-call C9
-      if (entry === undefined) return { kind: 'retry', why: 'it was deleted' }
+      if (group?.key !== frame.actor) return { kind: 'retry', why: 'it was deleted' }
     }
-    if (registry === undefined || entry === undefined || isBehind(entry, frame)) return 'hold'
-    if (entry.incarnation > frame.incarnation) return moved(entry)
-    if (entry.status.kind === 'dead' || entry.status.kind === 'stopped') return died(entry)
+    if (registry === undefined || group === undefined || isBehind(group, frame)) return 'hold'
+    if (group.incarnation > frame.incarnation) return moved(group)
+    if (isOver(group)) return errorAnswer(diedError(group))
     // A call with an older epoch is late, and this life may not know its outcome. Its caller sends it again.
-    if (entry.home !== this.#init.boot || entry.epoch > frame.epoch) return moved(entry)
-    if (isHalted(entry) && entry.status.kind !== 'stopping' && !frame.system)
-      return { kind: 'retry', why: whyHalted(entry), isHalted: true }
-    if (entry.status.kind !== 'running' && !this.#isOpen(entry))
-      return { kind: 'retry', why: `the actor is ${entry.status.kind}` }
+    if (group.home !== this.#init.boot || calledEpoch(group) > frame.epoch) return moved(group)
+    if (isHalted(group) && group.status.kind !== 'stopping' && !frame.system)
+      return { kind: 'retry', why: whyHalted(group), isHalted: true }
+    if (!this.#isOpen(group, frame.actor)) return { kind: 'retry', why: `the actor is ${group.status.kind}` }
     if (this.#isQuiet && frame.id.path === '') return 'hold'
     const standing = standingOf(registry, frame.id.caller)
     if (standing === 'unknown') return 'hold' // this copy of the registry is behind, or the caller has left for good
     if (standing === 'over') return callerGone(frame, this.#seen.has(frame.id) ? 'unknown' : 'no')
-    const type = typeOfActor(frame.actor)
-    const info = this.#init.types.find(type)
-    if (info !== undefined) {
-      const elsewhere = this.#init.elsewhere.moveFor(entry, info, frame.method)
-      if (elsewhere !== undefined) return { kind: 'retry', why: elsewhere }
-      const isLoaded = entry.sources.length === 0 || this.#activations.has(entry.key)
-      const activation = this.#activationFor(entry)
-      if (!isLoaded) this.#copier.giveWay(activation.activate())
-      return activation
+    if (frame.asOf !== undefined && frame.asOf <= registry.forgotten.floor.incarnation)
+      return { kind: 'retry', why: 'its caller may have been deleted meanwhile' } // callers Y2
+    const info = this.#init.types.find(typeOfActor(frame.actor))
+    if (info === undefined) {
+      const why = lacksClass(frame.actor)
+      return isSend(frame.id) ? { kind: 'retry', why } : errorAnswer(new UnknownTypeError(why))
     }
-    const why = lacksClass(frame.actor)
-    return isSend(frame.id) ? { kind: 'retry', why } : errorAnswer(new UnknownTypeError(why))
+    const elsewhere = this.#init.elsewhere.moveFor(group, info, frame.method)
+    if (elsewhere !== undefined) return { kind: 'retry', why: elsewhere }
+    const resident = this.#residents.find(frame.actor, group, () => this.#later(frame, reply))
+    if (resident === undefined) return undefined
+    // Its life may be one that was deleted so long ago that the registry has forgotten it.
+    if ((resident.entry ?? nextLife(registry, frame.actor)).incarnation > frame.incarnation)
+      return this.#seen.cameAfterEnd(frame) && isBoot(frame.id.caller)
+        ? { kind: 'missed', boot: this.#init.boot }
+        : errorAnswer(recreated(resident))
+    if (resident.entry === undefined) return this.#decideAbsent(frame, reply, resident, info)
+    return resident.activation ?? this.#residents.activationOf(resident.entry, resident.newest)
+  }
+
+  /** For a name of a shard that no actor has. absence.ts has the rules. */
+  #decideAbsent(frame: CallFrame, reply: Reply, resident: Resident, info: TypeInfo): Decision {
+    const { actor, method, init = NO_ARGUMENTS } = frame
+    if (frame.system) return refusal(noSuchActor(actor))
+    if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
+    if (!frame.alarm && !needsActor({ abilities: this.#abilities }, info.name, method, frame.stream === true))
+      return (frame.lost ?? 0) < MOST_LOST
+        ? 'stand in'
+        : errorAnswer(standInsLost(resident, method, 'its host or thread has ended'))
+    const made = encrypted(actor, { options: info.options, init: kept(init) }, this.#init.cipher)
+    if (fitsShard(info.options, resident.group)) return this.#residents.bear(resident, made.init)
+    this.shards.createAlone(resident, made).catch(() => {}) // this boot is over
+    return this.#decide(frame, reply)
+  }
+
+  #later(frame: CallFrame, reply: Reply): Waiter {
+    const { clock } = this.#init
+    const until = clock.now() + frame.leftMs
+    return (why) => {
+      if (why !== undefined) reply({ kind: 'retry', why })
+      else if (clock.now() < until) this.receive({ ...frame, leftMs: until - clock.now() }, reply)
+    }
   }
 
   /**
-   * An actor that has to move answers as before until it is released (releaser E1). After that, its object decides what
-   * it still answers.
+   * A group that has to move answers as before until it is released (releaser E1). After that, the object of each actor
+   * decides what it still answers.
    */
-  #isOpen({ key, status }: ActorEntry): boolean {
-    return status.kind === 'moving' && !status.killed && this.#activations.get(key)?.isOpen !== false
+  #isOpen(group: ActorEntry, actor = group.key): boolean {
+    const { status } = group
+    if (status.kind !== 'moving' || status.killed) return status.kind === 'running'
+    return this.#activations.get(actor)?.isOpen ?? !this.#releaser.isShut(group)
   }
 
   #deliver(activation: Activation, frame: CallFrame, reply: Reply): void {
     this.#seen.add(frame) // outgoing-call C5
+    this.#passivator.used()
     activation.receive(frame, (answer) => {
       if (answer.kind === 'error' && answer.isRefusal === true) this.#seen.end(frame.token, answer)
       reply(answer)
     })
-  }
-
-  #activationFor(entry: ActorEntry): Activation {
-    const known = this.#activations.get(entry.key)
-    if (known !== undefined && isSameLife(known.entry, entry)) return known
-    this.#drop(known, entry)
-    const { key } = entry
-    const passive = this.#passive.get(key)
-    this.#passive.delete(key)
-    const activation = new Activation(entry, {
-      info: this.#init.types.find(typeOfActor(key)),
-      services: this.#init,
-      passive: passive && isSameLife(passive, entry) ? passive : undefined, // passive P3
-      rested: this.#rested,
-    })
-    this.#activations.set(key, activation)
-    if (this.#idleEveryMs > 0) this.#idle.ask()
-    return activation
-  }
-
-  readonly #rested = (activation: Activation, passive: Passive): void => {
-    const { key } = activation.entry
-    if (this.#activations.get(key) !== activation || this.#over) return
-    this.#activations.delete(key)
-    this.#passive.set(key, passive)
-    this.#init.watches.of(key)?.passivated()
-    this.#init.events.passivated?.({ actor: key, epoch: passive.epoch })
-  }
-
-  /** Thousands may fall idle together. */
-  #passivate(rest = [...this.#activations.values()].values()): void {
-    const { turns } = this.#init
-    for (let next = rest.next(); next.done !== true && !this.#over; next = rest.next()) {
-      const activation = next.value
-      void turns.run(() => activation.passivate())
-      if (!turns.isFree) return turns.wait(() => this.#passivate(rest))
-    }
-    if (this.#activations.size > 0) this.#idle.ask()
   }
 
   #lookThrough(): void {
@@ -466,85 +531,46 @@ export class Host {
     if (registry === undefined || this.#over) return
     this.#seen.forget(registry)
     this.#init.watches.check()
-    for (const [key, activation] of this.#activations) {
-      const entry = registry.actors.get(key)
-      if (entry !== undefined && this.#isHere(entry) && isSameLife(activation.entry, entry)) continue
-      this.#activations.delete(key)
-      this.#drop(activation, entry)
-    }
-    for (const [key, passive] of this.#passive) {
-      const entry = registry.actors.get(key)
-      if (entry !== undefined && this.#isHere(entry) && isSameLife(passive, entry)) continue
-      this.#passive.delete(key) // passive P3
-      this.#reportStopped(key, passive.epoch, entry)
-    }
-    for (const entry of registry.actors.values()) if (this.#isHere(entry)) this.#serve(entry, registry)
+    this.#residents.follow()
+    for (const group of registry.actors.values()) if (group.home === this.#init.boot) this.#serve(group)
+    const uses = usesOf(this.#init)
+    this.#waker.look(uses)
+    this.#cleaner.look(uses)
+    this.shards.look()
     this.#rekeyer.look()
   }
 
-  #isHere(entry: ActorEntry): boolean {
-    return entry.home === this.#init.boot
-  }
-
-  #serve(entry: ActorEntry, registry: RegistryState): void {
-    if (entry.status.kind === 'stopping') this.#seen.noteEnd(entry.key, entry.incarnation)
-    if (entry.status.kind === 'moving' || entry.status.kind === 'stopping') {
-      if (entry.status.killed) this.#activationFor(entry).abandon()
-      this.#releaser.add(entry)
-      return
+  #serve(group: ActorEntry): void {
+    const { key, status } = group
+    if (status.kind === 'stopping') this.#seen.noteEnd(key, lastOf(group))
+    if (status.kind === 'moving' || status.kind === 'stopping') {
+      if (status.killed) this.#residents.activationOf(group).abandon()
+      return this.#releaser.add(group)
     }
-    const info = this.#init.types.find(typeOfActor(entry.key))
-    if (info === undefined) return
-    this.#copier.consider(
-      entry,
-      this.#activations.get(entry.key)?.log.position ?? this.#passive.get(entry.key),
-      registry,
-    )
-    if (info.daemon && info.idleMs === 0) void this.#activationFor(entry).activate()
+    // Its members may all sleep, and then none of them would say that it runs steadily.
+    if (isShard(key)) return this.#init.restarts.succeeded(group)
+    const info = this.#init.types.find(typeOfActor(key))
+    // One that has failed has to show that it works again, or that it does not.
+    const isOnProbation = !!group.failures?.cause && !isHalted(group)
+    if ((info?.daemon && info.idleMs === 0) || (info && isOnProbation))
+      void this.#residents.activationOf(group).activate()
+    else if (this.#residents.passive.has(key)) this.#init.restarts.succeeded(group)
   }
-
-  #reportStopped(actor: ActorKey, epoch: number, entry: ActorEntry | undefined): void {
-    const kind = entry?.status.kind ?? 'stopped'
-    const reason = kind === 'dead' || kind === 'stopped' ? kind : 'moved'
-    this.#init.events.stopped?.({ actor, epoch, reason })
-  }
-
-  #drop(activation: Activation | undefined, entry?: ActorEntry): void {
-    if (activation === undefined) return
-    this.#init.wakeUps.set(activation.entry.key, undefined)
-    const dead = entry?.status.kind === 'dead' || entry?.status.kind === 'stopped'
-    const answer = dead ? died(entry) : moved(entry ?? activation.entry)
-    this.#reportStopped(activation.entry.key, activation.entry.epoch, entry)
-    activation.end(answer, new MeshUnavailableError(`${activation.entry.key} is not at home here any more`))
-  }
-}
-
-/** The interval of checks for idle actors: a fraction of the shortest `idleMs`, or 0 for no checks. */
-function idleEvery({ types, limits }: HostInit): number {
-  const times = types.all.map(({ idleMs }) => idleMs ?? limits.idleMs).filter((ms) => ms > 0)
-  return times.length === 0 ? 0 : Math.min(IDLE_LOOK_MOST_MS, Math.min(...times) / 4)
 }
 
 const lacksClass = (actor: ActorKey): string =>
   `the host of ${actor} does not have the class ${typeOfActor(actor)}. Start it with that class`
 
-const moved = ({ incarnation, epoch }: ActorEntry): Answer => ({ kind: 'moved', incarnation, epoch })
-
-type LifeNumbers = Pick<ActorEntry, 'epoch' | 'incarnation'>
-const isSameLife = (a: LifeNumbers, b: LifeNumbers): boolean =>
-  a.epoch === b.epoch && a.incarnation === b.incarnation
-
-/** The incarnation that the call is for takes no more calls, anywhere and ever. */
+/** The life that the call is for takes no more calls, anywhere and ever. */
 function hasEnded(registry: RegistryState, { actor, incarnation }: CallFrame): boolean {
+  if (isReplaced(registry, actor, incarnation)) return true
   const entry = registry.actors.get(actor)
-  if (entry?.incarnation !== incarnation) return nextLife(registry, actor).incarnation > incarnation
-  return entry.status.kind === 'stopping' || entry.status.kind === 'stopped' || entry.status.kind === 'dead'
+  return (
+    entry !== undefined && incarnation <= lastOf(entry) && (entry.status.kind === 'stopping' || isOver(entry))
+  )
 }
 
-const isBehind = (entry: ActorEntry, frame: CallFrame): boolean =>
-  entry.incarnation < frame.incarnation ||
-  (entry.incarnation === frame.incarnation && entry.epoch < frame.epoch)
-
-export function died(entry: ActorEntry): Answer {
-  return errorAnswer(diedError(entry))
-}
+/** No life of a shard's member ends without its home, so the home cannot be behind about that. */
+const isBehind = (group: ActorEntry, frame: CallFrame): boolean =>
+  (group.census === undefined && lastOf(group) < frame.incarnation) ||
+  (group.incarnation <= frame.incarnation && calledEpoch(group) < frame.epoch)

@@ -1,5 +1,5 @@
-// During a change of the encryption key, gives the new key to the first arguments of the actors here. They are in the
-// registry, whose head need not have a key. It works from the registry, so it continues after any interruption.
+// During a change of the encryption key, gives the new key to the first arguments in the entries of the actors here,
+// because the head need not have a key. It works from the registry, so it continues after any interruption.
 
 import type { BootId } from '../../../mesh/ids.ts'
 import { hasOldInit } from '../../../mesh/registry/keys.ts'

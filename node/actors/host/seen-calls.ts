@@ -21,7 +21,9 @@ export class SeenCalls {
   readonly #newest = new Map<CallerId, number>()
   readonly #ended = new Recent<Answer | 'cancelled'>(MAX_ENDED)
   readonly #attempts: Attempts = new Map()
-  readonly #attemptsAtEnd = new Recent<Attempts>(MAX_ENDS_OF_ACTORS)
+  readonly #attemptsAtEnd = new Recent<{ readonly incarnation: number; readonly attempts: Attempts }>(
+    MAX_ENDS_OF_ACTORS,
+  )
 
   /** The attempt must not begin here any more: its caller has abandoned it, or got the answer "not executed". */
   end(token: string, how: Answer | 'cancelled'): void {
@@ -38,10 +40,11 @@ export class SeenCalls {
     if (place > (this.#attempts.get(maker) ?? 0)) this.#attempts.set(maker, place)
   }
 
-  /** That incarnation gets no calls here any more. The first notice counts. */
+  /** No incarnation up to that one gets calls here any more. The first notice counts. */
   noteEnd(actor: ActorKey, incarnation: number): Attempts {
-    const life = `${incarnation} ${actor}`
-    return this.#attemptsAtEnd.get(life) ?? this.#attemptsAtEnd.add(life, new Map(this.#attempts))
+    const known = this.#attemptsAtEnd.get(actor)
+    if (known !== undefined && known.incarnation >= incarnation) return known.attempts
+    return this.#attemptsAtEnd.add(actor, { incarnation, attempts: new Map(this.#attempts) }).attempts
   }
 
   /** For an attempt whose incarnation has ended: true if it is newer than all that had arrived until then. */

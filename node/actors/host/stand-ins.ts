@@ -9,12 +9,12 @@
 import { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import { decodeUser } from '../../../checkpoint/records/codec.ts'
-import { type ActorKey, type BootId, typeOfActor } from '../../../mesh/ids.ts'
+import { type ActorKey, typeOfActor } from '../../../mesh/ids.ts'
+import { namesIn } from '../../../mesh/registry/actor-table.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { Debounce } from '../../timing.ts'
 import { Jobs } from '../activation/jobs.ts'
 import { LAST_READS_MS, LiveActor } from '../activation/live-actor.ts'
-import type { HomeServices } from '../activation/services.ts'
 import { fits, STAND_IN, UNFIT } from '../call/absence.ts'
 import { standInsLost } from '../call/call-errors.ts'
 import { ExecutorLost, versionOf } from '../execute/executor.ts'
@@ -23,11 +23,11 @@ import type { JournalSide } from '../journal/journal-writer.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply } from '../messages/frames.ts'
 import { toFrame } from '../messages/remote-error.ts'
 import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
-import type { ActorTypes } from '../type/known-types.ts'
 import { isReserved } from '../type/reserved.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import type { Feed } from '../watch/feed.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
+import type { HostParts } from './residents.ts'
 
 /** The interval of the checks for N2 and N3. A generator in a thread needs a moment for its `finally`. */
 const LOOK_MS = 100
@@ -37,30 +37,24 @@ const MAX_THREADS = 16
 const NO_ARGUMENTS = new Uint8Array()
 const CREATED = 'it was created while a stand-in answered for it'
 
-/** The caller has confirmed the absence (absence A2), and there is never a record (N1). */
-const NO_JOURNAL: JournalSide = {
+/** There is never a record (N1). */
+const NO_JOURNAL: Omit<JournalSide, 'confirm'> = {
   congested: () => false,
-  confirm: async () => {},
   sync: async () => true,
   mark: () => {},
   carry: async () => undefined,
 }
 
-export interface StandInsInit extends HomeServices {
-  readonly boot: BootId
-  readonly types: ActorTypes
-}
-
 type Wanted = Pick<WatchFrame, 'actor' | 'init'>
 
 export class StandIns {
-  readonly #init: StandInsInit
+  readonly #init: HostParts
   /** One for each list of the constructor's arguments. */
   readonly #all = new Map<ActorKey, StandIn[]>()
   readonly #look: Debounce
   #threads = 0
 
-  constructor(init: StandInsInit) {
+  constructor(init: HostParts) {
     this.#init = init
     this.#look = new Debounce(init.clock, LOOK_MS, () => this.#lookAtAll())
   }
@@ -127,7 +121,7 @@ export class StandIns {
     const { types, mesh } = this.#init
     const info = types.find(typeOfActor(actor))
     const self = mesh.registry?.peers.get(mesh.self)
-    return info && self && fits(self, info) ? info : undefined
+    return info && self && (fits(self, info) || this.#init.residents.groupOf(actor)) ? info : undefined
   }
 
   #find({ actor, init = NO_ARGUMENTS }: Wanted): StandIn | undefined {
@@ -156,7 +150,6 @@ export class StandIns {
       options: { ...info.options, ...(keyId !== undefined && { keyId }) },
       home: this.#init.boot,
       sources: [],
-      base: 0,
       status: { kind: 'running' },
     }
   }
@@ -177,7 +170,7 @@ class StandIn {
   readonly entry: ActorEntry
   readonly info: TypeInfo
   readonly jobs: Jobs
-  readonly #services: HomeServices
+  readonly #services: HostParts
   readonly #over = new AbortController()
   /** Resolves when it serves, or has failed. */
   readonly #started: Promise<void>
@@ -186,7 +179,7 @@ class StandIn {
   /** Since when the actor is known to exist. */
   #createdAt: number | undefined
 
-  constructor(entry: ActorEntry, info: TypeInfo, services: HomeServices) {
+  constructor(entry: ActorEntry, info: TypeInfo, services: HostParts) {
     this.entry = entry
     this.info = info
     this.#services = services
@@ -235,11 +228,11 @@ class StandIn {
   }
 
   look(): void {
-    const { clock, mesh } = this.#services
+    const { clock } = this.#services
     const now = clock.now()
     if (this.jobs.size === 0 && !this.#isWatched && now - this.jobs.usedAt >= LOOK_MS)
       return this.end(lost('it has ended')) // N2
-    this.#createdAt = mesh.registry?.actors.has(this.entry.key) ? (this.#createdAt ?? now) : undefined
+    this.#createdAt = this.#mayExist ? (this.#createdAt ?? now) : undefined
     if (now - (this.#createdAt ?? now) < LAST_READS_MS) return
     this.#createdAt = undefined
     // N3
@@ -257,6 +250,23 @@ class StandIn {
     this.#over.abort(answer)
     this.#live?.abandon(answer)
     this.jobs.answerAll(answer)
+  }
+
+  get #mayExist(): boolean {
+    const { mesh, residents } = this.#services
+    const { key } = this.entry
+    const group = mesh.registry?.actors.groupOf(key)
+    if (group?.census && residents.groupOf(key)) return residents.has(key)
+    return group !== undefined && namesIn(group).some((name) => name === key || name === group.key)
+  }
+
+  /**
+   * The home of a shard proves that it was not replaced. Without a shard, the caller has confirmed the absence
+   * (absence A2).
+   */
+  async #confirm(): Promise<void> {
+    const shard = this.#services.residents.groupOf(this.entry.key)
+    if (shard !== undefined) await this.#services.journals.confirm(shard.options.class)
   }
 
   async #start(): Promise<void> {
@@ -288,7 +298,7 @@ class StandIn {
       info,
       executor,
       log,
-      journal: NO_JOURNAL,
+      journal: { ...NO_JOURNAL, confirm: () => this.#confirm() },
       jobs,
       services,
       restored: false,

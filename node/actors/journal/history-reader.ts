@@ -6,11 +6,12 @@
 //
 // An actor's records are in the journals of its class, at all the homes that it had. A journal exists as long as
 // anybody needs it. Records that the actor's type promises to keep are copied into the next journal
-// (history-carrier.ts); others may be gone. The reader reads all journals and sorts the records by number.
+// (history-carrier.ts); others may be gone. The reader reads its sources and all recent journals, and
+// sorts the records by number.
 
 import { isError } from '../../../checkpoint/realms.ts'
 import type { Agenda } from '../../../checkpoint/records/agenda.ts'
-import { type HistoryLine, historyOf } from '../../../checkpoint/records/history.ts'
+import type { HistoryLine } from '../../../checkpoint/records/history.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { carriedIn } from '../../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
@@ -18,14 +19,7 @@ import { replaying, type StoredState } from '../../../checkpoint/records/replay.
 import { inSlices } from '../../../checkpoint/records/slices.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
-import {
-  type ActorKey,
-  actorOfCaller,
-  type BootId,
-  type CallerId,
-  type LogKey,
-  peerOfBoot,
-} from '../../../mesh/ids.ts'
+import { actorOfCaller, type BootId, type CallerId, type LogKey, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { classKey } from '../../../mesh/registry/class.ts'
 import type { ActorEntry, JournalEntry, Source } from '../../../mesh/registry/types.ts'
@@ -33,7 +27,7 @@ import { BadInputError, MeshUnavailableError } from '../../api/errors.ts'
 import type { ActorHistory, HistoryKind, HistoryOptions, HistoryRecord } from '../../api/history.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { cipherFor } from '../messages/encryption.ts'
-import { HISTORY, LENGTH } from '../messages/journal-questions.ts'
+import { LENGTH } from '../messages/journal-questions.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { type KeptHistory, promisedOf } from '../type/kept-history.ts'
 import type { JournalReader } from './journal-reader.ts'
@@ -62,6 +56,7 @@ export interface RecordedState extends StoredState {
   /** Wall-clock milliseconds; 0: unknown. */
   readonly at: number
   readonly agenda: Agenda
+  readonly init: Uint8Array | undefined
 }
 
 interface Found extends HistoryLine {
@@ -81,15 +76,6 @@ export class HistoryReader {
 
   constructor(init: HistoryReaderInit) {
     this.#init = init
-  }
-
-  /** The actor's entry in the registry. If it is missing here, asks the head once. Throws BAD_INPUT. */
-  async entryOf(actor: ActorKey): Promise<ActorEntry> {
-    const { mesh } = this.#init
-    if (mesh.registry?.actors.has(actor) !== true) await mesh.catchUp()
-    const entry = mesh.registry?.actors.get(actor)
-    if (entry !== undefined) return entry
-    throw new BadInputError(`there is no actor ${actor}, or it was deleted. A call creates a new one`)
   }
 
   /** `kept`: what its type promises, if that is known. */
@@ -174,8 +160,8 @@ export class HistoryReader {
       const work = replaying(life, [...carriedIn(blocks, life), ...blocks], makeRef, cipher, record)
       const restored = await inSlices(work, this.#init.pause)
       if (restored?.sequence !== record) return undefined
-      const { state, version, fields, agenda } = restored
-      return { state, version, fields, agenda, record, at }
+      const { state, version, fields, agenda, init } = restored
+      return { state, version, fields, agenda, init, record, at }
     } catch (cause) {
       throw new MeshUnavailableError(
         `record ${record} of ${entry.key} cannot be read now: ${reasonOf(cause)}. Try again later, or choose another record`,
@@ -216,10 +202,15 @@ export class HistoryReader {
     }
   }
 
-  #journalsOf({ options }: ActorEntry): readonly JournalEntry[] {
+  #journalsOf({ key, options }: ActorEntry): readonly JournalEntry[] {
     const wanted = classKey(options.class)
     const all = [...(this.#init.mesh.registry?.journals.values() ?? [])]
-    return all.filter((journal) => classKey(journal.class) === wanted)
+    const sources = new Set(
+      this.#init.mesh.registry?.actors.groupOf(key)?.sources.map(({ journal }) => journal),
+    )
+    return all.filter(
+      (journal) => sources.has(journal.key) || (!journal.archive && classKey(journal.class) === wanted),
+    )
   }
 
   async #readIn(
@@ -268,16 +259,13 @@ export class HistoryReader {
   }
 
   async #linesOf(
-    { journal, length }: Source,
+    { journal, order, length }: Source,
     { key: actor, incarnation }: ActorEntry,
     before: number,
     limit: number,
   ): Promise<readonly HistoryLine[]> {
     if (length === 0) return []
-    const { store, reader } = this.#init
-    const question = { actor, incarnation, length, before, limit }
-    const own = () => historyOf(store, journal, question)
-    return reader.fromCopy(journal, own, (peer) => reader.ask(peer, HISTORY, { journal, ...question }))
+    return this.#init.reader.history({ journal, order, length, actor, incarnation, before, limit })
   }
 }
 

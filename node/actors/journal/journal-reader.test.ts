@@ -1,16 +1,19 @@
 import { expect, test } from 'vitest'
-import { JournalIndexes } from '../../../checkpoint/records/journal-index.ts'
 import { cut, encodeBlock, PART_BYTES } from '../../../checkpoint/records/records.ts'
 import { MemoryDisk } from '../../../checkpoint/store/memory-disk.ts'
 import { openMemoryStore } from '../../../checkpoint/store/memory-store.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
-import { actorKey, bootId, logKey, peerId } from '../../../mesh/ids.ts'
+import { MemoryTable } from '../../../checkpoint/store/sorted-table.ts'
+import { type ActorKey, actorKey, bootId, logKey, peerId } from '../../../mesh/ids.ts'
+import type { Source } from '../../../mesh/registry/types.ts'
 import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { BlockCache } from './block-cache.ts'
+import { Indexes } from './indexes.ts'
 import { JournalReader } from './journal-reader.ts'
 import { serveRestores } from './journal-service.ts'
+import { newestOf } from './restore.ts'
 
 const self = peerId('a')
 
@@ -24,13 +27,30 @@ const stopped: Clock = {
   },
 }
 
+const nothing = async (): Promise<void> => {}
+const indexesOf = (store: LogStore): Indexes =>
+  new Indexes({
+    mesh: {} as MeshHandle,
+    store,
+    table: new MemoryTable(),
+    clock: stopped,
+    pause: nothing,
+    keep: nothing,
+    added: nothing,
+    failed: nothing,
+  })
+
+/** The blocks from which the actor would be restored. */
+const stateIn = async (reader: JournalReader, source: Source, { actor }: { actor: ActorKey }) =>
+  reader.read(source.journal, (await newestOf(reader, actor, [source]))!.blocks)
+
 function readerOf(store: LogStore, parts: Partial<MeshHandle>, clock = stopped): JournalReader {
   const mesh = { self, ...parts }
   return new JournalReader({
     mesh: mesh as unknown as MeshHandle,
     store,
     clock,
-    indexes: new JournalIndexes(store),
+    indexes: indexesOf(store),
     cache: new BlockCache(1024),
   })
 }
@@ -48,7 +68,7 @@ test('R10 readBeyondL: blocks beyond the final length of a journal are not read,
   }
   const reader = readerOf(store, {})
   const first = await store.read(journal, 0, 1)
-  expect(await reader.read({ journal, length: 1, epoch: 1, order: 1 }, life)).toEqual(first)
+  expect(await stateIn(reader, { journal, length: 1, epoch: 1, order: 1 }, life)).toEqual(first)
 })
 
 test('keepers without a working link are asked last, because a question to them could wait in vain', async () => {
@@ -106,10 +126,10 @@ async function readerBeside(blocks: readonly Uint8Array[]) {
     },
   }
   const reader = readerOf(await open(), mesh)
-  const side = { store: keeper, indexes: new JournalIndexes(keeper), acknowledged: () => undefined }
+  const side = { store: keeper, indexes: indexesOf(keeper), acknowledged: () => undefined }
   serveRestores(mesh as MeshHandle, side)
   const read = (name: string, length: number) =>
-    reader.read({ journal, length, epoch: 1, order: 1 }, lifeOf(name))
+    stateIn(reader, { journal, length, epoch: 1, order: 1 }, lifeOf(name))
   return { read, asked }
 }
 
@@ -125,7 +145,7 @@ test('what many actors need of a journal is asked together, and an unreadable bl
       reason: expect.objectContaining({ message: expect.stringContaining('format 99') }),
     },
   ])
-  expect(asked).toEqual(['find', 'blocks'])
+  expect(asked).toEqual(['traces', 'traces', 'blocks'])
 })
 
 test('R10 mixedLengths: of actors that are read at the same time, each gets its journal up to its own length', async () => {
@@ -181,7 +201,7 @@ test('a block of this store is read once for all actors that are restored from i
   await store.append(journal, blockOf(...names))
   const reader = readerOf(store, {})
   const source = { journal, length: 1, epoch: 1, order: 1 }
-  const blocks = await Promise.all(names.map((name) => reader.read(source, lifeOf(name))))
+  const blocks = await Promise.all(names.map((name) => stateIn(reader, source, lifeOf(name))))
   // Its header is decoded once for each object.
   expect(new Set(blocks.flat()).size).toBe(1)
 })

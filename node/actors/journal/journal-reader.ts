@@ -5,12 +5,19 @@
 //  R10 Only blocks below the length in the registry are read, wherever they come from.
 
 import { isError } from '../../../checkpoint/realms.ts'
-import { blocksUpTo } from '../../../checkpoint/records/history.ts'
-import type { ActorLife, JournalIndexes } from '../../../checkpoint/records/journal-index.ts'
-import { type ActorIdentity, type BlockEntry, readHeader } from '../../../checkpoint/records/records.ts'
+import type {
+  Due,
+  Extent,
+  NameRange,
+  PlacedTrace,
+  Summary,
+} from '../../../checkpoint/records/archive-index.ts'
+import type { HistoryLine, HistoryQuestion } from '../../../checkpoint/records/history.ts'
+import type { ActorLife } from '../../../checkpoint/records/journal-index.ts'
+import { type BlockEntry, readHeader } from '../../../checkpoint/records/records.ts'
 import { DamagedCopyError } from '../../../checkpoint/store/errors.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
-import { type LogKey, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
+import { type ActorKey, type LogKey, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { Reach } from '../../../mesh/membership/reach.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import type { Source } from '../../../mesh/registry/types.ts'
@@ -18,9 +25,22 @@ import { MeshUnavailableError } from '../../api/errors.ts'
 import { type MeshHandle, type Question, SilentPeer } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
 import { Pace, sleep } from '../../timing.ts'
-import { BLOCKS, FIND, type Found, type Wanted } from '../messages/journal-questions.ts'
+import {
+  BLOCKS,
+  DUE,
+  FIND,
+  type Found,
+  HISTORY,
+  NAMES,
+  RANGE,
+  type Rows,
+  SUMMARY,
+  TRACES,
+  type Wanted,
+} from '../messages/journal-questions.ts'
 import type { BlockCache } from './block-cache.ts'
 import { CombinedFetch, type Fetches, fetchOf } from './combined-fetch.ts'
+import { type Indexes, IndexFailed } from './indexes.ts'
 import { MOST_DENSE, MOST_SCATTERED, nextBlocks, runsOf } from './runs.ts'
 
 /** A holder that does not answer within this time is not waited for any more. */
@@ -46,16 +66,27 @@ const isBeginning = (entry: BlockEntry, { actor, incarnation, epoch }: ActorLife
 
 const atOnce = async (): Promise<void> => {}
 
+/** The traces of one name in the journals with these opening orders. */
+export interface Traced {
+  readonly orders: ReadonlySet<number>
+  readonly traces: readonly PlacedTrace[]
+}
+
+/** Without the other fields of a source, which would travel with each question. */
+const extentOf = ({ journal, order, length }: Extent): Extent => ({ journal, order, length })
+
 export class JournalReader {
   readonly #mesh: MeshHandle
   readonly #store: LogStore
   readonly #clock: Clock
-  readonly #indexes: JournalIndexes
+  readonly #indexes: Indexes
   readonly #cache: BlockCache
   /** Running fetches of blocks, by peer, which can be this one, and journal. */
   readonly #fetches: Fetches<number, Uint8Array> = new Map()
   /** Running questions for the places of actors' records, by peer, journal, length and kind. */
   readonly #finds: Fetches<Wanted, Found> = new Map()
+  /** The same for their traces. Undefined: this peer's own store cannot say. */
+  readonly #traces: Fetches<ActorKey, Traced | undefined> = new Map()
   /** When each holder last answered anything. */
   readonly #heardAt = new Map<PeerId, number>()
   readonly #moment = (): Promise<void> => sleep(this.#clock, 0)
@@ -65,7 +96,7 @@ export class JournalReader {
     mesh: MeshHandle
     store: LogStore
     clock: Clock
-    indexes: JournalIndexes
+    indexes: Indexes
     cache: BlockCache
   }) {
     this.#mesh = parts.mesh
@@ -76,16 +107,76 @@ export class JournalReader {
     this.#pace = new Pace(parts.clock, READS_PER_TURN, READS_PAUSE_MS)
   }
 
-  /** Resolves with the blocks that the actor's state needs, in order; none if the source has no record of it. */
-  async read(source: Source, life: ActorLife): Promise<readonly Uint8Array[]> {
-    const { journal, length } = source
-    const blocks = await this.fromCopy(
-      journal,
-      async () => this.#ownBlocks(journal, await this.#indexes.of(journal).find(life, length)),
-      (peer) => this.#readFrom(peer, source, life),
-    )
+  /** Resolves with the blocks of a trace. */
+  async read(journal: LogKey, indexes: readonly number[]): Promise<readonly Uint8Array[]> {
+    const blocks = await this.blocksAt(journal, indexes)
     await this.#pace.wait()
     return blocks
+  }
+
+  /** The bytes of this store's copy; 0 if it lacks some of the blocks. */
+  async sizeHere({ journal, length }: Extent): Promise<number> {
+    return length === 0 || (await this.#store.length(journal)) < length ? 0 : this.#store.size(journal)
+  }
+
+  // indexes.ts explains the next six. They throw SourceUnreachable.
+
+  traces(extent: Extent, actor: ActorKey): Promise<Traced> {
+    return this.fromCopy(
+      extent.journal,
+      () => this.#tracesAt(this.#mesh.self, extent, actor),
+      async (peer) => (await this.#tracesAt(peer, extent, actor))!,
+    )
+  }
+
+  range(extent: Extent, range: NameRange): Promise<Rows> {
+    const isKept = this.#mesh.registry?.journals
+      .get(extent.journal)
+      ?.keepers.some(({ peer }) => peer === this.#mesh.self)
+    const own = async () => (extent.length > 0 || isKept ? this.#indexes.range(extent, range) : undefined)
+    return this.#fromIndex(RANGE, { ...extentOf(extent), ...range }, own)
+  }
+
+  names(extent: Extent, range: NameRange): Promise<readonly ActorKey[]> {
+    return this.#fromIndex(NAMES, { ...extentOf(extent), ...range }, () => this.#indexes.names(extent, range))
+  }
+
+  summary(extent: Extent): Promise<Summary> {
+    return this.#fromIndex(SUMMARY, extentOf(extent), () => this.#indexes.summary(extent))
+  }
+
+  due(extent: Extent, after: Due, limit: number): Promise<readonly Due[]> {
+    return this.#fromIndex(DUE, { ...extentOf(extent), after, limit }, () =>
+      this.#indexes.due(extent, after, limit),
+    )
+  }
+
+  history(question: Extent & HistoryQuestion): Promise<readonly HistoryLine[]> {
+    return this.#fromIndex(HISTORY, question, () => this.#indexes.history(question))
+  }
+
+  #fromIndex<Body extends Extent, Answer>(
+    question: Question<Body, Answer>,
+    body: Body,
+    own: () => Promise<Answer | undefined>,
+  ): Promise<Answer> {
+    return this.fromCopy(body.journal, own, (peer) => this.ask(peer, question, body))
+  }
+
+  async #tracesAt(peer: PeerId, extent: Extent, actor: ActorKey): Promise<Traced | undefined> {
+    const isOwn = peer === this.#mesh.self
+    const ask = async (actors: readonly ActorKey[]): Promise<ReadonlyMap<ActorKey, Traced | undefined>> => {
+      const found = await (isOwn
+        ? this.#indexes.find(extent, actors)
+        : this.ask(peer, TRACES, { ...extentOf(extent), actors }))
+      if (found === undefined) return new Map(actors.map((each) => [each, undefined]))
+      const orders = new Set(found.orders)
+      return new Map(found.rows.map(([name, traces]) => [name, { orders, traces }]))
+    }
+    // In memory, a name near the end of the journal need not wait for one that is not in it.
+    if (isOwn && !this.#indexes.isOnDisk(extent.journal)) return (await ask([actor])).get(actor)
+    const make = () => new CombinedFetch(ask, ASK_ACTORS, isOwn ? atOnce : this.#moment)
+    return (await fetchOf(this.#traces, `${peer} ${extent.journal} ${extent.length}`, make).get([actor]))[0]
   }
 
   /**
@@ -112,7 +203,14 @@ export class JournalReader {
   ): Promise<T> {
     const refusals: string[] = []
     const found = await own().catch((error: unknown) => {
-      if (!(error instanceof DamagedCopyError || error instanceof SourceUnreachable)) throw error
+      if (
+        !(
+          error instanceof DamagedCopyError ||
+          error instanceof SourceUnreachable ||
+          error instanceof IndexFailed
+        )
+      )
+        throw error
       refusals.push(`this peer: ${error.message}`)
     })
     return found ?? this.#fromHolder(journal, ask, refusals)
@@ -154,30 +252,28 @@ export class JournalReader {
   }
 
   /** Resolves with the blocks for the state as of one record, in order; none if the source does not have all of them. */
-  async readUpTo(source: Source, life: ActorLife, sequence: number): Promise<readonly Uint8Array[]> {
-    const { journal, length } = source
-    return this.fromCopy(
-      journal,
-      async () =>
-        this.#ownBlocks(journal, await blocksUpTo(this.#store, journal, life, { length, sequence })),
-      (peer) => this.#readFrom(peer, source, life, sequence),
-    )
+  async readUpTo(
+    source: Source,
+    { actor, ...life }: ActorLife,
+    sequence: number,
+  ): Promise<readonly Uint8Array[]> {
+    return this.blocksAt(source.journal, await this.placesOf(source, { actor, upTo: { ...life, sequence } }))
   }
 
-  /** Resolves with the indexes of the blocks that have records of an actor, its own or carried, ascending. */
-  async placesOf(source: Source, name: ActorIdentity): Promise<readonly number[]> {
-    const { journal, length } = source
-    const { actor, incarnation } = name
+  /** Resolves with the indexes of the blocks that have the wanted records, ascending. */
+  placesOf(source: Extent, wanted: Wanted): Promise<readonly number[]> {
     return this.fromCopy(
-      journal,
-      () => this.#indexes.ofEverything(journal).findAll(name, length),
-      (peer) => this.#find(peer, source, { actor, incarnation, epoch: 0, all: true }),
+      source.journal,
+      () => this.#indexes.blocks(source, wanted),
+      (peer) => this.#find(peer, source, wanted),
     )
   }
 
   /** Some blocks of a journal, in the order asked. */
   async blocksAt(journal: LogKey, indexes: readonly number[]): Promise<readonly Uint8Array[]> {
-    const length = Math.max(...indexes) + 1
+    if (indexes.every((index) => this.#cache.has(journal, index)))
+      return indexes.map((index) => this.#cache.get(journal, index)!)
+    const length = indexes.reduce((most, index) => Math.max(most, index + 1), 0)
     return this.fromCopy(
       journal,
       async () =>
@@ -224,24 +320,13 @@ export class JournalReader {
     return indexes && this.#fetch(this.#mesh.self, journal, indexes)
   }
 
-  async #readFrom(
-    peer: PeerId,
-    source: Source,
-    life: ActorLife,
-    sequence?: number,
-  ): Promise<readonly Uint8Array[]> {
-    const upTo = sequence === undefined ? {} : { sequence }
-    return this.#fetch(peer, source.journal, await this.#find(peer, source, { ...life, ...upTo }))
-  }
-
-  async #find(peer: PeerId, { journal, length }: Source, wanted: Wanted): Promise<readonly number[]> {
-    const { all = false, sequence = '' } = wanted // histories take longer, and no state waits for them
+  async #find(peer: PeerId, { journal, order, length }: Extent, wanted: Wanted): Promise<readonly number[]> {
     const finds = fetchOf(
       this.#finds,
-      `${peer} ${journal} ${length} ${all} ${sequence}`,
+      `${peer} ${journal} ${length} ${wanted.upTo?.sequence}`,
       () =>
         new CombinedFetch(
-          (asked) => this.#askPlaces(peer, { journal, length }, asked),
+          (asked) => this.#askPlaces(peer, { journal, order, length }, asked),
           ASK_ACTORS,
           this.#moment,
         ),
@@ -254,7 +339,7 @@ export class JournalReader {
 
   async #askPlaces(
     peer: PeerId,
-    journal: Pick<Source, 'journal' | 'length'>,
+    journal: Extent,
     wanted: readonly Wanted[],
   ): Promise<ReadonlyMap<Wanted, Found>> {
     const answer = await this.ask(peer, FIND, { ...journal, wanted })

@@ -1,22 +1,33 @@
 // Answers other peers' questions about the journals in this store.
 
-import { blocksUpTo, historyOf } from '../../../checkpoint/records/history.ts'
-import type { JournalIndexes } from '../../../checkpoint/records/journal-index.ts'
+import type { Extent } from '../../../checkpoint/records/archive-index.ts'
 import type { LogStore } from '../../../checkpoint/store/port.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
-import { BLOCKS, FIND, type Found, HISTORY, LENGTH, type Wanted } from '../messages/journal-questions.ts'
+import {
+  BLOCKS,
+  DUE,
+  FIND,
+  type Found,
+  HISTORY,
+  LENGTH,
+  NAMES,
+  RANGE,
+  SUMMARY,
+  TRACES,
+} from '../messages/journal-questions.ts'
+import type { Indexes } from './indexes.ts'
 import { runsOf } from './runs.ts'
 
 /** Size of the proofs in one answer. A large restore needs many answers, and other frames can pass between them. */
 const ANSWER_BYTES = 4 * 1024 * 1024
 
-/** Records on one page of a history. */
-const MAX_LINES = 1000
+/** Records on one page of a history, or names on one of an index. */
+const MAX_LINES = 2000
 
 export interface RestoreSide {
   readonly store: LogStore
-  readonly indexes: JournalIndexes
+  readonly indexes: Indexes
   /** The acknowledged length of a journal that this boot writes; undefined for any other journal. */
   readonly acknowledged: (journal: LogKey) => number | undefined
 }
@@ -25,37 +36,28 @@ export function serveRestores(
   mesh: Pick<MeshHandle, 'answer'>,
   { store, indexes, acknowledged }: RestoreSide,
 ): void {
-  const lacks = async (journal: LogKey, length: number): Promise<never> =>
-    refuse(`holds ${await store.length(journal)} of its ${length} blocks`)
+  const held = async <Answer>(
+    { journal, length }: Extent,
+    answer: Promise<Answer | undefined>,
+  ): Promise<Answer> =>
+    (await answer) ?? refuse(`holds ${await store.length(journal)} of its ${length} blocks`)
+  const limited = <Asked extends { readonly limit: number }>(asked: Asked): Asked =>
+    asked.limit <= MAX_LINES ? asked : refuse(`answers with ${MAX_LINES} lines at most`)
 
-  const blocksFor = (
-    journal: LogKey,
-    length: number,
-    wanted: Wanted,
-  ): Promise<readonly number[] | undefined> => {
-    const { sequence, all } = wanted
-    if (all) return indexes.ofEverything(journal).findAll(wanted, length)
-    if (sequence !== undefined) return blocksUpTo(store, journal, wanted, { length, sequence })
-    return indexes.of(journal).find(wanted, length)
-  }
-
-  mesh.answer(FIND, async ({ journal, length, wanted: actors }) => {
+  mesh.answer(FIND, async (asked) => {
     const found: Found[] = []
-    for (const wanted of actors) {
-      // An unreadable block concerns only those who need it.
-      const blocks = await blocksFor(journal, length, wanted).catch(String)
-      found.push(blocks ?? (await lacks(journal, length)))
-    }
+    // An unreadable block concerns only those who need it.
+    for (const wanted of asked.wanted)
+      found.push(await held(asked, indexes.blocks(asked, wanted).catch(String)))
     return found
   })
-
+  mesh.answer(TRACES, (asked) => held(asked, indexes.find(asked, asked.actors)))
+  mesh.answer(RANGE, (asked) => held(asked, indexes.range(asked, limited(asked))))
+  mesh.answer(NAMES, (asked) => held(asked, indexes.names(asked, limited(asked))))
+  mesh.answer(SUMMARY, (asked) => held(asked, indexes.summary(asked)))
+  mesh.answer(DUE, (asked) => held(asked, indexes.due(asked, asked.after, limited(asked).limit)))
+  mesh.answer(HISTORY, (asked) => held(asked, indexes.history(limited(asked))))
   mesh.answer(LENGTH, (journal) => acknowledged(journal) ?? refuse('does not write it'))
-
-  mesh.answer(HISTORY, async ({ journal, ...question }) => {
-    const lines = await historyOf(store, journal, { ...question, limit: Math.min(question.limit, MAX_LINES) })
-    return lines ?? lacks(journal, question.length)
-  })
-
   mesh.answer(BLOCKS, async ({ journal, indexes: wanted }) => {
     const proofs: Uint8Array[] = []
     let bytes = 0

@@ -5,7 +5,7 @@ import { Batcher, type BlockLog, type RecordSource } from '../../../checkpoint/r
 import type { EncodedRecord } from '../../../checkpoint/records/records.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
-import { classKey } from '../../../mesh/registry/class.ts'
+import { classKey, sameClass } from '../../../mesh/registry/class.ts'
 import { blockAppended } from '../../api/channels.ts'
 import { Fenced, type MeshHandle, type OpenJournal } from '../../driver/mesh-handle.ts'
 import type { Clock } from '../../ports.ts'
@@ -35,8 +35,15 @@ export interface JournalSide {
   readonly sync: (position: Position) => Promise<boolean>
   /** The source has something to write. */
   readonly mark: (source: RecordSource) => void
-  /** Writes carried records. Resolves with the last block, or undefined if `journal` is not the present one. */
-  readonly carry: (journal: LogKey, records: readonly EncodedRecord[]) => Promise<number | undefined>
+  /**
+   * Writes records that come from no actor's log. Resolves with the last block, or undefined if `journal` is not the
+   * present one. `room`: as in {@link RecordSource}.
+   */
+  readonly carry: (
+    journal: LogKey,
+    records: readonly EncodedRecord[],
+    room?: number,
+  ) => Promise<number | undefined>
 }
 
 /** An open journal, as its batcher appends to it. */
@@ -101,7 +108,7 @@ export class JournalWriter {
         confirm: () => this.confirm(wanted),
         sync: (position) => this.#sync(wanted, position),
         mark: (source) => batcher.mark(source),
-        carry: (journal, records) => this.#carry(wanted, batcher, journal, records),
+        carry: (journal, records, room = 0) => this.#carry(wanted, batcher, journal, records, room),
       }
       this.#sides.set(key, side)
     }
@@ -115,6 +122,16 @@ export class JournalWriter {
     const entry = registry?.journals.get(journal)
     const isOwn = entry?.boot === boot && entry.status.kind === 'open'
     return this.#written.get(journal)?.acknowledged ?? (isOwn ? 0 : undefined)
+  }
+
+  /** Whether all earlier journals of its class have their final length. Then they are sources of the groups here. */
+  olderAreClosed(present: LogKey): boolean {
+    const { journals } = this.#init.mesh.registry!
+    const own = journals.get(present)
+    return [...journals.values()].every(
+      ({ boot, status, order, class: of }) =>
+        boot !== own?.boot || status.kind !== 'open' || order >= own.order || !sameClass(of, own.class),
+    )
   }
 
   /** Always returns the same object for a journal, because the batcher compares them. */
@@ -218,12 +235,14 @@ export class JournalWriter {
     batcher: Batcher,
     key: LogKey,
     records: readonly EncodedRecord[],
+    room: number,
   ): Promise<number | undefined> {
     const journal = await this.current(wanted)
     if (journal.key !== key) return undefined
     let last = -1
     const written = new Promise<void>((resolve) =>
       batcher.mark({
+        room,
         take: (present) => (present === key ? records : []),
         acknowledged: (_sequence, _journal, index) => {
           last = index

@@ -1,5 +1,6 @@
 // A passivated actor. Only a few numbers stay in memory: the place of a record with its whole state, which this boot
-// has written. The next call loads the actor from the journal's copy in this store.
+// has written. The next call loads the actor from the journal's copy in this store. Once that journal is in the index
+// on disk, these numbers go too.
 //
 //  P1 An actor is passivated only if nothing is going on: no call, no unacknowledged record, and nobody who copies,
 //     moves or stops it. Its log must also be whole (actor-log A4), so that one record has everything.
@@ -15,6 +16,8 @@ export interface Passive extends WrittenSnapshot {
   readonly epoch: number
   /** Sequence of its record. */
   readonly sequence: number
+  /** The record is the tombstone of a deleted actor. */
+  readonly isTombstone?: true
 }
 
 /** With few fields, because a host may have very many of these. */

@@ -1,14 +1,17 @@
 // Finds an actor's state at a new home. It tries the actor's sources: the newest epoch first, and within an epoch the
-// newest journal first. The first source with a record of its epoch wins. If there is none, the actor never wrote
-// anything, and begins with its arguments.
+// newest journal first. The first source with a record from its epoch on wins. If there is none, the actor never
+// wrote anything, and begins with its arguments.
 
 import type { Slicing } from '../../../checkpoint/records/actor-log.ts'
+import type { PlacedTrace } from '../../../checkpoint/records/archive-index.ts'
+import type { Trace } from '../../../checkpoint/records/journal-index.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { type Replayed, replaying } from '../../../checkpoint/records/replay.ts'
 import { inSlices } from '../../../checkpoint/records/slices.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ActorEntry, Source } from '../../../mesh/registry/types.ts'
-import type { JournalReader } from './journal-reader.ts'
+import type { JournalReader, Traced } from './journal-reader.ts'
 import type { Passive } from './passive.ts'
 
 export interface RestoredFrom extends Replayed {
@@ -21,20 +24,56 @@ export interface RestoringServices {
   readonly slicing: Pick<Slicing, 'pause'>
 }
 
-/** Resolves with undefined if nothing was ever written. Throws SourceUnreachable if a source cannot be read at present. */
-export async function restore(
-  { reader, makeRef, slicing }: RestoringServices,
-  entry: ActorEntry,
-  cipher: Keyring | undefined,
-): Promise<RestoredFrom | undefined> {
-  const sources = [...entry.sources].sort((a, b) => b.epoch - a.epoch || b.order - a.order)
-  for (const source of sources) {
-    const life = { actor: entry.key, incarnation: entry.incarnation, epoch: source.epoch }
-    const blocks = source.length === 0 ? [] : await reader.read(source, life)
-    const restored = await inSlices(replaying(life, blocks, makeRef, cipher), slicing.pause)
-    if (restored !== undefined) return { ...restored, source }
+/** The newest records of a name. */
+export interface Newest extends Trace {
+  readonly source: Source
+}
+
+export const newestFirst = (sources: readonly Source[]): readonly Source[] =>
+  sources.toSorted((a, b) => b.epoch - a.epoch || b.order - a.order)
+
+/** A journal can also have records from an earlier stay at its host, which are outdated, and from a later one. */
+export const traceIn = (
+  traces: readonly PlacedTrace[],
+  { order, epoch, length }: Source,
+): Trace | undefined =>
+  traces.find((trace) => trace.order === order && trace.epoch >= epoch && trace.blocks.at(-1)! < length) // guarantees R10
+
+/** Throws SourceUnreachable if a source cannot be read at present. None is passed over. */
+export async function newestOf(
+  reader: JournalReader,
+  actor: ActorKey,
+  sources: readonly Source[],
+): Promise<Newest | undefined> {
+  const answers: Traced[] = []
+  for (const source of newestFirst(sources)) {
+    if (source.length === 0) continue
+    // The answer about one archive has all others of its keeper, too.
+    const known = answers.find(({ orders }) => orders.size > 1 && orders.has(source.order))
+    const answer = known ?? (await reader.traces(source, actor))
+    if (known === undefined) answers.push(answer)
+    const trace = traceIn(answer.traces, source)
+    if (trace !== undefined) return { ...trace, source }
   }
   return undefined
+}
+
+/** Resolves with undefined if that incarnation never wrote anything. Throws SourceUnreachable. */
+export async function restore(
+  { reader, makeRef, slicing }: RestoringServices,
+  { key: actor, incarnation }: ActorEntry,
+  newest: Newest | undefined,
+  cipher: Keyring | undefined,
+): Promise<RestoredFrom | undefined> {
+  if (newest?.incarnation !== incarnation || newest.isTombstone) return undefined
+  const { source, epoch, sequence } = newest
+  const blocks = await reader.read(source.journal, newest.blocks)
+  const restored = await inSlices(
+    replaying({ actor, incarnation, epoch }, blocks, makeRef, cipher),
+    slicing.pause,
+  )
+  if (restored?.sequence === sequence) return { ...restored, source }
+  throw new Error(`record ${sequence} of ${actor} is not where the index of ${source.journal} has it`)
 }
 
 /** Reads the state of an actor that was passivated here from this store's own copy. */

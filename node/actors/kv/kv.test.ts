@@ -245,7 +245,7 @@ test('a watched shard can move at once, although watchers are waiting', async ()
   const actor = [...mesh.registry.actors.values()].find(({ key }) => key === `mesh:kv/${shardOf('k')}`)!
   const began = mesh.clock.now
   await mesh.await(mesh.move(actor.key))
-  await mesh.untilTrue(() => mesh.registry.actors.get(actor.key)!.epoch > actor.epoch)
+  await mesh.untilTrue(() => mesh.registry.actors.groupOf(actor.key)!.epoch > actor.epoch)
   expect(mesh.clock.now - began).toBeLessThan(900) // sooner than other reads time out
   await mesh.await(kvAt(mesh, 'b').put('k', 1))
   await mesh.untilTrue(() => seen.seen.length === 2)

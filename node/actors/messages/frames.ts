@@ -25,7 +25,7 @@ import type { TraceHeaders } from '../../tracing.ts'
 import { type AwaitedRun, type Edge, MAX_LINKS, type ProbeFrame, type RefuseFrame } from './cycle-frames.ts'
 import { type ErrorFrame, MAX_CAUSES, toFrame } from './remote-error.ts'
 
-/** The actor's life that the caller means, according to its registry. Both are 0 for a stand-in (call/absence.ts). */
+/** The actor's life that the caller means, according to its registry (life-numbers.ts). Both are 0 for a stand-in. */
 export interface ActorVersion {
   readonly incarnation: number
   readonly epoch: number
@@ -60,8 +60,13 @@ export interface CallFrame extends ActorVersion {
   readonly after?: number | undefined
   /** It comes from the dead letter of an alarm or a workflow, so the method may be one that only the actor itself can call. */
   readonly alarm?: true | undefined
-  /** For a stand-in: the encoded arguments of the constructor; missing if there are none. */
+  /**
+   * If the actor may not exist: the encoded arguments of the constructor. Missing if there are none. Empty if they are
+   * large, and the caller sends them only on request.
+   */
   readonly init?: Uint8Array | undefined
+  /** If its caller is an actor: the moment, in incarnations, up to which its sender knows the deletions (callers Y2). */
+  readonly asOf?: number | undefined
   /** The trace to which the call belongs, if its caller's app makes traces. */
   readonly trace?: TraceHeaders | undefined
   /** How long the caller will still wait. Nested calls need not take longer. */
@@ -82,9 +87,9 @@ export type Answer =
   | { readonly kind: 'missed'; readonly boot: BootId }
   /**
    * Not executed here. Ask again when the registry has changed, or after a moment. `isHalted`: the actor waits for a
-   * person, so only sends ask again.
+   * person, so only sends ask again. `needsInit`: ask again with the arguments of the constructor.
    */
-  | { readonly kind: 'retry'; readonly why: string; readonly isHalted?: true }
+  | { readonly kind: 'retry'; readonly why: string; readonly isHalted?: true; readonly needsInit?: true }
   /** The thread that ran the call is gone, and its work does not count. The caller may retry. */
   | { readonly kind: 'lost'; readonly why: string }
   /** The caller is over for good, so the call is refused. `executed`: what this host knows about earlier copies. */
@@ -158,7 +163,7 @@ const answer = variants<Answer, 'kind'>('kind', {
   end: { count, error: optional(errorFrame) },
   moved: { incarnation: count, epoch: count },
   missed: { boot: text<BootId>() },
-  retry: { why: name, isHalted: yes },
+  retry: { why: name, isHalted: yes, needsInit: yes },
   lost: { why: name },
   expired: { why: name, executed },
   waiting: { why: name },
@@ -185,6 +190,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     after: optional(count),
     alarm: yes,
     init: optional(bytes),
+    asOf: optional(count),
     lost: optional(count),
     trace: optional(record(text(MAX_HEADER), text(MAX_HEADER))),
     leftMs: amount(),

@@ -2,11 +2,16 @@
 
 import { expect, test } from 'vitest'
 import { tryRead } from '../../../checkpoint/shapes.ts'
-import { BLOCKS, FIND, HISTORY, LENGTH } from './journal-questions.ts'
+import { BLOCKS, DUE, FIND, HISTORY, LENGTH, NAMES, RANGE, SUMMARY, TRACES } from './journal-questions.ts'
 
-const life = { actor: 'A/x', incarnation: 1, epoch: 1 }
-const find = { journal: 'j', length: 3, wanted: [life, { ...life, all: true }, { ...life, sequence: 2 }] }
-const history = { journal: 'j', length: 3, before: 9, limit: 5, actor: 'A/x', incarnation: 1 }
+const actor = 'A/x'
+const extent = { journal: 'j', order: 1, length: 3 }
+const upTo = { incarnation: 1, epoch: 1, sequence: 2 }
+const range = { ...extent, prefix: 'A/', after: '', limit: 5 }
+const trace = { ...upTo, order: 1, blocks: [0, 2], isTombstone: false }
+const rowsOf = (...traces: unknown[]) => ({ orders: [1], rows: [[actor, traces]] })
+const find = { ...extent, wanted: [{ actor }, { actor, upTo }] }
+const history = { ...extent, before: 9, limit: 5, actor: 'A/x', incarnation: 1 }
 const line = {
   ...{ sequence: 2, epoch: 1, kind: 'snapshot', at: 0, bytes: 9, method: 'm', caller: null },
   folded: [[2, 'm', 'b']],
@@ -14,8 +19,20 @@ const line = {
 
 /** Each reader, with a right value and wrong ones. */
 const readers: readonly (readonly [(value: unknown) => unknown, unknown, ...unknown[]])[] = [
-  [FIND.body, find, { ...find, wanted: [{ ...life, sequence: 'two' }] }, { ...find, wanted: [life, null] }],
+  [
+    FIND.body,
+    find,
+    { ...find, wanted: [{ actor, upTo: { ...upTo, sequence: 'two' } }] },
+    { ...find, wanted: [{ actor }, null] },
+  ],
   [FIND.answer, [[0], 'unreadable'], [0], [[-1]], [null], 'unreadable'],
+  [TRACES.body, { ...extent, actors: [actor] }, { ...extent, actors: [1] }],
+  [TRACES.answer, rowsOf(trace, { ...trace, wakeAt: 7 }), rowsOf({ ...trace, blocks: [-1] }), rowsOf(null)],
+  [RANGE.body, range, { ...range, limit: -1 }],
+  [NAMES.answer, [actor], [null]],
+  [SUMMARY.answer, [['A shard 1', [[1, 2]]]], [['A shard 1', [[1]]]]],
+  [DUE.body, { ...extent, after: [0, ''], limit: 5 }, { ...extent, after: [0.5, ''], limit: 5 }],
+  [DUE.answer, [[7, actor]], [[actor, 7]]],
   [BLOCKS.body, { journal: 'j', indexes: [0, 2] }, { journal: 'j', indexes: [-1] }],
   [BLOCKS.answer, [new Uint8Array(1)], ['proof']],
   [LENGTH.body, 'j', 7],

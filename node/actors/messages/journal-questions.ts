@@ -1,5 +1,13 @@
 // Questions about the journals in a peer's store, and their answers. A peer asks them when it restores an actor.
 
+import type {
+  Due,
+  Extent,
+  NameRange,
+  NameRow,
+  PlacedTrace,
+  Summary,
+} from '../../../checkpoint/records/archive-index.ts'
 import type { HistoryLine, HistoryQuestion } from '../../../checkpoint/records/history.ts'
 import type { ActorLife } from '../../../checkpoint/records/journal-index.ts'
 import type { FoldedChange } from '../../../checkpoint/records/records.ts'
@@ -7,6 +15,7 @@ import {
   anything,
   bytes,
   count,
+  flag,
   list,
   nullable,
   object,
@@ -14,12 +23,22 @@ import {
   optional,
   type Reader,
   text,
+  tuple,
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey, CallerId, LogKey } from '../../../mesh/ids.ts'
 import { question } from '../../driver/mesh-handle.ts'
 
-/** The records that a state needs; with `sequence`, that state as of this record; with `all`, any record of the actor. */
-export type Wanted = ActorLife & { readonly sequence?: number; readonly all?: true }
+/** Any record of the name; or with `upTo`, those that the state of a life needs as of one record. */
+export interface Wanted {
+  readonly actor: ActorKey
+  readonly upTo?: Omit<ActorLife, 'actor'> & { readonly sequence: number }
+}
+
+/** The traces of some names in the journals with these opening orders. Traces in others do not count. */
+export interface Rows {
+  readonly orders: readonly number[]
+  readonly rows: readonly NameRow[]
+}
 
 /** The blocks with what one actor needs, ascending, or why they can't be told. */
 export type Found = readonly number[] | string
@@ -28,12 +47,24 @@ const name = text()
 const journal = text<LogKey>()
 const identity = { actor: text<ActorKey>(), incarnation: count }
 const indexes = list(count)
+const { actor } = identity
+const extent = { journal, order: count, length: count }
 const wanted = object<Wanted>({
-  ...identity,
-  epoch: count,
-  sequence: optional(count),
-  all: optional(oneOf(true)),
+  actor,
+  upTo: optional(object<NonNullable<Wanted['upTo']>>({ incarnation: count, epoch: count, sequence: count })),
 })
+const trace = object<PlacedTrace>({
+  order: count,
+  incarnation: count,
+  epoch: count,
+  sequence: count,
+  blocks: indexes,
+  wakeAt: optional(count),
+  isTombstone: flag,
+})
+const rows = object<Rows>({ orders: list(count), rows: list(tuple<NameRow>(actor, list(trace))) })
+const inRange = object<Extent & NameRange>({ ...extent, prefix: name, after: name, limit: count })
+const due = tuple<Due>(count, actor)
 const found: Reader<Found> = (value) => (typeof value === 'string' ? value : indexes(value))
 const caller = nullable(text<CallerId>())
 const change: Reader<FoldedChange> = (value) => {
@@ -54,12 +85,28 @@ const line = object<HistoryLine>({
 /** Which blocks below `length` have what each of these needs? Answered in the order of the question. */
 export const FIND = question(
   'find',
-  object<{ journal: LogKey; length: number; wanted: readonly Wanted[] }>({
-    journal,
-    length: count,
-    wanted: list(wanted),
-  }),
+  object<Extent & { wanted: readonly Wanted[] }>({ ...extent, wanted: list(wanted) }),
   list(found),
+)
+
+// The questions to a peer's indexes, which journal/indexes.ts explains.
+export const TRACES = question(
+  'traces',
+  object<Extent & { actors: readonly ActorKey[] }>({ ...extent, actors: list(actor) }),
+  rows,
+)
+/** With the length 0, an open journal is read as far as the peer has it. */
+export const RANGE = question('range', inRange, rows)
+export const NAMES = question('names', inRange, list(actor))
+export const SUMMARY = question(
+  'summary',
+  object<Extent>(extent),
+  list(tuple<Summary[number]>(actor, list(tuple(count, count)))),
+)
+export const DUE = question(
+  'due',
+  object<Extent & { after: Due; limit: number }>({ ...extent, after: due, limit: count }),
+  list(due),
 )
 
 /** Proofs of these blocks, in their order: as many as fit, but at least one. */
@@ -74,10 +121,9 @@ export const LENGTH = question('length', journal, count)
 
 export const HISTORY = question(
   'history',
-  object<HistoryQuestion & { journal: LogKey }>({
+  object<HistoryQuestion & Extent>({
     ...identity,
-    journal,
-    length: count,
+    ...extent,
     before: count,
     limit: count,
   }),

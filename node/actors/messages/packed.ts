@@ -24,7 +24,7 @@ export function pack(body: unknown): Uint8Array | undefined {
   if (frame.kind === 'call') {
     if (!isUsual(frame) || (frame.lost !== undefined && frame.after !== undefined)) return undefined
     const { token, id, floors, actor, incarnation, epoch, method, args, leftMs, lost, after, key } = frame
-    const counts = [id.n, floors.own, floors.all, incarnation, epoch, Math.ceil(leftMs)]
+    const counts = [id.n, floors.own, floors.all, incarnation, epoch, Math.ceil(leftMs), frame.asOf ?? 0]
     if (key !== undefined) {
       if ((lost ?? after) !== undefined) return undefined
       counts.push(key.n, key.floor, Number(key.isSession))
@@ -69,6 +69,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
   const incarnation = reader.count()
   const epoch = reader.count()
   const leftMs = reader.count()
+  const asOf = reader.count()
   const lost = bytes[0] === CALL_AGAIN ? reader.count() : undefined
   const after = bytes[0] === CALL_AFTER ? reader.count() : undefined
   const key = hashes && {
@@ -92,6 +93,7 @@ function unpack(bytes: Uint8Array): Frame | undefined {
     method,
     args,
     leftMs,
+    ...(asOf > 0 && { asOf }),
   }
   if (key !== undefined) return { ...call, key }
   if (after !== undefined) return { ...call, after }

@@ -54,7 +54,7 @@ interface Asking {
 export interface WatchFrame extends Asking, Query, ActorVersion {
   readonly kind: 'watch'
   readonly actor: ActorKey
-  /** For a stand-in: the encoded arguments of the constructor. */
+  /** If the actor may not exist: the encoded arguments of the constructor. */
   readonly init?: Uint8Array | undefined
   /** Of the value that the watcher has from an earlier stream. */
   readonly digest?: string | undefined
@@ -85,6 +85,8 @@ export interface NewsFrame {
   /** Encoded. A whole value is a patch, too. */
   readonly patch?: Uint8Array | undefined
   readonly record: number
+  /** Of the actor; 0 for a stand-in. */
+  readonly incarnation: number
   /** Changes whenever somebody accepts that records of the actor may be lost. */
   readonly losses: number
   /** After this ask had arrived, the host has proved that the value is the newest. */
@@ -132,6 +134,7 @@ const frame = variants<ToHost | ToWatcher, 'kind'>('kind', {
     after: count,
     patch: optional(bytes),
     record: count,
+    incarnation: count,
     losses: count,
     fresh: optional(count),
   },

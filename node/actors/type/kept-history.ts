@@ -46,6 +46,10 @@ export const promisedOf = (
   since: days === 0 ? undefined : wall - days * DAY_MS,
 })
 
+/** A guess at what {@link HistoryReach} would say of a record with so many newer ones, and of that age. */
+export const seemsPromised = ({ records, days }: KeptHistory, newer: number, ageMs: number): boolean =>
+  newer < records || (days > 0 && Math.min(ageMs, newer * HOUR_MS) <= (days + 1) * DAY_MS)
+
 /** A range of an actor's records with one time. */
 export interface Written {
   /** Number of its first record. */

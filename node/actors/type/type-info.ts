@@ -2,6 +2,7 @@
 
 import { types } from 'node:util'
 import type { Ability } from '../../../mesh/abilities.ts'
+import { canShare, digestOfOptions } from '../../../mesh/registry/shards.ts'
 import type { ActorOptions } from '../../../mesh/registry/types.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor, COPY } from '../../api/actor.ts'
@@ -110,15 +111,24 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
 }
 
 /** What other peers learn of the class. */
-export function abilityOf({ version, allMethods, readOnly, generators, daemon }: TypeInfo): Ability {
+export function abilityOf({ version, allMethods, readOnly, generators, daemon, options }: TypeInfo): Ability {
   const reads = [...new Set([...readOnly, ...generators])]
   return {
     version,
     methods: [...allMethods],
     ...(reads.length > 0 && { readOnly: reads }),
     ...(daemon && { daemon }),
+    options: digestOfOptions(options),
   }
 }
+
+/** Whether its actors live in shards, unless they have options of their own. The mesh's own actors are few. */
+export const isSharded = ({ name, daemon, options }: TypeInfo): boolean =>
+  !daemon && !isReserved(name) && canShare(options)
+
+/** The options of the shard to which an actor with these options belongs; undefined if it needs an entry of its own. */
+export const shardOptionsOf = (info: TypeInfo, options: ActorOptions): ActorOptions | undefined =>
+  isSharded(info) && digestOfOptions(options) === digestOfOptions(info.options) ? info.options : undefined
 
 function checkIsActor(type: ActorClass, given: string | undefined): void {
   if (typeof type === 'function' && type.prototype instanceof Actor) return
@@ -299,9 +309,11 @@ export function checkMethod(info: TypeInfo, method: string, how: How): void {
   )
 }
 
+export const isAsynchronous = ({ type, generators }: TypeInfo, method: string): boolean =>
+  generators.has(method) || types.isAsyncFunction(Reflect.get(type.prototype, method))
+
 function checkWatchable(info: TypeInfo, method: string): void {
-  const declared = (info.type.prototype as unknown as Record<string, object>)[method]
-  if (info.generators.has(method) || types.isAsyncFunction(declared)) throw notSynchronous(info, method)
+  if (isAsynchronous(info, method)) throw notSynchronous(info, method)
   if (!info.readOnly.has(method))
     throw new UnknownMethodError(
       `${info.name}.${method} can't be watched, because it may change the state. If it only reads, list it in ${info.name}.options.readOnly`,

@@ -37,8 +37,11 @@ export interface HostedWatchesInit extends FeedLimits {
   readonly clock: Clock
   /** Of one actor, and as many presences. */
   readonly watchLimit: number
-  /** Returns the actor's entry, or why the watcher has to try again. Throws if the method cannot be watched. */
-  readonly admit: (frame: WatchFrame) => ActorEntry | string
+  /**
+   * Returns the actor's entry, or why the watcher has to try again. Throws if the method cannot be watched. Undefined: it
+   * has to look for the actor first, and then calls `later`, with the reason if that has failed.
+   */
+  readonly admit: (frame: WatchFrame, later: (why?: string) => void) => ActorEntry | string | undefined
   readonly watchable: (entry: ActorEntry) => Watchable
   /** Undefined if the registry here does not have the boot yet, or not any more. */
   readonly statusOf: (watcher: BootId) => BootEntry['status'] | undefined
@@ -50,6 +53,8 @@ export class HostedWatches {
   readonly #streams = new Map<string, Stream>()
   /** Those whose watcher was in the registry. It can forget a boot before `check` has seen it dead. */
   readonly #known = new WeakSet<Stream>()
+  /** The tokens of the streams whose actors are being looked for. */
+  readonly #waiting = new Set<string>()
   readonly #beats: Debounce
   #numbers = 0
 
@@ -64,7 +69,7 @@ export class HostedWatches {
   }
 
   /** Undefined if nobody watches the actor. */
-  of(actor: ActorKey): Pick<WatchedActor, 'changed' | 'catchingUp' | 'passivated'> | undefined {
+  of(actor: ActorKey): Pick<WatchedActor, 'changed' | 'check' | 'catchingUp' | 'passivated'> | undefined {
     return this.#actors.get(actor)
   }
 
@@ -74,6 +79,7 @@ export class HostedWatches {
 
   receive(frame: ToHost, back: Back): void {
     const stream = this.#streams.get(frame.token)
+    this.#waiting.delete(frame.token)
     if (frame.kind === 'unwatch') return stream?.actor.remove(stream)
     if (stream !== undefined) return this.#heard(stream, frame, back)
     if (frame.kind === 'watch') return this.#begin(frame, back)
@@ -90,10 +96,17 @@ export class HostedWatches {
     for (const actor of [...this.#actors.values()]) actor.check()
   }
 
-  #begin(frame: WatchFrame, { send, watcher }: Back): void {
+  #begin(frame: WatchFrame, back: Back): void {
+    const { send, watcher } = back
     const { token } = frame
+    const later = (why?: string): void => {
+      if (!this.#waiting.delete(token)) return
+      if (why === undefined) this.receive(frame, back)
+      else send({ kind: 'over', token, why })
+    }
     try {
-      const entry = this.#init.admit(frame)
+      const entry = this.#init.admit(frame, later)
+      if (entry === undefined) return void this.#waiting.add(token)
       if (typeof entry === 'string') return send({ kind: 'over', token, why: entry })
       const actor = this.#watched(entry)
       if (actor.size >= this.#init.watchLimit && !actor.has(frame)) throw tooMany(entry.key, actor.size)

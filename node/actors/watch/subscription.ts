@@ -17,7 +17,15 @@ import type { TraceHeaders } from '../../tracing.ts'
 import { Absence, isStandIn, STAND_IN, UNFIT } from '../call/absence.ts'
 import { about } from '../call/call-errors.ts'
 import type { CallServices } from '../call/call-services.ts'
-import { type Absent, createOrConfirm, locate, notConnected } from '../call/locate.ts'
+import {
+  type Absent,
+  type Address,
+  addressOf,
+  createOrConfirm,
+  hasEnded,
+  locate,
+  notConnected,
+} from '../call/locate.ts'
 import { PAUSE_MOST_MS } from '../call/outage.ts'
 import type { Target } from '../call/target.ts'
 import { fromFrame } from '../messages/remote-error.ts'
@@ -65,7 +73,7 @@ export interface SubscriptionInit {
 interface Stream {
   readonly token: string
   readonly home: BootId
-  readonly entry: Pick<ActorEntry, keyof typeof STAND_IN>
+  readonly entry: Address
   /** The number of the last news; 0 before the first. */
   got: number
 }
@@ -123,7 +131,7 @@ export class Subscription {
   }
 
   registryChanged(): void {
-    const entry = this.#init.services.mesh.registry?.actors.get(this.#init.target.key)
+    const entry = this.#init.services.mesh.registry?.actors.groupOf(this.#init.target.key)
     if (entry === undefined || entry !== this.#seen) this.#look()
   }
 
@@ -176,12 +184,12 @@ export class Subscription {
     const entry = located.kind === 'missing' ? undefined : located.entry
     this.#seen = entry
     const meant = this.#origin?.incarnation
-    if (meant !== undefined && (located.kind === 'missing' || (entry?.incarnation ?? 0) > meant))
+    if (meant !== undefined && (located.kind === 'missing' || hasEnded(services.mesh, target.key, meant)))
       return this.end(wasDeleted(target)) // S4
     if (located.kind === 'missing' && !this.#absence.creates) return this.#askStandIn()
     if (located.kind === 'missing' || located.kind === 'over') return void this.#lookUp(located)
     if (located.kind === 'nowhere') return this.#wait(located.why)
-    this.#open(located.home, located.entry)
+    this.#open(located.home, addressOf(services.mesh, located.entry))
   }
 
   #askStandIn(): void {
@@ -262,7 +270,7 @@ export class Subscription {
             actor: target.key,
             incarnation: entry.incarnation,
             epoch: entry.epoch,
-            ...(isStandIn(entry) && { init: target.init }),
+            ...(entry.mayBeAbsent && { init: target.init }),
             ...(this.#digest && { digest: this.#digest }),
             ...(this.#isSuspect && !isStandIn(entry) && { isSuspect: true as const }),
             ...(trace && !this.#state.hasValue && { trace }),
@@ -272,6 +280,8 @@ export class Subscription {
   }
 
   #take(news: NewsFrame, stream: Stream): void {
+    if ((this.#origin ?? news).incarnation !== news.incarnation)
+      return this.end(wasDeleted(this.#init.target)) // S4
     const before = this.#state
     let { value } = before
     try {
@@ -281,12 +291,11 @@ export class Subscription {
       this.#leave()
       return this.#wait('a change did not fit the value that this peer has')
     }
-    const { record, losses, fresh } = news
-    const { incarnation, epoch } = stream.entry
+    const { incarnation, record, losses, fresh } = news
+    const { epoch } = stream.entry
     const isRestart = stream.got === 0 && this.#hasLost(news)
     const isNew = !before.hasValue || isRestart || !Object.is(value, before.value)
-    if ((isNew || stream.got === 0) && !isStandIn(stream.entry))
-      this.#origin = { incarnation, record, losses }
+    if ((isNew || stream.got === 0) && !isStandIn(news)) this.#origin = { incarnation, record, losses }
     stream.got = news.n
     this.#digest = undefined
     this.#isSuspect = false

@@ -235,6 +235,7 @@ export class WatchedActor {
       n: nextNumber(),
       after: stream.sent,
       record: shown.record,
+      incarnation: this.entry.incarnation,
       losses: actor.losses(),
       ...(patch && { patch }),
       ...(proven !== undefined && { fresh: proven }),

@@ -17,7 +17,7 @@ import type {
   RecoverOutcome,
   RescueOutcome,
 } from '../../api/node.ts'
-import type { ActorStatus } from '../../api/status.ts'
+import type { ActorStatus, GroupStatus } from '../../api/status.ts'
 import { fakeKv } from './fake-kv.ts'
 
 export const FAKE_STATUS: NodeStatus = {
@@ -78,6 +78,11 @@ const actor = (name: string, status: ActorStatus['status']): ActorStatus => ({
   durability: 'replicated',
 })
 
+export const groupOfOne = ({ name, ...status }: ActorStatus): GroupStatus => ({
+  ...status,
+  count: 1,
+  names: [name],
+})
 export const FAKE_ACTORS: readonly ActorStatus[] = [actor('visits', 'running'), actor('old', 'stopped')]
 
 const lost = { peerId: '12D3KooWFakePeerTwo', name: 'shop-2' }
@@ -194,7 +199,14 @@ export class FakeNode implements MeshNode {
   }
   status = (): NodeStatus => this.currentStatus
   members = (): readonly MemberStatus[] => this.currentMembers
-  actors = async (): ReturnType<MeshNode['actors']> => ({ actors: this.currentActors, next: undefined })
+  actors: MeshNode['actors'] = async ({ type, prefix = '', after = '0', limit = 100 } = {}) => {
+    const all = this.currentActors.filter(
+      (actor) => actor.type === (type ?? actor.type) && actor.name.startsWith(prefix),
+    )
+    const end = Number(after) + limit
+    return { actors: all.slice(Number(after), end), next: end < all.length ? String(end) : undefined }
+  }
+  groups: MeshNode['groups'] = () => this.currentActors.map(groupOfOne)
   hasActor = async (): Promise<boolean> => true
   reports = (): ReturnType<MeshNode['reports']> => []
   figures = async (): Promise<readonly PeerFigures[]> => this.currentFigures

@@ -15,7 +15,6 @@ const RECORDS = 30
 const READING_SHARE = 0.1
 
 export function Actor({ mesh, type, name }) {
-  const actor = mesh.actors.find((each) => each.type === type && each.name === name)
   const [read, setRead] = useState({})
   const [asked, setAsked] = useState(undefined)
   const records = useRef(null)
@@ -49,15 +48,21 @@ export function Actor({ mesh, type, name }) {
     if (began < explainAt.current) return
     explainAt.current = Number.POSITIVE_INFINITY
     ask('explain', { type, name })
-      .catch(() => undefined) // the page says if its node is gone
+      .catch((error) => {
+        // The page says if its node is gone.
+        if (error.code === 'BAD_INPUT')
+          setRead((before) => ({ ...before, explained: undefined, isAbsent: true }))
+      })
       .then((explained) => {
         // It reads the log, too. But if the actor does not answer, it was slow for that reason.
         explainAt.current = explained?.answers ? began + (performance.now() - began) / READING_SHARE : 0
         if (explained) setRead((before) => ({ ...before, explained }))
       })
   }, [mesh.actors])
-  if (actor === undefined) return html`<h1>${type}/${name}</h1><p>There is no such actor.</p>`
-  const { state, history, explained } = read
+  const { state, history, explained, isAbsent } = read
+  const actor = mesh.actors.find((each) => each.type === type && each.name === name) ?? explained?.status
+  if (actor === undefined)
+    return html`<h1>${type}/${name}</h1><p>${isAbsent ? 'There is no such actor.' : 'Asking the node…'}</p>`
   const kill = () =>
     setAsked({
       text: `End what ${type}/${name} does now? It resumes from its last change, and its waiting calls run then.`,

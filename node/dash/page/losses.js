@@ -1,6 +1,7 @@
 // What became of the actors of lost peers, as a time line with the newest first.
 
 import { html } from './html.js'
+import { actorsIn, hasUnnamed } from './mesh.js'
 import { actorLink } from './overview.js'
 import { plural, time } from './words.js'
 
@@ -10,10 +11,14 @@ export function Losses({ mesh }) {
   const isBack = (boot) =>
     mesh.members.some(({ peerId, liveness }) => boot.startsWith(peerId) && liveness === 'alive')
   const known = new Map(mesh.actors.map((actor) => [`${actor.type}/${actor.name}`, actor]))
-  const row = ({ actor, detail }) => {
+  const row = ({ actor, count, detail }) => {
     const now = known.get(actor)
     const where = now ? `${now.status}${now.peer ? ` on ${now.peer.name}` : ''}` : 'deleted'
     const then = detail.replace(/12D3\w+/g, nameOf)
+    if (count !== undefined)
+      return html`<li>${plural(count, 'actor')} of ${actor} <span class="soft">${then}</span></li>`
+    if (!now && hasUnnamed(mesh, actor.split('/')[0]))
+      return html`<li>${actor} <span class="soft">${then}</span></li>`
     return html`<li>${now ? actorLink(now) : actor} <span class="soft">${then}; now ${where}</span></li>`
   }
   return html`<h1>Lost peers</h1>
@@ -25,7 +30,7 @@ export function Losses({ mesh }) {
         <p class="soft">${cause}</p>
         ${[...outcomes].map(
           ([outcome, those]) => html`<details key=${outcome}>
-          <summary>${plural(those.length, 'actor')} ${outcome}</summary>
+          <summary>${plural(actorsIn(those), 'actor')} ${outcome}</summary>
           <ul class="plain">${those.map(row)}</ul>
         </details>`,
         )}

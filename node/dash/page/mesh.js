@@ -25,7 +25,14 @@ export async function ask(path, body) {
 
 /** What the mesh says now, with the figures of the last minutes. */
 export function useMesh() {
-  const [mesh, setMesh] = useState({ samples: [], actors: [], members: [], reports: [], figures: [] })
+  const [mesh, setMesh] = useState({
+    samples: [],
+    groups: [],
+    actors: [],
+    members: [],
+    reports: [],
+    figures: [],
+  })
   useEffect(() => {
     let round = 0
     let isOver = false
@@ -33,15 +40,16 @@ export function useMesh() {
       try {
         const isLong = round++ % ACTORS_EVERY === 0
         const [status, figures] = await Promise.all([ask('status'), ask('figures')])
-        const [actors, members, reports] = isLong
-          ? await Promise.all([ask('actors'), ask('members'), ask('reports')])
+        const [groups, members, reports] = isLong
+          ? await Promise.all([ask('groups'), ask('members'), ask('reports')])
           : []
         const sample = { at: Date.now() / 1000, methods: methodsOf(figures) }
         if (isOver) return
         setMesh((before) => ({
           status,
           figures,
-          actors: actors ?? before.actors,
+          groups: groups ?? before.groups,
+          actors: groups?.flatMap(namedIn) ?? before.actors,
           members: members ?? before.members,
           reports: reports ?? before.reports,
           samples: [...before.samples, sample].slice(-KEPT),
@@ -59,6 +67,16 @@ export function useMesh() {
   }, [])
   return mesh
 }
+
+/** Only in a small mesh are these all actors. */
+const namedIn = (group) => group.names.map((name) => ({ ...group, name }))
+
+/** The type has more actors than `mesh.actors` names. */
+export const hasUnnamed = ({ groups }, type) =>
+  groups.some((group) => group.type === type && group.count > group.names.length)
+
+/** How many actors these groups, or lines of a report, stand for. */
+export const actorsIn = (groups) => groups.reduce((sum, { count = 1 }) => sum + count, 0)
 
 /** The counts of all peers together, by `Type.method`. */
 function methodsOf(figures) {

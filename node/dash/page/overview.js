@@ -3,7 +3,7 @@
 import { Chart } from './chart.js'
 import { DeadLetters } from './dead-letters.js'
 import { html } from './html.js'
-import { ratesOf, recentMethods, warningsOf } from './mesh.js'
+import { hasUnnamed, ratesOf, recentMethods, warningsOf } from './mesh.js'
 import { duration, plural, rate } from './words.js'
 
 const TOP = 5
@@ -66,11 +66,12 @@ const errorsRow = ({ codes, lastError }) => html`<tr>
 </tr>`
 
 /** A sentence in which the names of actors lead to them. */
-function Linked({ text, actors }) {
-  const known = new Map(actors.map((actor) => [`${actor.type}/${actor.name}`, actor]))
-  return text
-    .split(/([\w$]+\/[\w.-]*\w)/)
-    .map((part) => (known.has(part) ? actorLink(known.get(part)) : part))
+function Linked({ text, mesh }) {
+  const known = new Set(mesh.actors.map(({ type, name }) => `${type}/${name}`))
+  return text.split(/([\w$]+\/[\w.-]*\w)/).map((part) => {
+    const [type, name] = part.split('/')
+    return known.has(part) || (name && hasUnnamed(mesh, type)) ? actorLink({ type, name }) : part
+  })
 }
 
 export function Overview({ mesh }) {
@@ -83,7 +84,7 @@ export function Overview({ mesh }) {
       <h2>Warnings</h2>
       ${warnings.length + notes.length === 0 && html`<p class="good">All is well.</p>`}
       <ul class="plain">
-        ${warnings.map((text) => html`<li key=${text}>⚠ <${Linked} text=${text} actors=${mesh.actors} /></li>`)}
+        ${warnings.map((text) => html`<li key=${text}>⚠ <${Linked} text=${text} mesh=${mesh} /></li>`)}
         ${notes.map(({ text }) => html`<li key=${text} class="soft">Note: ${text}.</li>`)}
       </ul>
     </section>

@@ -6,8 +6,8 @@ import { bytes, duration } from './words.js'
 export function Peers({ mesh }) {
   const figures = new Map(mesh.figures.map((each) => [each.peer.peerId, each]))
   const kept = new Map()
-  for (const { keepers } of mesh.actors)
-    for (const { peerId } of keepers) kept.set(peerId, (kept.get(peerId) ?? 0) + 1)
+  for (const { keepers, count } of mesh.groups)
+    for (const { peerId } of keepers) kept.set(peerId, (kept.get(peerId) ?? 0) + count)
   return html`<h1>Peers</h1>
     <section class="scroll">
       <table>

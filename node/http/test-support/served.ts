@@ -18,7 +18,7 @@ import {
 } from '../protocol.ts'
 
 export class Room extends Actor<{ lines: string[] }> {
-  static readonly options = { readOnly: ['view', 'who', 'echo', 'banner'] }
+  static readonly options = { readOnly: ['view', 'who', 'echo', 'banner', 'count'] }
   override state = { lines: [] as string[] }
   say(from: GatewayUser, text: string) {
     if (text === 'rude')
@@ -31,6 +31,9 @@ export class Room extends Actor<{ lines: string[] }> {
   }
   who() {
     return [...this.context.present.values()]
+  }
+  async count() {
+    return this.state.lines.length
   }
   echo(value: unknown) {
     return value
@@ -69,7 +72,14 @@ export async function served({
     actors: {
       Room: expose(Room, {
         allow,
-        methods: { say: [USER, z.string()], view: [], who: [], echo: [z.unknown()], banner: [z.number()] },
+        methods: {
+          say: [USER, z.string()],
+          view: [],
+          who: [],
+          count: [],
+          echo: [z.unknown()],
+          banner: [z.number()],
+        },
         presence: z.string(),
       }),
     },

@@ -42,6 +42,19 @@ export const pointer = {
 }
 const bytes = Uint8Array.of(1, 2, 3)
 const journalClass = { level: 'synced', keepers: 3, labels: { a: 'b' } }
+/** That of `B/c`. */
+const shard = 'B shard 99'
+export const shardOptions = { maxRestarts: -1, class: journalClass, labels: {} }
+export const member = {
+  actor: 'B/c',
+  incarnation: 1,
+  epoch: 1,
+  shardEpoch: 1,
+  asOf: 1,
+  init: bytes,
+  version: 2,
+  wasLost: true,
+}
 export const commands = [
   {
     kind: 'admit',
@@ -66,7 +79,24 @@ export const commands = [
   { kind: 'open', journal: log, boot, class: journalClass, keepers: [] },
   { kind: 'close', journal: log, length: 3 },
   { kind: 'retire', journals: [log] },
-  { kind: 'trim', journal: log, boot, actors: [{ actor: 'A/b', epoch: 1 }] },
+  { kind: 'trim', journal: log, boot, actors: [{ actor: 'A/b', epoch: 1, upTo: 1 }] },
+  { kind: 'archive', journal: log, bytes: 9 },
+  { kind: 'rekeep', journal: log, keepers: successor.keepers },
+  { kind: 'stored', journal: log, store: 's' },
+  { kind: 'shard', actor: 'B/c', options: shardOptions, home: boot },
+  { kind: 'counted', actors: [{ actor: shard, births: [1, 2], known: [{ actor: 'B/c', incarnation: 1 }] }] },
+  { kind: 'woken', journal: log, dueFrom: 5, actors: [{ actor: shard, epoch: 1 }] },
+  { kind: 'detach', actors: [member] },
+  { kind: 'attach', journal: log, actors: [{ actor: 'B/c', epoch: 1 }] },
+  { kind: 'buried', actors: [{ actor: 'B/c', incarnation: 1, epoch: 1 }] },
+  {
+    kind: 'released',
+    boot,
+    journal: log,
+    length: 2,
+    actors: [{ actor: shard, epoch: 1, home: null, keepsSources: true, options: shardOptions }],
+  },
+  { kind: 'dissolve', actor: shard, epoch: 2 },
   {
     kind: 'recover',
     boot,

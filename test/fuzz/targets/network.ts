@@ -15,7 +15,18 @@ import { BlockReader, snapshotBlocks } from '../../../mesh/registry/blocks.ts'
 import { emptyRegistry, encodeRegistry, type RegistryTable } from '../../../mesh/registry/state.ts'
 import type { IssuedCommand } from '../../../mesh/registry/types.ts'
 import { difference } from '../../../node/actors/execute/diff.ts'
-import { BLOCKS, FIND, HISTORY, LENGTH } from '../../../node/actors/messages/journal-questions.ts'
+import {
+  BLOCKS,
+  DUE,
+  FIND,
+  HISTORY,
+  LENGTH,
+  NAMES,
+  RANGE,
+  SUMMARY,
+  TRACES,
+} from '../../../node/actors/messages/journal-questions.ts'
+import { CLAIM, MEMBER } from '../../../node/actors/messages/member-questions.ts'
 import { pack, readBody } from '../../../node/actors/messages/packed.ts'
 import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.ts'
 import { readWatchFrame } from '../../../node/actors/messages/watch-frames.ts'
@@ -37,7 +48,16 @@ import {
 import { decodeHandshake, encodeHandshake, type HandshakeMessage } from '../../../node/transport/handshake.ts'
 import { FrameQueue } from '../../../node/transport/links/frame-queue.ts'
 import { connect, encrypter, secure } from '../../../node/transport/test-support/noise-pair.ts'
-import { boot, commands, fact, log, peer, samples } from '../../../node/transport/test-support/samples.ts'
+import {
+  boot,
+  commands,
+  fact,
+  log,
+  member,
+  peer,
+  samples,
+  shardOptions,
+} from '../../../node/transport/test-support/samples.ts'
 import { json } from '../envelopes.ts'
 import { type Targets, target } from '../target.ts'
 
@@ -206,17 +226,37 @@ const line = {
   caller: null,
   folded: [[1, 'm', boot]],
 }
+const extent = { journal: log, order: 1, length: 3 }
+const upTo = { incarnation: 1, epoch: 1, sequence: 1 }
 const journalFrames = [
-  { journal: log, length: 3, wanted: [{ ...life, sequence: 1, all: true }] },
-  { journal: log, ...life, length: 3, before: 9, limit: 5 },
+  { ...extent, wanted: [{ actor: life.actor, upTo }] },
+  { ...extent, ...life, before: 9, limit: 5 },
+  { ...extent, actors: [life.actor] },
+  { ...extent, prefix: 'A/', after: '', limit: 5 },
+  { ...extent, after: [1, life.actor], limit: 5 },
+  { orders: [1], rows: [[life.actor, [{ ...upTo, order: 1, blocks: [1], wakeAt: 9, isTombstone: false }]]] },
+  [[1, life.actor]],
+  [['A shard 1', [[1, 2]]]],
+  { actor: life.actor, shardEpoch: 1, options: shardOptions, init: args, token: 't', isCopy: false },
+  member,
   { journal: log, indexes: [1] },
   [[1], 'why'],
   [args],
   [line],
 ]
-const journalReaders = [FIND, BLOCKS, LENGTH, HISTORY].flatMap(
-  ({ body, answer }) => [body, answer] as Reader<unknown>[],
-)
+const journalReaders = [
+  FIND,
+  BLOCKS,
+  LENGTH,
+  HISTORY,
+  TRACES,
+  RANGE,
+  NAMES,
+  DUE,
+  SUMMARY,
+  CLAIM,
+  MEMBER,
+].flatMap(({ body, answer }) => [body, answer] as Reader<unknown>[])
 
 const figures = {
   peer: { peerId: peer, name: 'n' },

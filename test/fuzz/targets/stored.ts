@@ -127,12 +127,13 @@ const patches = [
   [KEYS, [], 'list', [PIECES, [0, 3], 2, [PIECES, [0, 2, 'new']]], 'set', [ENTRIES, [PIECES, [0, 1, [2]]]]],
   [KEYS, [], 'map', [KEYS, [], 'a', [KEYS, [], 'b', [VALUE, 2]]], 'set', [KEYS, [2], 3, [VALUE, true]]],
 ]
-const rest = { calls, agenda, unrecorded: calls, version: 1, keys }
+const rest = { calls, agenda, unrecorded: calls, version: 1, keys, init: none }
 const large = Buffer.concat(atOnce(encodeLarge({ state, ...rest }, 64)))
 const record = (sequence: number, kind: EncodedRecord['head']['kind'], body: Uint8Array): EncodedRecord => ({
   head: { ...life, sequence, kind },
   body: copy(body),
   note: kind === 'delta' ? 'm' : [[sequence, 'm', boot]],
+  tags: kind === 'snapshot' ? { wakeAt: 9, birth: [2, 1] } : undefined,
 })
 const snapshot = record(1, 'snapshot', encodeSnapshot({ state: encode(state), ...rest }))
 const deltas = patches.map((each, at) => {
@@ -153,6 +154,7 @@ const blocks = [
   blockOf([snapshot, ...deltas]),
   blockOf([record(1, 'release', large)], 200),
   blockOf([record(1, 'carried', blockOf(deltas)), snapshot]),
+  blockOf([record(0, 'tombstone', new Uint8Array()), snapshot]),
 ]
 
 const cipher = new Cipher(new Uint8Array(32), (bytes) => new Uint8Array(bytes))

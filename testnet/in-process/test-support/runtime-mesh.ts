@@ -37,7 +37,7 @@ export interface RuntimeNode {
   readonly runtime: Runtime
 }
 
-export type NodeInit = Pick<RuntimeInit, 'limits' | 'events' | 'logger'>
+export type NodeInit = Pick<RuntimeInit, 'limits' | 'events' | 'logger' | 'heapUsed'>
 
 /** Makes a mesh without peers that ends with its test. The test fails if a peer has failed. */
 export function runtimeMesh(seed = 1): RuntimeMesh {
@@ -84,7 +84,7 @@ export class RuntimeMesh extends SimMesh {
   }
   /** The peer that is the actor's home, or '' if it has none. */
   hostOf(actor: string): string {
-    const home = this.registry.actors.get(actor as ActorKey)?.home
+    const home = this.registry.actors.groupOf(actor as ActorKey)?.home
     return home ? peerOfBoot(home) : ''
   }
   /** The journals that the peer writes. */
@@ -116,7 +116,7 @@ export class RuntimeMesh extends SimMesh {
 
   /** Asks for a move of the actor, by default to any other peer with its class. Resolves when that is committed. */
   move(key: string, to?: string): Promise<CommandResult> {
-    const { key: actor, epoch } = this.registry.actors.get(key as ActorKey)!
+    const { key: actor, epoch } = this.registry.actors.groupOf(key as ActorKey)!
     const able = this.#others(this.hostOf(key)).filter(({ self }) =>
       this.node(self).runtime.types.includes(typeOfActor(actor)),
     )

@@ -1,7 +1,7 @@
 // Gathers items for a moment, and while the previous batch is on its way, so that one registry command contains many of
 // them. The slower the registry, the larger the batches.
 
-import type { Clock } from '../../ports.ts'
+import type { Clock } from './ports.ts'
 
 const GATHER_MS = 20
 /** Keeps a command much smaller than a registry block. */

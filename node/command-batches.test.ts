@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
+import { TestClock } from '../testnet/in-process/test-support/clocks.ts'
 import { Batches } from './command-batches.ts'
 
 const LONG_MS = 1000

@@ -1,0 +1,61 @@
+// The port to a table of sorted keys, for data that can be made again from the logs. rocks-table.ts has it on a disk.
+//
+// The contract: a write is atomic. After a crash, the table has the writes up to some moment, which may be its beginning.
+
+export type Row = readonly [key: string, value: Uint8Array]
+
+/** Without a value, the key is deleted. */
+export type Change = readonly [key: string, value?: Uint8Array]
+
+export interface SortedTable {
+  get(keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]>
+  /** The first rows with `from` ≤ key < `to`, as `<` compares texts. */
+  range(from: string, to: string, limit: number): Promise<readonly Row[]>
+  write(changes: readonly Change[]): Promise<void>
+  /** Deletes everything, also if the table cannot be read any more. */
+  clear(): Promise<void>
+  close(): Promise<void>
+}
+
+/** How many of the sorted keys come before the text. */
+export function placeOf(sorted: readonly string[], text: string): number {
+  let [low, high] = [0, sorted.length]
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    if (sorted[middle]! < text) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/** For peers without a disk. */
+export class MemoryTable implements SortedTable {
+  readonly #rows = new Map<string, Uint8Array>()
+  #sorted: readonly string[] | undefined
+
+  async get(keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]> {
+    return keys.map((key) => this.#rows.get(key))
+  }
+
+  async range(from: string, to: string, limit: number): Promise<readonly Row[]> {
+    this.#sorted ??= [...this.#rows.keys()].sort()
+    const first = placeOf(this.#sorted, from)
+    const keys = this.#sorted.slice(first, Math.min(first + limit, placeOf(this.#sorted, to)))
+    return keys.map((key) => [key, this.#rows.get(key)!])
+  }
+
+  async write(changes: readonly Change[]): Promise<void> {
+    this.#sorted = undefined
+    for (const [key, value] of changes) {
+      if (value === undefined) this.#rows.delete(key)
+      else this.#rows.set(key, value)
+    }
+  }
+
+  async clear(): Promise<void> {
+    this.#sorted = undefined
+    this.#rows.clear()
+  }
+
+  async close(): Promise<void> {}
+}

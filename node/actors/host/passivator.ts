@@ -1,0 +1,87 @@
+// Decides which actors leave memory: those that nobody has called for their idle time, and those that were used least when
+// too many are awake or the heap fills.
+
+import { Debounce } from '../../timing.ts'
+import type { Activation } from '../activation/activation.ts'
+import type { HostParts } from './residents.ts'
+
+/** A check of 10,000 actors takes a millisecond, which does not matter at this interval. */
+const IDLE_LOOK_MOST_MS = 30_000
+/** While calls come, the heap is looked at this often. */
+const ROOM_LOOK_MS = 100
+/** V8 needs the rest for garbage, and the app for itself. */
+const FULL_HEAP = 0.6
+/** The share of the actors that leaves each time that the heap is found full. */
+const FOR_HEAP = 0.25
+/** The same beyond those that are too many. Each round sorts all actors, so it should be worth that. */
+const FOR_COUNT = 0.05
+
+export class Passivator {
+  readonly #init: HostParts
+  readonly #idleEveryMs: number
+  readonly #idle: Debounce
+  readonly #room: Debounce
+  /** Those that are leaving to make room. */
+  readonly #leaving = new Set<Activation>()
+  #stopped = false
+
+  constructor(init: HostParts) {
+    this.#init = init
+    const times = init.types.all.map(({ idleMs }) => idleMs ?? init.limits.idleMs).filter((ms) => ms > 0)
+    this.#idleEveryMs = times.length === 0 ? 0 : Math.min(IDLE_LOOK_MOST_MS, Math.min(...times) / 4)
+    this.#idle = new Debounce(init.clock, this.#idleEveryMs, () => this.#endIdle())
+    this.#room = new Debounce(init.clock, ROOM_LOOK_MS, () => this.#makeRoom())
+  }
+
+  /** An actor has come into memory, or has got a call. */
+  used(): void {
+    if (this.#stopped) return
+    if (this.#idleEveryMs > 0) this.#idle.ask()
+    this.#room.ask()
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#idle.stop()
+    this.#room.stop()
+  }
+
+  /** Thousands may fall idle together. */
+  #endIdle(rest = [...this.#init.residents.awake.values()].values()): void {
+    const { turns, residents } = this.#init
+    for (let next = rest.next(); next.done !== true && !this.#stopped; next = rest.next()) {
+      const activation = next.value
+      void turns.run(() => activation.passivate())
+      if (!turns.isFree) return turns.wait(() => this.#endIdle(rest))
+    }
+    if (residents.awake.size > 0) this.#idle.ask()
+  }
+
+  /** The states are weighed only if that can matter. */
+  #isHeapFull(): boolean {
+    const { residents, heapUsed } = this.#init
+    if (heapUsed(Number.POSITIVE_INFINITY) <= FULL_HEAP) return false
+    return (
+      heapUsed(residents.awake.values().reduce((sum, { log }) => sum + (log.now?.bytes ?? 0), 0)) > FULL_HEAP
+    )
+  }
+
+  #makeRoom(): void {
+    const { residents, limits, turns } = this.#init
+    const staying = residents.awake.size - this.#leaving.size
+    const forCount = staying > limits.maxAwake ? staying - limits.maxAwake * (1 - FOR_COUNT) : 0
+    const forHeap = this.#isHeapFull() ? residents.awake.size * FOR_HEAP - this.#leaving.size : 0
+    const wanted = Math.max(Math.floor(forCount), Math.ceil(forHeap))
+    if (wanted <= 0) return
+    const able = [...residents.awake.values()].filter(
+      (each) => !this.#leaving.has(each) && each.mayRest(true),
+    )
+    for (const activation of able.sort((a, b) => a.jobs.usedAt - b.jobs.usedAt).slice(0, wanted)) {
+      this.#leaving.add(activation)
+      void Promise.resolve(turns.take(() => activation.passivate(true))).then(() =>
+        this.#leaving.delete(activation),
+      )
+    }
+    if (forCount > 0) this.#room.ask() // those that are busy now
+  }
+}

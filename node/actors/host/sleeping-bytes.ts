@@ -1,0 +1,67 @@
+// Estimates how much of a journal would have to be copied only for the sake of retiring it. It looks at a sample of the
+// records, so the cost does not depend on the journal. Actors that are awake do not count: they write anew anyway.
+
+import type { Extent } from '../../../checkpoint/records/archive-index.ts'
+import { type AnyEntry, readEntries } from '../../../checkpoint/records/records.ts'
+import { typeOfActor } from '../../../mesh/ids.ts'
+import { seemsPromised } from '../type/kept-history.ts'
+import type { Copier } from './copier.ts'
+import type { HostParts, Resident } from './residents.ts'
+
+const BLOCKS = 32
+const RECORDS_PER_BLOCK = 8
+
+/** Rejects if the journal cannot be read. The groups of other hosts are taken to be like those here. */
+export async function sleepingBytes(
+  parts: HostParts,
+  copier: Copier,
+  { journal, length }: Extent,
+): Promise<number> {
+  const { mesh, reader, residents, types, clock, boot } = parts
+
+  const isNeeded = (
+    { key, group, entry, activation, passive, newest }: Resident,
+    record: AnyEntry,
+  ): boolean | Promise<boolean> => {
+    const last = passive ?? newest
+    if (record.incarnation !== (entry ?? last)?.incarnation) return false
+    const isThere =
+      (passive?.journal ?? newest?.source.journal) === journal && record.sequence === last?.sequence
+    if (entry === undefined)
+      return isThere && record.kind === 'tombstone' && copier.needsTombstone(key, group, journal)
+    if (isThere && record.tags?.wakeAt !== undefined) return true
+    const kept = types.find(typeOfActor(key))?.history
+    const newer = (activation?.log.now ?? last ?? record).sequence - record.sequence
+    return kept !== undefined && seemsPromised(kept, newer, clock.wall() - record.at)
+  }
+
+  const blocks = Math.min(BLOCKS, length)
+  const bytes = { named: 0, here: 0, needed: 0 }
+  for (let n = 0; n < blocks; n++) {
+    const [block] = await reader.blocksAt(journal, [Math.floor(((n + 0.5) * length) / blocks)])
+    const share = (block!.length * length) / blocks / RECORDS_PER_BLOCK
+    const looks = sampleOf(block!).map(async (record) => {
+      const group = mesh.registry?.actors.groupOf(record.actor)
+      if (!group?.sources.some((source) => source.journal === journal)) return
+      bytes.named += share
+      if (group.home !== boot) return
+      bytes.here += share
+      if (await residents.with(record.actor, (resident) => isNeeded(resident, record))) bytes.needed += share
+    })
+    await Promise.all(looks)
+  }
+  return bytes.here === 0 ? 0 : (bytes.needed / bytes.here) * bytes.named
+}
+
+/** Records at equal distances in bytes, so a large one can be there several times. */
+function sampleOf(block: Uint8Array): readonly AnyEntry[] {
+  const entries = readEntries(block)
+  const lineBytes = (entries[0]?.offset ?? 0) / entries.length
+  const sample: AnyEntry[] = []
+  let end = 0
+  for (const entry of entries) {
+    end += lineBytes + entry.length
+    while (((sample.length + 0.5) * block.length) / RECORDS_PER_BLOCK < end) sample.push(entry)
+  }
+  return sample
+}

@@ -1,0 +1,193 @@
+// Wakes the actors that are due in archives: for an alarm, or because they were awake at a former home. Each archive lists
+// them by time, and memory has only one place in each list. Actors in other journals are in memory, or the cleaner
+// loads them.
+//
+//  U1 A line counts only if that archive has the actor's newest record. Otherwise the newer one says when it is due.
+//  U2 The registry learns how far a list has only lines that do not count, so that the next home begins there. The
+//     present journal is synced first: without its records, such a line would count again. An accepted loss undoes it.
+
+import { type Due, dueOf } from '../../../checkpoint/records/archive-index.ts'
+import { NEVER } from '../../../checkpoint/records/records.ts'
+import { type ActorKey, type LogKey, parseActorKey } from '../../../mesh/ids.ts'
+import { calledEpoch } from '../../../mesh/registry/life-numbers.ts'
+import { Backoff, sleep, within } from '../../timing.ts'
+import { WakeUps } from '../agenda/alarm-clock.ts'
+import { sourcesIn, type Use } from './cleaner.ts'
+import type { HostParts, Resident } from './residents.ts'
+
+/** Actors that are started at a time: enough to overlap their round trips, few enough to leave room for calls. */
+const AT_A_TIME = 64
+/** A start that takes longer holds up no others. */
+const PATIENCE_MS = 1000
+const RETRY_FIRST_MS = 100
+const RETRY_MOST_MS = 5000
+
+/** One pass through the list of an archive, for the groups that were here when it began. */
+interface Cursor {
+  readonly use: Use
+  /** The last line that was looked at. */
+  after: Due
+  /** The same for U2. */
+  settled: Due
+  isWaking: boolean
+}
+
+export class Waker {
+  readonly #init: HostParts
+  readonly #cursors = new Map<LogKey, Cursor>()
+  readonly #times: WakeUps<LogKey>
+  /** Archives take turns, page by page. */
+  #turn: Promise<unknown> = Promise.resolve()
+  #isSettling = false
+  #stopped = false
+
+  constructor(init: HostParts) {
+    this.#init = init
+    this.#times = new WakeUps(
+      init.clock,
+      (journal, isSetBack) => void this.#wake(this.#cursors.get(journal)!, isSetBack),
+    )
+  }
+
+  /** No actor in an archive is due before this time of the wall clock. */
+  get next(): number {
+    return this.#cursors.values().some(({ isWaking }) => isWaking)
+      ? this.#init.clock.wall()
+      : this.#times.next
+  }
+
+  /** The registry has changed. */
+  look(uses: ReadonlyMap<LogKey, Use>): void {
+    for (const journal of this.#cursors.keys())
+      if (!uses.has(journal) && this.#cursors.delete(journal)) this.#times.set(journal, undefined)
+    for (const [journal, use] of uses) {
+      if (use.journal.archive === undefined || this.#stopped || this.#covers(this.#cursors.get(journal), use))
+        continue
+      const sources = [...use.groups.values()].flatMap((group) => sourcesIn(group, journal))
+      const first: Due = [
+        sources.reduce((least, { dueFrom = 0 }) => Math.min(least, dueFrom), NEVER),
+        parseActorKey(''),
+      ]
+      const cursor = { use, after: first, settled: first, isWaking: false }
+      this.#cursors.set(journal, cursor)
+      void this.#wake(cursor, false)
+    }
+  }
+
+  /** U2. Worth calling when another journal has become an archive or was retired. */
+  async settle(): Promise<void> {
+    if (this.#isSettling) return
+    this.#isSettling = true
+    for (const cursor of this.#cursors.values()) await this.#settle(cursor).catch(() => {}) // it only saves time
+    this.#isSettling = false
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#cursors.clear()
+    this.#times.stop()
+  }
+
+  /** A member that was detached here is woken by name, like before. */
+  #covers(cursor: Cursor | undefined, { groups }: Use): boolean {
+    const { actors } = this.#init.mesh.registry!
+    return groups.values().every((group) => {
+      const before =
+        cursor?.use.groups.get(group.key) ??
+        (group.detached && cursor?.use.groups.get(actors.shardOf(group.key)))
+      return (
+        before !== undefined && calledEpoch(before) === calledEpoch(group) && before.losses === group.losses
+      )
+    })
+  }
+
+  #isPresent(cursor: Cursor): boolean {
+    return this.#cursors.get(cursor.use.journal.key) === cursor
+  }
+
+  /** `isSetBack`: all are woken, because the clock was set back (alarms M4). */
+  async #wake(cursor: Cursor, isSetBack: boolean): Promise<void> {
+    if (cursor.isWaking) return
+    cursor.isWaking = true
+    const pause = new Backoff(RETRY_FIRST_MS, RETRY_MOST_MS)
+    for (const wakesAll of isSetBack ? [true, false] : [false])
+      while (this.#isPresent(cursor) && !(await this.#pass(cursor, wakesAll).catch(() => false)))
+        await sleep(this.#init.clock, pause.next()) // no keeper answers
+    cursor.isWaking = false
+  }
+
+  /** False if a name could not be looked up. The cursor stays before it, but those of other groups do not wait for it. */
+  async #pass(cursor: Cursor, wakesAll: boolean): Promise<boolean> {
+    const { clock, reader, residents } = this.#init
+    const { extent } = cursor.use
+    const failed = new Set<ActorKey | undefined>()
+    const wake = (line: Due): unknown => {
+      const group = residents.groupOf(line[1])?.key
+      return failed.has(group) || this.#wakeOne(extent.journal, line).catch(() => failed.add(group))
+    }
+    for (let { after } = cursor; this.#isPresent(cursor); ) {
+      const lines = await reader.due(extent, after, AT_A_TIME)
+      const due = lines.filter(([at]) => wakesAll || at <= clock.wall())
+      if (due.length === 0) {
+        if (this.#isPresent(cursor)) this.#times.set(extent.journal, lines[0]?.[0])
+        break
+      }
+      await this.#inTurn(() => Promise.all(due.map(wake)))
+      after = due.at(-1)!
+      if (!wakesAll && failed.size === 0) cursor.after = after
+    }
+    return failed.size === 0
+  }
+
+  #inTurn(work: () => Promise<unknown>): Promise<unknown> {
+    const done = this.#turn.then(work)
+    this.#turn = within(this.#init.clock, done, PATIENCE_MS, undefined).catch(() => {})
+    return done
+  }
+
+  async #wakeOne(journal: LogKey, [at, key]: Due): Promise<void> {
+    const { residents, clock } = this.#init
+    if (residents.groupOf(key) === undefined) return
+    await residents.with(key, ({ group, entry, passive, newest }) => {
+      const isNewest = newest
+        ? newest.source.journal === journal && dueOf(newest) === at
+        : passive?.journal === journal // U1
+      if (entry === undefined || !isNewest || group.status.kind !== 'running' || this.#stopped)
+        return undefined
+      return within(clock, residents.activationOf(entry, newest).wake(), PATIENCE_MS, undefined)
+    })
+  }
+
+  async #settle(cursor: Cursor): Promise<void> {
+    const { mesh, reader, residents } = this.#init
+    const { extent, groups } = cursor.use
+    const before = cursor.settled[0]
+    const isOutdated = (key: ActorKey): boolean | Promise<boolean> =>
+      residents.groupOf(key) === undefined ||
+      residents.with(key, (resident) => this.#hasLeft(resident, extent.journal))
+    while (cursor.settled[0] < cursor.after[0] && this.#isPresent(cursor)) {
+      const lines = await reader.due(extent, cursor.settled, AT_A_TIME)
+      const stop = (await Promise.all(lines.map(([, key]) => isOutdated(key)))).indexOf(false)
+      cursor.settled = lines.slice(0, stop < 0 ? undefined : stop).at(-1) ?? cursor.settled
+      if (stop >= 0 || lines.length === 0) break
+    }
+    if (cursor.settled[0] === before || !this.#isPresent(cursor)) return
+    const actors = [...groups.values()].map(({ key: actor, epoch }) => ({ actor, epoch }))
+    await this.#sync(cursor)
+    await mesh.command({ kind: 'woken', journal: extent.journal, dueFrom: cursor.settled[0], actors })
+  }
+
+  /** The newer records that are in the present journal (U2). */
+  async #sync({ use }: Cursor): Promise<void> {
+    const { journals } = this.#init
+    const { key: journal } = await journals.current(use.journal.class)
+    const index = (journals.acknowledged(journal) ?? 0) - 1
+    if (index >= 0 && !(await journals.side(use.journal.class).sync({ journal, index })))
+      throw new Error(`${journal} was rolled`)
+  }
+
+  #hasLeft({ entry, activation, passive, newest }: Resident, journal: LogKey): boolean {
+    const at = (activation ? activation.log.position : passive)?.journal ?? newest?.source.journal
+    return entry === undefined || (at !== undefined && at !== journal)
+  }
+}

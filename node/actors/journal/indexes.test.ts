@@ -1,0 +1,160 @@
+// The index of archives on disk (archive-index.ts), as a peer keeps it.
+
+import { expect, test, vi } from 'vitest'
+import type { Extent } from '../../../checkpoint/records/archive-index.ts'
+import { cut, encodeBlock, NEVER } from '../../../checkpoint/records/records.ts'
+import { MemoryDisk } from '../../../checkpoint/store/memory-disk.ts'
+import { openMemoryStore } from '../../../checkpoint/store/memory-store.ts'
+import { MemoryTable } from '../../../checkpoint/store/sorted-table.ts'
+import { actorKey, type LogKey } from '../../../mesh/ids.ts'
+import { ActorTable } from '../../../mesh/registry/actor-table.ts'
+import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { Indexes, IndexFailed } from './indexes.ts'
+
+const key = (name: string) => actorKey('T', name)
+const nothing = async (): Promise<void> => {}
+/** More names than one write takes. */
+const CROWD = Object.fromEntries(Array.from({ length: 600 }, (_, n) => [`${n}`, n]))
+
+/** A snapshot for each name, which sleeps until that time. */
+const blockOf = (sleepers: Record<string, number | undefined>): Uint8Array =>
+  encodeBlock(
+    Object.entries(sleepers).flatMap(([name, wakeAt], n) => {
+      const head = { actor: key(name), incarnation: 1, epoch: 1, sequence: 1, kind: 'snapshot' } as const
+      return cut({ head, body: Uint8Array.of(1), tags: { wakeAt, birth: [1, n + 1] } })
+    }),
+  )
+
+async function stage() {
+  let n = 0
+  const store = await openMemoryStore({ disk: new MemoryDisk(), random: () => `${++n}`.padStart(32, '0') })
+  const [table, clock, failed] = [new MemoryTable(), new TestClock(), vi.fn()]
+  const journals = new Map<LogKey, object>()
+  const registry = { journals, actors: new ActorTable(1), peers: new Map([['a', { store: 's' }]]) }
+  const mesh = { registry, self: 'a', boot: 'a/1', admitted: true } as unknown as MeshHandle
+  const archive = (extent: Extent): Extent => {
+    const { journal, order, length } = extent
+    journals.set(journal, {
+      key: journal,
+      order,
+      status: { kind: 'closed', length },
+      archive: { whole: ['s'] },
+    })
+    return extent
+  }
+  const write = async (order: number, ...blocks: Parameters<typeof blockOf>[0][]): Promise<Extent> => {
+    const journal = await store.createLog()
+    for (const block of blocks) await store.append(journal, blockOf(block))
+    return { journal, order, length: blocks.length }
+  }
+  /** Without an argument, the peer starts anew. */
+  const follow = async (
+    indexes = new Indexes({
+      mesh,
+      store,
+      table,
+      clock,
+      failed,
+      pause: nothing,
+      keep: nothing,
+      added: nothing,
+    }),
+  ) => {
+    indexes.registryChanged()
+    await clock.run(1)
+    return indexes
+  }
+  const rows = async () => (await table.range('a', 'z', Number.POSITIVE_INFINITY)).join('\n')
+  return { store, table, clock, failed, journals, archive, write, follow, rows }
+}
+
+test('the disk answers as memory did, and after a restart without reading the journal', async () => {
+  const { store, archive, write, follow } = await stage()
+  const extent = await write(1, { a: 50, b: 40, b1: NEVER, b2: 1000 }, { a: 1000, c: undefined })
+  const range = { prefix: 'T/b', after: 'T/b', limit: 3 }
+  const answers = (indexes: Indexes) =>
+    Promise.all([
+      indexes.names(extent, range),
+      indexes.blocks(extent, { actor: key('a') }),
+      indexes.summary(extent),
+      indexes.find(extent, ['a', 'c', 'nobody'].map(key)),
+      indexes.range(extent, range),
+    ])
+  const before = await answers(await follow())
+  expect(before.slice(0, 3)).toEqual([['T/b1', 'T/b2'], [0, 1], [['T shard 0', [[1, 4]]]]])
+  archive(extent)
+  await follow()
+  const read = vi.spyOn(store, 'read')
+  const indexes = await follow()
+  expect(await answers(indexes)).toEqual(before)
+  expect(await indexes.due(extent, [0, key('')], 3)).toEqual([
+    [1, 'T/c'],
+    [40, 'T/b'],
+    [1000, 'T/a'],
+  ])
+  expect(await indexes.due(extent, [1000, key('a')], 3)).toEqual([[1000, 'T/b2']])
+  expect(read).not.toHaveBeenCalled()
+})
+
+test.each([0, 1, 2, 3, 4, 5, 6, 7])(
+  'archive-index X1: a crash after %d writes of adding and removing an archive leaves no trace',
+  async (writes) => {
+    const { table, journals, archive, write, follow, rows } = await stage()
+    archive(await write(1, { 7: 7 }))
+    const indexes = await follow()
+    const before = await rows()
+    let left = writes
+    const spy = vi
+      .spyOn(table, 'write')
+      .mockImplementation((changes) =>
+        left-- > 0 ? MemoryTable.prototype.write.call(table, changes) : new Promise(() => {}),
+      )
+    const extent = archive(await write(2, CROWD))
+    await follow(indexes)
+    expect(indexes.isOnDisk(extent.journal)).toBe(writes >= 4)
+    journals.delete(extent.journal)
+    await follow(indexes)
+    spy.mockRestore()
+
+    archive(extent)
+    const next = await follow()
+    const found = await next.find(extent, Object.keys(CROWD).map(key))
+    expect(found!.rows.filter(([, traces]) => traces.length !== 1)).toMatchObject([
+      ['T/7', [{ order: 1 }, { order: 2 }]],
+    ])
+    journals.delete(extent.journal)
+    await follow(next)
+    expect(await rows()).toBe(before)
+  },
+)
+
+test('a failed index says so, and is made again without being asked', async () => {
+  const { table, clock, failed, archive, write, follow, rows } = await stage()
+  const extent = archive(await write(1, { a: 5 }))
+  const indexes = await follow()
+  const before = await rows()
+  await table.write([['nT/a', Uint8Array.of(0xff)]])
+  await expect(indexes.find(extent, [key('a')])).rejects.toThrow(IndexFailed)
+  expect(indexes.isOnDisk(extent.journal)).toBe(false)
+  vi.spyOn(table, 'write').mockRejectedValueOnce(new Error('the disk is full'))
+  await clock.run(11_000)
+  expect([indexes.isOnDisk(extent.journal), await rows()]).toEqual([true, before])
+  expect(failed).toHaveBeenCalledTimes(2)
+})
+
+test('guarantees R10: an archive is indexed up to its present length, and not from a shorter copy', async () => {
+  const { archive, write, follow } = await stage()
+  const extent = await write(1, { a: 5 }, { a: 6 })
+  const indexes = await follow()
+  for (const [length, wakeAt] of [
+    [3, undefined],
+    [2, 6],
+    [1, 5],
+  ] as const) {
+    const now = archive({ ...extent, length })
+    await follow(indexes)
+    const found = await indexes.find(now, [key('a')])
+    expect(found?.rows[0]?.[1].map((trace) => trace.wakeAt)).toEqual(wakeAt && [wakeAt])
+  }
+})

@@ -1,0 +1,321 @@
+// What this peer can say about the journals in its store. Recent journals have an index in memory. Archives get one on
+// disk, in the background, as soon as this store has all their blocks.
+//
+// Each answer is undefined if this store lacks blocks that it would depend on.
+
+import {
+  ArchiveIndex,
+  type Due,
+  type Extent,
+  type NameRange,
+  type NameRow,
+  type Summary,
+  startOf,
+} from '../../../checkpoint/records/archive-index.ts'
+import {
+  blocksUpTo,
+  type HistoryLine,
+  type HistoryQuestion,
+  historyOf,
+} from '../../../checkpoint/records/history.ts'
+import { JournalIndex, type KeepBlock } from '../../../checkpoint/records/journal-index.ts'
+import { UnreadableBlock } from '../../../checkpoint/records/records.ts'
+import type { LogStore } from '../../../checkpoint/store/port.ts'
+import { placeOf, type SortedTable } from '../../../checkpoint/store/sorted-table.ts'
+import type { ActorKey, LogKey } from '../../../mesh/ids.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import type { Clock } from '../../ports.ts'
+import { Debounce } from '../../timing.ts'
+import type { Rows, Wanted } from '../messages/journal-questions.ts'
+
+const AGAIN_MS = 5000
+
+export interface IndexesInit {
+  readonly mesh: MeshHandle
+  readonly store: LogStore
+  readonly table: SortedTable
+  readonly clock: Clock
+  readonly pause: () => Promise<void>
+  readonly keep: KeepBlock
+  /** Another archive is in the index on disk. */
+  readonly added: () => void
+  readonly failed: (error: unknown) => void
+}
+
+/** The index on disk has failed, and is made again. */
+export class IndexFailed extends Error {}
+
+export class Indexes {
+  readonly #init: IndexesInit
+  readonly #disk: ArchiveIndex
+  readonly #recent = new Map<LogKey, JournalIndex>()
+  /** The archives that are complete on disk. A new object after each change, so that a reader can tell. */
+  #onDisk: ReadonlyMap<LogKey, Extent> = new Map()
+  #isLoaded = false
+  readonly #adding = new Map<LogKey, Promise<boolean>>()
+  /** Changes of the index on disk take turns. */
+  #turn: Promise<unknown> = Promise.resolve()
+  readonly #again: Debounce
+  #stopped = false
+
+  constructor(init: IndexesInit) {
+    this.#init = init
+    this.#disk = new ArchiveIndex(init.table)
+    this.#again = new Debounce(init.clock, AGAIN_MS, () => this.registryChanged())
+  }
+
+  isOnDisk(journal: LogKey): boolean {
+    return this.#onDisk.has(journal)
+  }
+
+  registryChanged(): void {
+    const { registry, self, admitted } = this.#init.mesh
+    if (registry === undefined || !admitted) return // until then, the registry may be an old one
+    for (const journal of this.#recent.keys())
+      if (!registry.journals.has(journal)) this.#recent.delete(journal)
+    for (const extent of this.#onDisk.values()) if (!this.#isWanted(extent)) this.#remove(extent)
+    const store = registry.peers.get(self)!.store
+    for (const { key, archive, boot } of registry.journals.values()) {
+      const isHeld =
+        archive?.whole.includes(store) ||
+        (archive && (boot === this.#init.mesh.boot || this.#recent.has(key)))
+      if (isHeld && !this.#onDisk.has(key)) this.#add(key).catch(() => this.#stopped || this.#again.ask())
+    }
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#again.stop()
+  }
+
+  /**
+   * The traces of these names in that journal, and in any others that are read at no extra cost. An unreadable block
+   * concerns only the names that may depend on it: they are left out. Throws if none remains.
+   */
+  async find(extent: Extent, actors: readonly ActorKey[]): Promise<Rows | undefined> {
+    try {
+      return await this.#findAll(extent, actors)
+    } catch (error) {
+      if (!(error instanceof UnreadableBlock)) throw error
+      const alone = await Promise.allSettled(actors.map((actor) => this.#findAll(extent, [actor])))
+      const readable = actors.filter((_, n) => alone[n]!.status === 'fulfilled')
+      if (readable.length === 0) throw error
+      return this.#findAll(extent, readable)
+    }
+  }
+
+  #findAll(extent: Extent, actors: readonly ActorKey[]): Promise<Rows | undefined> {
+    return this.#answer(
+      extent,
+      (disk, orders) => disk.find(actors).then((rows) => ({ orders, rows })),
+      (index) => rowsOf(index, extent, actors),
+      actors,
+    )
+  }
+
+  /** The same for a range of names. The length 0 stands for all that this store has. */
+  async range(asked: Extent, range: NameRange): Promise<Rows | undefined> {
+    const extent = { ...asked, length: asked.length || (await this.#init.store.length(asked.journal)) }
+    return this.#answer(
+      extent,
+      (disk, orders) => disk.range(range).then((rows) => ({ orders, rows })),
+      (index) => rowsOf(index, extent, namesOf(index, range)),
+    )
+  }
+
+  /** The names with any record in that very journal. */
+  names(extent: Extent, range: NameRange): Promise<readonly ActorKey[] | undefined> {
+    return this.#answer(
+      extent,
+      (disk) => disk.namesIn(extent.order, range),
+      (index) => namesOf(index, range),
+    )
+  }
+
+  /** The blocks with the wanted records, ascending. */
+  async blocks(extent: Extent, { actor, upTo }: Wanted): Promise<readonly number[] | undefined> {
+    if (upTo === undefined) return this.#blocksOf(extent, actor)
+    const only = await this.#inArchive(extent, actor)
+    return blocksUpTo(this.#init.store, extent.journal, { actor, ...upTo }, { ...extent, ...upTo }, only)
+  }
+
+  async history(question: Extent & HistoryQuestion): Promise<readonly HistoryLine[] | undefined> {
+    return historyOf(
+      this.#init.store,
+      question.journal,
+      question,
+      await this.#inArchive(question, question.actor),
+    )
+  }
+
+  /** The end of a recent journal is read faster than it is indexed. */
+  async #inArchive(extent: Extent, actor: ActorKey): Promise<readonly number[] | undefined> {
+    return this.#archived(extent.journal) && this.#blocksOf(extent, actor)
+  }
+
+  #blocksOf(extent: Extent, actor: ActorKey): Promise<readonly number[] | undefined> {
+    return this.#answer(
+      extent,
+      async (disk) => (await disk.blocks(extent.order, actor)).filter((block) => block < extent.length), // guarantees R10
+      (index) => index.blocks(actor, extent.length),
+    )
+  }
+
+  summary(extent: Extent): Promise<Summary | undefined> {
+    return this.#answer(
+      extent,
+      (disk) => disk.summary(extent.order),
+      (index) => this.#summaryOf(index, extent.length),
+    )
+  }
+
+  /** Of an archive: the actors that are due next after that one. */
+  async due({ journal, order }: Extent, after: Due, limit: number): Promise<readonly Due[] | undefined> {
+    if (!this.#onDisk.has(journal) && !(await this.#add(journal))) return undefined
+    return this.#read(journal, (disk) => disk.due(order, after, limit))
+  }
+
+  /** `actors`: only their newest traces are needed. */
+  async #answer<Answer>(
+    { journal, length }: Extent,
+    onDisk: (disk: ArchiveIndex, orders: readonly number[]) => Promise<Answer>,
+    inMemory: (index: JournalIndex) => Answer,
+    actors: readonly (ActorKey | undefined)[] = [undefined],
+  ): Promise<Answer | undefined> {
+    if (this.#onDisk.has(journal)) return this.#read(journal, onDisk)
+    // There may be more archives than fit into memory.
+    if (!this.#recent.has(journal) && this.#archived(journal) !== undefined)
+      return (await this.#add(journal)) ? this.#read(journal, onDisk) : undefined
+    const index = this.#recent.get(journal) ?? this.#begin(journal)
+    for (const actor of actors) if (!(await index.read(length, actor))) return undefined
+    return inMemory(index)
+  }
+
+  #begin(journal: LogKey): JournalIndex {
+    const { store, pause, keep } = this.#init
+    const index = new JournalIndex(journal, store, pause, keep)
+    this.#recent.set(journal, index)
+    return index
+  }
+
+  /** Only archives that were complete all the while count (archive-index X1). */
+  async #read<Answer>(
+    journal: LogKey,
+    read: (disk: ArchiveIndex, orders: readonly number[]) => Promise<Answer>,
+  ): Promise<Answer | undefined> {
+    for (let before = this.#onDisk; before.has(journal); before = this.#onDisk) {
+      const answer = await this.#guarded(
+        read(
+          this.#disk,
+          [...before.values()].map(({ order }) => order),
+        ),
+      )
+      if (before === this.#onDisk) return answer
+    }
+    return undefined
+  }
+
+  /** Resolves with false if it is no archive, or this store lacks a part of it. */
+  #add(journal: LogKey): Promise<boolean> {
+    const adding =
+      this.#adding.get(journal) ?? this.#addIfHeld(journal).finally(() => this.#adding.delete(journal))
+    this.#adding.set(journal, adding)
+    return adding
+  }
+
+  async #addIfHeld(journal: LogKey): Promise<boolean> {
+    const extent = this.#archived(journal)
+    if (extent === undefined || (await this.#init.store.length(journal)) < extent.length) return false
+    if (!this.#isLoaded) await this.#inTurn(() => this.#load())
+    if (!this.#onDisk.has(journal)) await this.#inTurn(() => this.#write(extent))
+    return this.#onDisk.has(journal)
+  }
+
+  async #write(extent: Extent): Promise<void> {
+    const { journal, length } = extent
+    if (!this.#isWanted(extent) || this.#stopped) return
+    const index = this.#recent.get(journal) ?? this.#begin(journal)
+    if (!(await index.read(length))) return
+    await this.#guarded(this.#disk.add(extent, index, this.#summaryOf(index, length)))
+    this.#onDisk = new Map(this.#onDisk).set(journal, extent)
+    this.#recent.delete(journal)
+    if (!this.#isWanted(extent)) this.#remove(extent)
+    this.#init.added()
+  }
+
+  async #load(): Promise<void> {
+    if (this.#isLoaded) return
+    const found = await this.#guarded(this.#disk.list())
+    this.#isLoaded = true
+    this.#onDisk = new Map(found.map((extent) => [extent.journal, extent]))
+    for (const extent of found) if (!extent.isComplete || !this.#isWanted(extent)) this.#remove(extent)
+  }
+
+  #remove(extent: Extent): void {
+    this.#onDisk = new Map([...this.#onDisk].filter(([journal]) => journal !== extent.journal))
+    this.#inTurn(() => this.#guarded(this.#disk.remove(extent))).catch(() => {}) // then all of it is gone
+  }
+
+  async #guarded<Result>(work: Promise<Result>): Promise<Result> {
+    try {
+      return await work
+    } catch (cause) {
+      if (!this.#stopped) this.#discard(cause)
+      throw new IndexFailed('its index of sleeping actors has failed, and is being made again', { cause })
+    }
+  }
+
+  #discard(cause: unknown): void {
+    this.#init.failed(cause)
+    this.#onDisk = new Map()
+    this.#again.ask()
+    this.#inTurn(() => {
+      this.#onDisk = new Map()
+      this.#isLoaded = false
+      return this.#init.table.clear()
+    }).catch(this.#init.failed)
+  }
+
+  #inTurn(work: () => Promise<void>): Promise<void> {
+    const done = this.#turn.then(work)
+    this.#turn = done.catch(() => {})
+    return done
+  }
+
+  /** An accepted loss can shorten an archive. */
+  #isWanted({ journal, length }: Extent): boolean {
+    return this.#archived(journal)?.length === length
+  }
+
+  #archived(journal: LogKey): Extent | undefined {
+    const { mesh } = this.#init
+    const entry = mesh.registry?.journals.get(journal)
+    if (entry?.archive === undefined || entry.status.kind === 'open') return undefined
+    return { journal, order: entry.order, length: entry.status.length }
+  }
+
+  #summaryOf(index: JournalIndex, length: number): Summary {
+    const { actors } = this.#init.mesh.registry!
+    const shards = new Map<ActorKey, Map<number, number>>()
+    for (const actor of index.names) {
+      const shard = actors.shardOf(actor)
+      const births = shards.get(shard) ?? shards.set(shard, new Map()).get(shard)!
+      for (const [epoch, n] of index.births(actor, length))
+        births.set(epoch, Math.max(n, births.get(epoch) ?? 0))
+    }
+    return [...shards].map(([shard, births]) => [shard, [...births]])
+  }
+}
+
+function rowsOf(index: JournalIndex, { order, length }: Extent, actors: readonly ActorKey[]): Rows {
+  const rowOf = (actor: ActorKey): NameRow => [
+    actor,
+    index.traces(actor, length).map((trace) => ({ ...trace, order })),
+  ]
+  return { orders: [order], rows: actors.map(rowOf) }
+}
+
+function namesOf({ names }: JournalIndex, range: NameRange): readonly ActorKey[] {
+  const first = placeOf(names, startOf(range))
+  return names.slice(first, first + range.limit).filter((name) => name.startsWith(range.prefix))
+}

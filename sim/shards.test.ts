@@ -1,0 +1,518 @@
+// Directed scenarios of shards and archives (ADR 0042). All ledgers share one shard, fall asleep soon, and fill small journals.
+
+import { expect, test } from 'vitest'
+import { Cipher } from '../checkpoint/records/cipher.ts'
+import type { PeerId } from '../mesh/ids.ts'
+import type { RegistryTable } from '../mesh/registry/state.ts'
+import type { JournalEntry } from '../mesh/registry/types.ts'
+import { BLOCKS } from '../node/actors/messages/journal-questions.ts'
+import type { Runtime } from '../node/actors/runtime.ts'
+import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import { encryptionStatus } from '../node/encryption-key.ts'
+import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
+import { code, meshOf, watch } from './actor-stage.ts'
+import { Ledger, type Listed, SyncedLedger } from './ledger.ts'
+
+const JOURNAL_BYTES = 32 * 1024
+const IDLE_MS = 400
+/** An actor that needs no entry is back in its shard after this time. */
+const ATTACH_MS = 15_000
+
+/** The names of the objects that have started, in their order. */
+const started: string[] = []
+let onStart = (_name: string, _peer: PeerId): void => {}
+
+class Member extends Ledger {
+  static readonly actorName = 'Ledger'
+  readonly #word: string
+  constructor(word = '') {
+    super()
+    this.#word = word
+  }
+  protected override onActivate(): void {
+    started.push(this.context.name)
+    onStart(this.context.name, this.context.peer as PeerId)
+  }
+  word(): string {
+    return this.#word
+  }
+  hang(): Promise<void> {
+    return new Promise(() => {})
+  }
+}
+
+const typesWith = (options: ActorOptionsInput) => [
+  class Changed extends Member {
+    static override readonly actorName = 'Ledger'
+    static override readonly options = { ...Ledger.options, ...options }
+  },
+  SyncedLedger,
+]
+
+/** `zero` is the head, and `one` the home of the shard, whose first member is `a`. */
+async function stage(options: ActorMeshOptions = {}, peers = 5) {
+  started.length = 0
+  onStart = () => {}
+  const settings = { shards: 1, journalMaxBytes: JOURNAL_BYTES, ...options.settings }
+  const at = await meshOf(peers, { types: [Member, SyncedLedger], idleMs: IDLE_MS, ...options, settings })
+  const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
+  await at.place('a', one, 'a1')
+  return { at, zero, one, two }
+}
+
+const runtimeOf = (at: ActorMesh): Runtime => at.runtimes.get(at.live[0]!.id)!
+const namesOf = (prefix: string, count: number): string[] =>
+  Array.from({ length: count }, (_, n) => `${prefix}${String(n).padStart(3, '0')}`)
+const tokenOf = (name: string): string => name.padEnd(600, '.')
+const archives = (at: ActorMesh): JournalEntry[] =>
+  [...at.registry().journals.values()].filter(({ archive }) => archive)
+const hasEntry = (at: ActorMesh, name: string): boolean => at.registry().actors.has(at.key(name))
+const each = <Result>(at: ActorMesh, names: readonly string[], work: (name: string) => Promise<Result>) =>
+  at.mesh.await(Promise.all(names.map(work)))
+const tokensOf = (at: ActorMesh, names: readonly string[]) =>
+  each(at, names, async (name) => ((await at.send(at.live[0]!.id, name, 'all')) as Listed).tokens)
+const remove = (at: ActorMesh, names: readonly string[]) =>
+  each(at, names, (name) => runtimeOf(at).delete('Ledger', name))
+
+/** Makes that many actors. Most of them sleep in archives afterwards, and so do those that slept before. */
+async function fill(at: ActorMesh, prefix = 's', count = 60): Promise<string[]> {
+  const names = namesOf(prefix, count)
+  for (let from = 0; from < count; from += 10) {
+    await each(at, names.slice(from, from + 10), (name) => at.send(at.head, name, 'add', [tokenOf(name)]))
+    await at.mesh.clock.run(2 * IDLE_MS)
+  }
+  expect(archives(at)).not.toEqual([])
+  return names
+}
+
+async function expectFilled(at: ActorMesh, names: readonly string[]): Promise<void> {
+  expect(await tokensOf(at, names)).toEqual(names.map((name) => [tokenOf(name)]))
+}
+
+async function listed(at: ActorMesh, after = '', limit = 1000): Promise<string[]> {
+  const range = { prefix: 'Ledger/', after, limit }
+  const { actors, unreadable } = await at.mesh.await(runtimeOf(at).directory.list(range))
+  expect(unreadable).toEqual([])
+  return actors.map(({ key }) => key.slice(range.prefix.length))
+}
+
+async function loseHome(at: ActorMesh, name = 'a'): Promise<void> {
+  const boot = at.entry(name)!.home!
+  at.mesh.kill(at.home(name))
+  await at.recovered(boot)
+}
+
+async function restart(at: ActorMesh, ids: readonly PeerId[], losesPower = false): Promise<void> {
+  for (const id of ids) at.mesh.kill(id, losesPower)
+  for (const id of ids) await at.mesh.start(id)
+  await at.mesh.until(
+    'all are back',
+    () => at.live.every(({ driver }) => driver.admitted) && at.live.some(({ driver }) => driver.isHead),
+  )
+}
+
+/** What thousands of later deletions would do. */
+function forgetDeletions(at: ActorMesh): void {
+  for (const { driver } of at.live) {
+    const { forgotten } = driver.registry as RegistryTable
+    expect([...forgotten.unburied]).toEqual([])
+    forgotten.names.clear()
+    forgotten.floor = { incarnation: forgotten.next.incarnation - 1, epoch: forgotten.next.epoch - 1 }
+  }
+}
+
+async function expectRest(at: ActorMesh): Promise<void> {
+  const journals = () => [...at.registry().journals.keys()]
+  await at.mesh.clock.run(10_000)
+  const before = journals()
+  await at.mesh.clock.run(10_000)
+  expect(journals()).toEqual(before)
+}
+
+test('shards S1 S2: a name that is created with options of its own during its first call is one actor', async () => {
+  const { at, zero, two } = await stage()
+  const outcomes = new Set<string>()
+  for (const [n, name] of namesOf('n', 12).entries()) {
+    const create = () => code(at.runtimes.get(two)!.create('Ledger', name, { options: { maxRestarts: 77 } }))
+    const early = n % 2 === 0 ? create() : undefined
+    if (early) await at.mesh.clock.run(n)
+    const call = at.send(zero, name, 'add', ['first'])
+    if (!early) await at.mesh.clock.run(n)
+    const [outcome] = await at.mesh.await(Promise.all([early ?? create(), call]))
+    outcomes.add(outcome)
+    expect(await at.tokens(two, name)).toEqual(['first'])
+    expect(hasEntry(at, name)).toBe(outcome === undefined)
+  }
+  expect(outcomes.size).toBe(2)
+})
+
+test('shards S1: a sleeper that is detached keeps its state', async () => {
+  const { at } = await stage()
+  const names = (await fill(at)).slice(0, 3)
+  await each(at, names, (name) => runtimeOf(at).directory.detached(at.key(name), 5000))
+  await expectFilled(at, names)
+})
+
+test('shards S2: only the home of a shard can say that a name is free, and only in the present epoch', async () => {
+  const { at, zero, two } = await stage()
+  const { driver } = at.mesh.peers.get(zero)!
+  const { options, init, epoch } = at.entry('a')!
+  const name = { actor: at.key('a'), shardEpoch: epoch }
+  await at.mesh.await(driver.command({ kind: 'create', again: true, ...name, options, init, home: null }))
+  await at.move('a', two)
+  await at.mesh.await(
+    driver.command({ kind: 'detach', actors: [{ ...name, incarnation: 1, epoch, asOf: 1 }] }),
+  )
+  expect([hasEntry(at, 'a'), await at.tokens(zero, 'a')]).toEqual([false, ['a1']])
+})
+
+test('residents E1: calls wait while a source is out of reach, and then find the old actor or one new one', async () => {
+  const { at, zero, one } = await stage()
+  at.onRestore = () => false
+  await at.move('a', at.others(one, ...at.keepers('a'))[0]!)
+  const calls = ['a', 'new'].flatMap((name) => ['x', 'y'].map((token) => at.send(zero, name, 'add', [token])))
+  const any = watch(Promise.race(calls))
+  await at.mesh.clock.run(8000)
+  expect(any.settled).toBe(false)
+  at.onRestore = () => true
+  await at.mesh.await(Promise.all(calls))
+  const tokens = await tokensOf(at, ['a', 'new'])
+  expect(tokens.map((own) => own.toSorted().join())).toEqual(['a1,x,y', 'x,y'])
+})
+
+test('residents E2: actors are found while their journals are closed, indexed and cleaned', async () => {
+  const { at, zero } = await stage()
+  const names = await fill(at)
+  for (const name of names) {
+    await each(at, ['x', 'y'], (token) => at.send(zero, name, 'add', [token]))
+    await at.mesh.clock.run(50)
+  }
+  await expectRest(at)
+  expect(await tokensOf(at, names)).toEqual(names.map((name) => [tokenOf(name), 'x', 'y']))
+  expect(at.entry('a')!.census!.count).toBe(names.length + 1)
+})
+
+test('shards S3, copier T4: a deleted actor stays deleted when its tombstone is cleaned before its state', async () => {
+  const { at, two } = await stage()
+  const [gone, ...names] = await fill(at)
+  const [withState] = archives(at)
+  await at.move('a', two)
+  await remove(at, [gone!])
+  await at.mesh.clock.run(3000)
+  const withTombstone = at.journals('a').at(-1)!
+  forgetDeletions(at)
+  await at.move('a', at.ids[3]!)
+  const isSource = ({ key }: JournalEntry) => at.entry('a')!.sources.some(({ journal }) => journal === key)
+  await at.mesh.until('the tombstone is cleaned', () => !isSource(withTombstone))
+  expect(isSource(withState!)).toBe(true)
+  await loseHome(at)
+  expect(await listed(at)).toEqual(['a', ...names])
+  expect(await at.call(at.head, gone!, 'add', 'anew')).toMatchObject({ size: 1 })
+})
+
+test('copier T1: the power fails right after a cleaning', async () => {
+  const { at, two } = await stage()
+  const names = namesOf('s', 5)
+  await each(at, names, (name) => at.send(two, name, 'add', [tokenOf(name)]))
+  await at.mesh.clock.run(10_000)
+  await at.move('a', two)
+  await at.settled('a')
+  await restart(at, at.ids, true)
+  await expectFilled(at, names)
+})
+
+test('cleaner L1: a source stays while the state of one member cannot be read', async () => {
+  const { at, zero, one } = await stage()
+  at.onRestore = (_asker, question) => question !== BLOCKS
+  await at.move('a', at.others(one, ...at.keepers('a'))[0]!)
+  await at.mesh.clock.run(12_000)
+  expect(at.entry('a')!.sources).not.toEqual([])
+  at.onRestore = () => true
+  await at.settled('a')
+  expect(await at.tokens(zero, 'a')).toEqual(['a1'])
+})
+
+test('cleaner L2: births that a lost host has not reported are counted', async () => {
+  const { at, zero } = await stage()
+  await each(at, namesOf('m', 10), (name) => at.send(zero, name, 'add', ['x']))
+  await at.mesh.clock.run(3000)
+  await each(at, namesOf('n', 10), (name) => at.send(zero, name, 'add', ['x']))
+  await loseHome(at)
+  await at.mesh.clock.run(5000)
+  expect(at.entry('a')!.census!.count).toBe(21)
+})
+
+test('shards S4: an actor is not attached with a journal that has closed', async () => {
+  const { at, one } = await stage()
+  const { key: actor, epoch } = (await at.mesh.await(runtimeOf(at).directory.detached(at.key('a'), 5000)))!
+  await fill(at)
+  const attach = { kind: 'attach', journal: archives(at)[0]!.key, actors: [{ actor, epoch }] } as const
+  await at.mesh.await(at.mesh.peers.get(one)!.driver.command(attach))
+  expect(hasEntry(at, 'a')).toBe(true)
+})
+
+test('detached actors return to their shard with state and alarms, while journals roll', async () => {
+  const { at, zero, two } = await stage()
+  const names = ['stays', 'moves', 'killed']
+  await each(at, names, (name) => at.send(zero, name, 'arm', ['x', 70_000]))
+  await each(at, names, (name) => runtimeOf(at).directory.detached(at.key(name), 5000))
+  await at.move('moves', two)
+  await at.mesh.await(runtimeOf(at).kill('Ledger', 'killed', true))
+  await each(at, names, (name) => at.send(zero, name, 'add', ['y']))
+  const sleepers = await fill(at, 's', 160)
+  expect(hasEntry(at, 'stays')).toBe(false)
+  await at.move('a', at.ids[3]!) // the others have left an epoch behind, so the shard has to, too
+  await at.mesh.until('all are attached', () => !names.some((name) => hasEntry(at, name)), 3 * ATTACH_MS)
+  await loseHome(at)
+  started.length = 0
+  await at.mesh.until('the alarms ring', () => names.every((name) => started.includes(name)))
+  await at.mesh.clock.run(500)
+  expect(await tokensOf(at, names)).toEqual(names.map(() => ['x', 'y', 'x.rung']))
+  expect(at.entry('a')!.census!.count).toBe(1 + names.length + sleepers.length)
+})
+
+/** `b` sends something and ends. The frame comes again after its target has forgotten the calls of that life. */
+async function expectNoLateSend(
+  end: 'stop' | 'delete',
+  meanwhile: (at: ActorMesh) => Promise<void>,
+): Promise<void> {
+  const { at, zero, two } = await stage()
+  await at.place('synced', two, 's1')
+  let late: SentFrame | undefined
+  at.onFrame = (sent) => {
+    if (sent.frame.kind === 'call' && sent.frame.actor === at.key('synced')) late ??= sent
+    return true
+  }
+  await at.call(zero, 'b', 'post', 'x', 'SyncedLedger', 'synced')
+  await at.mesh.await(runtimeOf(at)[end]('Ledger', 'b'))
+  await at.mesh.clock.run(2000)
+  await at.call(zero, 'synced', 'add', 's2')
+  await at.mesh.clock.run(2000)
+  await meanwhile(at)
+  await at.mesh.clock.run(1000)
+  at.repeat(late!, two)
+  await at.mesh.clock.run(1000)
+  expect(await at.tokens(zero, 'synced')).toEqual(['s1', 'x.sent', 's2'])
+}
+
+test('callers Y1: a stopped life stays over when the next one has returned to its shard', () =>
+  expectNoLateSend('stop', async (at) => {
+    await at.mesh.await(runtimeOf(at).create('Ledger', 'b'))
+    await at.call(at.head, 'b', 'add', 'anew')
+    await at.mesh.until('it is attached', () => !hasEntry(at, 'b'), 3 * ATTACH_MS)
+    expect(await at.tokens(at.head, 'b')).toEqual(['anew'])
+  }))
+
+test('callers Y2: a deleted actor sends nothing, also when the registry has forgotten its name', () =>
+  expectNoLateSend('delete', async (at) => forgetDeletions(at)))
+
+test('archived Z1: all peers are replaced by empty ones, one after the other', async () => {
+  const { at } = await stage({}, 3)
+  const names = await fill(at)
+  const [first] = archives(at)
+  started.length = 0
+  for (const id of at.ids) {
+    at.mesh.wipe(id)
+    await restart(at, [id])
+    await at.mesh.clock.run(10_000)
+  }
+  expect([archives(at)[0]!.key, started]).toEqual([first!.key, []])
+  await expectFilled(at, names)
+})
+
+test('waker U1 U2: each alarm of a sleeper rings once and in time, although its host is lost between two of them', async () => {
+  const { at, zero } = await stage()
+  await at.call(zero, 'twice', 'arm', 'x', 12_000)
+  await at.call(zero, 'twice', 'arm', 'y', 40_000)
+  await at.call(zero, 'late', 'arm', 'x', 38_000)
+  await at.call(zero, 'later', 'arm', 'x', 39_000)
+  await at.call(zero, 'cancelled', 'every', 'x', 36_000)
+  await fill(at)
+  await at.call(zero, 'cancelled', 'cancel', 'x')
+  started.length = 0
+  await at.mesh.clock.run(9000)
+  expect(started).toEqual(['twice'])
+  await fill(at, 't')
+  expect(at.entry('a')!.sources.some(({ dueFrom }) => dueFrom)).toBe(true)
+  started.length = 0
+  await loseHome(at)
+  await at.mesh.clock.run(23_000)
+  expect(started).toEqual(['late', 'later', 'twice'])
+  expect(await at.tokens(zero, 'twice')).toEqual(['x', 'y', 'x.rung', 'y.rung'])
+})
+
+test('releaser E2: a method that hangs does not keep its shard from moving', async () => {
+  const { at, zero, one, two } = await stage()
+  await at.call(zero, 'hangs', 'add', 'h1')
+  void at.runtimes
+    .get(zero)!
+    .call('Ledger', 'hangs', 'hang', [], { retries: 0 })
+    .catch(() => {})
+  await at.mesh.clock.run(100)
+  const before = at.mesh.clock.now
+  await at.move('a', two)
+  expect(await at.tokens(zero, 'a')).toEqual(['a1'])
+  expect(at.mesh.clock.now - before).toBeLessThan(1000)
+  expect(at.home('hangs')).toBe(one)
+  await at.mesh.await(runtimeOf(at).kill('Ledger', 'hangs', true))
+  expect(await at.tokens(zero, 'hangs')).toEqual(['h1'])
+})
+
+test.each(['dead', 'cut off'])(
+  'the first call of a new actor does not wait for a head that is %s',
+  async (how) => {
+    const { at, zero, two } = await stage()
+    if (how === 'dead') at.mesh.kill(zero)
+    else at.split([zero], at.others(zero))
+    expect(await at.mesh.await(at.send(two, 'new', 'add', ['x']), 100)).toMatchObject({ size: 1 })
+    await at.mesh.clock.run(15_000)
+    expect(at.entry('a', two)!.census!.count).toBe(2)
+  },
+)
+
+test.each([5, 5000])(
+  'arguments of %i bytes outlast sleep, archives, a lost host and a kill',
+  async (bytes) => {
+    const { at, zero } = await stage()
+    const word = 'w'.repeat(bytes)
+    await at.mesh.await(runtimeOf(at).ref('Ledger', 'called', word).add!('x'))
+    await at.mesh.await(runtimeOf(at).create('Ledger', 'created', { init: [word] }))
+    const names = ['called', 'created']
+    const kill = () => each(at, names, (name) => runtimeOf(at).kill('Ledger', name, true))
+    for (const step of [() => at.mesh.clock.run(2000), () => fill(at), () => loseHome(at), kill]) {
+      await step()
+      for (const name of names) expect((await at.call(zero, name, 'word')) === word).toBe(true)
+    }
+  },
+)
+
+test('a member that gets an entry before its first record is acknowledged keeps its arguments', async () => {
+  const { at, zero, one } = await stage({ types: typesWith({ keepers: 5 }) })
+  for (const id of at.others(zero, one)) at.mesh.network.cut(one, id)
+  const call = runtimeOf(at).ref('Ledger', 'new', 'mine').word!()
+  await at.mesh.clock.run(50)
+  await at.mesh.await(runtimeOf(at).directory.detached(at.key('new'), 5000))
+  call.catch(() => {}) // its caller is lost, too
+  for (const id of [zero, one]) at.mesh.kill(id)
+  expect(await at.call(at.ids[2]!, 'new', 'word')).toBe('mine')
+})
+
+test('changed options of a class reach its sleepers once all hosts have them', async () => {
+  let options: ActorOptionsInput = {}
+  const { at } = await stage({ types: () => typesWith(options) }, 3)
+  const names = await fill(at)
+  options = { durability: 'synced' }
+  for (const id of at.ids) {
+    expect(at.entry('a')!.options.class.level).not.toBe('synced')
+    await restart(at, [id])
+    names.push(id)
+    await at.call(id, id, 'add', tokenOf(id))
+    await at.mesh.clock.run(5000)
+  }
+  await expectRest(at)
+  expect(new Set(archives(at).map((journal) => journal.class.level))).toEqual(new Set(['synced']))
+  await restart(at, at.ids, true)
+  await expectFilled(at, names)
+})
+
+test('a change of the key reaches the states, arguments and histories in archives', async () => {
+  const [old, next] = [1, 2].map((n) => new Cipher(new Uint8Array(32).fill(n))) as [Cipher, Cipher]
+  let keys = [old]
+  const { at, zero } = await stage({ cipher: () => keys, types: typesWith({ history: { records: 20 } }) }, 3)
+  for (const token of ['x', 'y']) await at.mesh.await(runtimeOf(at).ref('Ledger', 'b', 'mine').add!(token))
+  const names = await fill(at)
+  keys = [next, old]
+  for (const id of at.ids) await restart(at, [id])
+  await at.mesh.until('the key has changed', () => {
+    const { keyId, stage } = encryptionStatus(at.registry(zero))!
+    return keyId === next.keyId && stage === 'settled'
+  })
+  keys = [next]
+  await restart(at, at.ids)
+  await expectFilled(at, names)
+  expect(await at.call(zero, 'b', 'word')).toBe('mine')
+  const ref = runtimeOf(at).ref('Ledger', 'b')
+  const { record } = (await at.mesh.await(ref.history())).records.findLast(({ restorable }) => restorable)!
+  await at.mesh.await(ref.restore({ record: record + 1 }))
+  expect(await at.tokens(zero, 'b')).toEqual(['x'])
+})
+
+test('a promised history that is spread over archives outlasts their cleaning', async () => {
+  const { at, zero } = await stage({ types: typesWith({ history: { records: 50 } }) })
+  const names: string[] = []
+  for (const token of ['s', 't', 'u']) {
+    await at.call(zero, 'a', 'add', token)
+    names.push(...(await fill(at, token, 30)))
+  }
+  const adds = async () => {
+    const { records } = await at.mesh.await(runtimeOf(at).ref('Ledger', 'a').history())
+    return records
+      .filter(({ method, restorable }) => method === 'add' && restorable)
+      .map(({ record }) => record)
+  }
+  const before = await adds()
+  expect(before).toHaveLength(4)
+  const old = archives(at)
+  await remove(at, names)
+  await loseHome(at)
+  await expectRest(at)
+  expect(old.filter(({ key }) => !at.registry().journals.has(key)).length).toBeGreaterThan(1)
+  expect(await adds()).toEqual(before)
+})
+
+test('a list has each sleeper once, page by page, and wakes nobody', async () => {
+  const { at, zero } = await stage()
+  const names = await fill(at, 's', 130)
+  await remove(at, names.splice(20, 5))
+  await at.call(zero, names[3]!, 'add', 'x')
+  await at.mesh.await(runtimeOf(at).stop('Ledger', names[4]!))
+  await at.mesh.clock.run(2000)
+  started.length = 0
+  await loseHome(at)
+  const page = await listed(at, '', 110)
+  expect([...page, ...(await listed(at, at.key(page.at(-1)!)))]).toEqual(['a', ...names])
+  expect(started).toEqual([])
+})
+
+test('deleted actors give their disk space back', async () => {
+  const { at } = await stage({}, 3)
+  const names = await fill(at, 's', 150)
+  const bytes = () => archives(at).reduce((sum, { archive }) => sum + archive!.bytes, 0)
+  expect(bytes()).toBeGreaterThan(3 * JOURNAL_BYTES)
+  await remove(at, names)
+  await at.mesh.clock.run(10_000)
+  await expectRest(at)
+  expect([bytes(), at.entry('a')!.census!.count]).toEqual([0, 1])
+  forgetDeletions(at)
+  await loseHome(at)
+  expect(await listed(at)).toEqual(['a'])
+})
+
+test.each(['throws', 'ends its host'])(
+  'a member whose start %s does not take its shard with it',
+  async (how) => {
+    const { at, zero } = await stage()
+    await at.call(zero, 'poisoned', 'arm', 'x', 8000)
+    const names = await fill(at)
+    let ended = 0
+    onStart = (name, peer) => {
+      if (name !== 'poisoned') return
+      if (how === 'ends its host' && at.mesh.peers.has(peer)) {
+        ended++
+        at.mesh.kill(peer)
+      }
+      throw new Error('poison')
+    }
+    for (let time = 0; time < 60; time++) {
+      await at.mesh.clock.run(500)
+      for (const id of at.ids) if (!at.mesh.peers.has(id)) await at.mesh.start(id)
+    }
+    expect(ended).toBe(how === 'throws' ? 0 : 3)
+    await expectFilled(at, names)
+    expect(names.filter((name) => hasEntry(at, name))).toEqual([])
+    onStart = () => {}
+    await at.mesh.await(runtimeOf(at).restart('Ledger', 'poisoned'))
+    await at.mesh.clock.run(3000)
+    expect(await at.tokens(zero, 'poisoned')).toEqual(['x', 'x.rung'])
+  },
+)
