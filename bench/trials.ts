@@ -11,11 +11,14 @@
 //                                                     half-broken networks, one at a time (Linux)
 //   node bench/trials.ts overload --only counters --seconds 600
 //                                                     twice the load that the mesh can serve; kinds: see overload-peer.ts
+//   node bench/trials.ts crowd --actors 1000000 --minutes 60 --only table
+//                                                     very many actors, of which few are awake; parts: see crowd.ts
 //
 // With --json, stdout gets only the figures, as JSON. Exits with 1 if a trial broke a promise.
 
 import { parseArgs } from 'node:util'
 import { chaosSeeds } from './trials/chaos-seeds.ts'
+import { crowd } from './trials/crowd.ts'
 import { damagedFiles } from './trials/damaged-files.ts'
 import { headAndHost } from './trials/head-and-host.ts'
 import { idle } from './trials/idle.ts'
@@ -34,6 +37,7 @@ const TRIALS: Readonly<
   'damaged-files': { peers: 3, run: damagedFiles },
   idle: { peers: 5, run: idle },
   chaos: { peers: 5, run: chaosSeeds },
+  crowd: { peers: 3, run: crowd },
   overload: { peers: 3, run: overload },
   scenarios: { peers: 5, run: scenarios },
 }
@@ -46,6 +50,7 @@ async function main(): Promise<void> {
       peers: { type: 'string' },
       minutes: { type: 'string', default: '10' },
       seconds: { type: 'string', default: '600' },
+      actors: { type: 'string', default: '1000000' },
       first: { type: 'string', default: '1' },
       parallel: { type: 'string', default: '1' },
       clients: { type: 'string', default: '4' },
@@ -59,7 +64,7 @@ async function main(): Promise<void> {
   const trial = TRIALS[name]
   if (trial === undefined || values.help) {
     process.stderr.write(
-      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
+      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--actors n] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
     )
     process.exitCode = values.help ? 0 : 2
     return
@@ -72,6 +77,7 @@ async function main(): Promise<void> {
       peers: Number(values.peers ?? trial.peers),
       minutes: Number(values.minutes),
       seconds: Number(values.seconds),
+      actors: Number(values.actors),
       first: Number(values.first),
       parallel: Number(values.parallel),
       clients: Number(values.clients),

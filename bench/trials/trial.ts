@@ -10,12 +10,14 @@ export interface Trial {
   readonly minutes: number
   /** For overload: how long each kind of work is offered. */
   readonly seconds: number
+  /** For crowd: how many it makes. */
+  readonly actors: number
   /** For chaos and scenarios: the first seed, runs at a time, clients per peer, and milliseconds between two operations of a client. */
   readonly first: number
   readonly parallel: number
   readonly clients: number
   readonly pace: number
-  /** For damaged files, scenarios and overload: a regular expression that selects some of them. */
+  /** For damaged files, scenarios, overload and crowd: a regular expression that selects some of them. */
   readonly only: string
   readonly say: (line: string) => void
   readonly teardown: (end: () => Promise<void>) => void

@@ -1,0 +1,243 @@
+// Three hosts with very many actors, of which 10,000 are awake. Its parts, which --only chooses:
+//
+//   table     memory, speed and recovery, against the same mesh while it had only those 10,000
+//   replace   a host is killed under load and replaced by an empty one; then every actor is read
+//   alarms    a tenth of the actors sleep with an alarm, and a host is killed while these ring
+//   backup    a backup is restored; its actors are listed, and every hundredth is read
+//
+// The mesh grows in any case, as fast as one caller can make names, up to --actors or for --minutes.
+
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { chooseIdentity } from '../../testnet/identity.ts'
+import { Worker } from '../harness/worker.ts'
+import { AWAKE, IDLE_MS } from './crowd-peer.ts'
+import { type Outcome, round, sleep, type Trial } from './trial.ts'
+
+type Peer = Worker<typeof import('./crowd-peer.ts')>
+type Figures = Record<string, number>
+
+const STEP = 100_000
+const SINGLE_CALLS = 300
+/** Alarms that are due in a second. */
+const RINGS = 2000
+const YEAR_MS = 365 * 24 * 3600_000
+/** After each loss, the trial waits until the hosts have equal shares again. */
+const settings = { rebalanceMoves: 16 }
+
+async function seconds(work: () => Promise<unknown>): Promise<number> {
+  const since = performance.now()
+  await work()
+  return Math.round((performance.now() - since) / 10) / 100
+}
+
+class Crowd {
+  readonly #trial: Trial
+  readonly #directory = mkdtempSync(join(tmpdir(), 'mesh-crowd-'))
+  readonly #hosts = new Map<string, Peer>()
+  readonly #processes: Peer[] = []
+  #caller!: Peer
+  /** Without those that stay awake. */
+  #users = 0
+
+  constructor(trial: Trial) {
+    this.#trial = trial
+    trial.teardown(async () => {
+      await Promise.all(this.#processes.map((peer) => peer.kill()))
+      rmSync(this.#directory, { recursive: true, force: true })
+    })
+  }
+
+  async begin(): Promise<void> {
+    const invite = await (await this.#start('a')).run('invite')
+    for (const name of ['b', 'c']) await this.#start(name, invite)
+    this.#caller = await this.#process()
+    // The head has to be a host, so the caller must not have the lowest ID.
+    const first = await this.#hosts.get('a')!.run('peerId')
+    const dataDir = mkdtempSync(join(this.#directory, 'caller-'))
+    await chooseIdentity(dataDir, (id) => id > first)
+    await this.#caller.run('start', { dataDir, invite, settings, host: false, keep: false })
+    await this.#caller.run('settled')
+    await this.#caller.run('callAllAwake')
+  }
+
+  /** Resolves with the number of times that a peer was taken for lost. */
+  async grow(): Promise<number> {
+    const { actors, minutes, say } = this.#trial
+    const total = async (figure: 'losses' | 'cpuUs'): Promise<number> =>
+      (await this.#samples()).reduce((sum, each) => sum + each[figure], 0)
+    const losses = await total('losses')
+    const until = performance.now() + minutes * 60_000
+    while (this.#users + AWAKE < actors && performance.now() < until) {
+      const count = Math.min(STEP - ((this.#users + AWAKE) % STEP), actors - AWAKE - this.#users)
+      const cpuUs = await total('cpuUs')
+      const { perSecond } = await this.#create(count, 1024)
+      const memory = (await this.#samples()).map(({ rssMb }) => round(rssMb)).join(' ')
+      const each = round(((await total('cpuUs')) - cpuUs) / count)
+      say(
+        `${this.#users + AWAKE} actors: ${round(perSecond)} new a second, ${each} processor µs each; MiB of the hosts and the caller: ${memory}`,
+      )
+    }
+    return (await total('losses')) - losses
+  }
+
+  async measure(): Promise<Figures> {
+    const caller = this.#caller
+    await this.#whileAwake(() => sleep(this.#users > 0 ? 2 * IDLE_MS : 0))
+    const rates: number[] = []
+    for (let n = 0; n < 3; n++)
+      rates.push((await caller.run('driveAwake', { inFlight: 256, forMs: 5000 })).perSecond)
+    const memory = (await this.#samples()).map(({ rssMb }) => rssMb)
+    const sleepers = {
+      from: 0,
+      count: SINGLE_CALLS,
+      step: Math.floor(this.#users / SINGLE_CALLS),
+      inFlight: 1,
+    }
+    const figures = {
+      'MiB of a host': Math.max(...memory.slice(0, -1)),
+      'MiB of the caller': memory.at(-1)!,
+      'calls a second': rates.sort((a, b) => a - b)[1]!,
+      'ms a call': (await caller.run('driveAwake', { inFlight: 1, forMs: 2000 })).p50Ms,
+      ...(this.#users > 0 && {
+        'ms a sleeper': (await caller.run('remind', { ...sleepers, at: Date.now() + YEAR_MS, overMs: 0 }))
+          .p50Ms,
+      }),
+      'ms a new actor': (await this.#create(SINGLE_CALLS, 1)).p50Ms,
+      's after a host': await this.#lose(await this.#hostThat(false)),
+      's after the head': await this.#lose(await this.#hostThat(true)),
+      's after all': await this.#lose(...this.#hosts.keys()),
+    }
+    this.#trial.say(JSON.stringify(figures))
+    return figures
+  }
+
+  async replace(): Promise<Figures> {
+    const name = await this.#hostThat(false)
+    const copiesS = await this.#whileAwake(async () => {
+      await this.#kill(name)
+      await this.#start('empty', await this.#caller.run('invite'))
+      await this.#caller.run('settled')
+    })
+    this.#trial.say(`three copies after ${copiesS} s`)
+    const { perSecond } = await this.#caller.run('check', { from: 0, count: this.#users })
+    return { copiesS, read: this.#users + AWAKE, readPerSecond: round(perSecond) }
+  }
+
+  async alarms(): Promise<Figures> {
+    const users = { from: 0, count: Math.floor((this.#users + AWAKE) / 10) }
+    const overMs = (1000 * users.count) / RINGS
+    const at = Date.now() + overMs + 2 * IDLE_MS
+    await this.#caller.run('remind', { ...users, at, overMs })
+    const asleepS = round((at - Date.now() - IDLE_MS) / 1000)
+    await sleep(at + overMs / 3 - Date.now())
+    const name = await this.#hostThat(false)
+    await this.#kill(name)
+    await sleep(at + overMs - Date.now())
+    const starts = async (): Promise<string> => (await this.#samples()).map((each) => each.starts).join()
+    for (let before = ''; before !== (await starts()); await sleep(5000)) before = await starts()
+    const last = await this.#caller.run('checkRung', users)
+    await this.#start(name)
+    await this.#caller.run('settled')
+    return { alarms: users.count, asleepS, lastLateS: round((last - at - overMs) / 1000) }
+  }
+
+  async backup(): Promise<Figures> {
+    const [file, dataDir] = [join(this.#directory, 'backup'), join(this.#directory, 'restored')]
+    const peer = await this.#process()
+    const backupS = await seconds(() => [...this.#hosts.values()][0]!.run('backup', file))
+    const restoreS = await seconds(async () => {
+      await peer.run('restore', { file, dataDir })
+      await peer.run('start', { dataDir })
+      await peer.run('check', { from: 0, count: 1 })
+    })
+    await peer.run('check', { from: 0, count: Math.floor(this.#users / 100), step: 100 })
+    const listed = await peer.run('countListed')
+    const wrong = (await peer.run('sample')).wrong + Math.abs(this.#users + AWAKE - listed)
+    return { backupS, restoreS, listed, wrong }
+  }
+
+  async end(): Promise<Figures> {
+    await this.#caller.run('callAllAwake')
+    const { wrong, actorsTotal } = await this.#caller.run('sample')
+    return { made: this.#users + AWAKE, counted: actorsTotal, wrong }
+  }
+
+  #create(count: number, inFlight: number) {
+    this.#users += count
+    return this.#caller.run('create', { from: this.#users - count, count, inFlight })
+  }
+
+  /** Resolves with the seconds until all that are awake have answered. If all hosts are lost, that includes their start. */
+  async #lose(...names: string[]): Promise<number> {
+    const isAll = names.length === this.#hosts.size
+    const start = () => Promise.all(names.map((name) => this.#start(name)))
+    await this.#caller.run('callAllAwake')
+    await Promise.all(names.map((name) => this.#kill(name)))
+    const took = await seconds(() => Promise.all([isAll && start(), this.#caller.run('callAllAwake')]))
+    await this.#whileAwake(async () => {
+      if (!isAll) await start()
+      await this.#caller.run('settled')
+    })
+    return took
+  }
+
+  async #whileAwake(work: () => Promise<unknown>): Promise<number> {
+    await this.#caller.run('keepAwake', true)
+    const took = await seconds(work)
+    await this.#caller.run('keepAwake', false)
+    return took
+  }
+
+  async #hostThat(isHead: boolean): Promise<string> {
+    for (; ; await sleep(250))
+      for (const [name, host] of this.#hosts) if ((await host.run('sample')).isHead === isHead) return name
+  }
+
+  #samples() {
+    return Promise.all([...this.#hosts.values(), this.#caller].map((peer) => peer.run('sample')))
+  }
+
+  async #start(name: string, invite?: string): Promise<Peer> {
+    const peer = await this.#process()
+    await peer.run('start', {
+      name,
+      dataDir: join(this.#directory, name),
+      settings,
+      ...(invite && { invite }),
+    })
+    this.#hosts.set(name, peer)
+    return peer
+  }
+
+  async #kill(name: string): Promise<void> {
+    await this.#hosts.get(name)!.kill()
+    this.#hosts.delete(name)
+  }
+
+  async #process(): Promise<Peer> {
+    const peer: Peer = await Worker.start(new URL('./crowd-peer.ts', import.meta.url))
+    this.#processes.push(peer)
+    return peer
+  }
+}
+
+export async function crowd(trial: Trial): Promise<Outcome> {
+  const isWanted = (part: string): boolean => new RegExp(trial.only).test(part)
+  const mesh = new Crowd(trial)
+  await mesh.begin()
+  const few = isWanted('table') ? await mesh.measure() : undefined
+  const losses = await mesh.grow()
+  const table = Object.entries(few ? await mesh.measure() : {}).map(([figure, many]) => {
+    const base = few![figure] ?? few!['ms a call']!
+    return [figure, `${base.toFixed(1)} → ${many.toFixed(1)}: ${(many / base).toFixed(2)} ×`]
+  })
+  const parts: Record<string, Figures> = {}
+  for (const part of [...(['replace', 'alarms', 'backup'] as const).filter(isWanted), 'end' as const]) {
+    parts[part] = await mesh[part]()
+    trial.say(`${part}: ${JSON.stringify(parts[part])}`)
+  }
+  const ok = losses === 0 && Object.values(parts).every(({ wrong }) => !wrong)
+  return { ok, 'peers lost while growing': losses, ...Object.fromEntries(table), ...parts }
+}
