@@ -85,10 +85,7 @@ class Crowd {
   async measure(): Promise<Figures> {
     const caller = this.#caller
     await this.#whileAwake(() => sleep(this.#users > 0 ? 2 * IDLE_MS : 0))
-    const rates: number[] = []
-    for (let n = 0; n < 3; n++)
-      rates.push((await caller.run('driveAwake', { inFlight: 256, forMs: 5000 })).perSecond)
-    const memory = (await this.#samples()).map(({ rssMb }) => rssMb)
+    const { perSecond, hostMb, callerMb } = await this.#drive()
     const sleepers = {
       from: 0,
       count: SINGLE_CALLS,
@@ -96,9 +93,9 @@ class Crowd {
       inFlight: 1,
     }
     const figures = {
-      'MiB of a host': Math.max(...memory.slice(0, -1)),
-      'MiB of the caller': memory.at(-1)!,
-      'calls a second': rates.sort((a, b) => a - b)[1]!,
+      'MiB of a host': hostMb,
+      'MiB of the caller': callerMb,
+      'calls a second': perSecond,
       'ms a call': (await caller.run('driveAwake', { inFlight: 1, forMs: 2000 })).p50Ms,
       ...(this.#users > 0 && {
         'ms a sleeper': (await caller.run('remind', { ...sleepers, at: Date.now() + YEAR_MS, overMs: 0 }))
@@ -108,6 +105,8 @@ class Crowd {
       's after a host': await this.#lose(await this.#hostThat(false)),
       's after the head': await this.#lose(await this.#hostThat(true)),
       's after all': await this.#lose(...this.#hosts.keys()),
+      // Without what the heap and the allocator have kept from the growth.
+      'MiB after a restart': (await this.#drive()).hostMb,
     }
     this.#trial.say(JSON.stringify(figures))
     return figures
@@ -162,6 +161,19 @@ class Crowd {
     await this.#caller.run('callAllAwake')
     const { wrong, actorsTotal } = await this.#caller.run('sample')
     return { made: this.#users + AWAKE, counted: actorsTotal, wrong }
+  }
+
+  /** Calls those that are awake: the median of three rounds, and the resident memory after them. */
+  async #drive(): Promise<Record<'perSecond' | 'hostMb' | 'callerMb', number>> {
+    const rates: number[] = []
+    for (let n = 0; n < 3; n++)
+      rates.push((await this.#caller.run('driveAwake', { inFlight: 256, forMs: 5000 })).perSecond)
+    const memory = (await this.#samples()).map(({ rssMb }) => rssMb)
+    return {
+      perSecond: rates.sort((a, b) => a - b)[1]!,
+      callerMb: memory.pop()!,
+      hostMb: Math.max(...memory),
+    }
   }
 
   #create(count: number, inFlight: number) {

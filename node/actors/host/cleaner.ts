@@ -26,8 +26,11 @@ const BYTES_AT_A_TIME = 2 * 1024 * 1024
 const GROUPS_PER_COMMAND = 500
 /** Copying this share of a full journal costs so little that no archive is worth it. */
 const FEW = 1 / 64
-/** An archive is sparse if less than this share of it is needed, or of a full journal. */
-const SPARSE = 1 / 3
+/**
+ * An archive is sparse if less than this share of it is needed, or of a full journal. Small actors that were called once
+ * need somewhat under a third of their records, and copying them all again would gain little.
+ */
+const SPARSE = 1 / 5
 /** One archive is weighed again in this time, as long as something may have changed. */
 const WEIGH_MS = 1000
 const RETRY_FIRST_MS = 100
