@@ -232,7 +232,8 @@ export class Host {
       alarms += log.now?.agenda.alarmCount ?? 1
       for (const { at } of log.now?.agenda.alarms() ?? []) if (at < lateBefore) late++
     }
-    // For a passivated actor, only the next alarm is known, and none in an archive.
+    // For a passivated actor, only the next alarm is known. The same holds for all archives together.
+    if (this.#waker.next < Number.POSITIVE_INFINITY) alarms++
     for (const key of this.#residents.passive.keys())
       if (this.#init.wakeUps.dueAt(key) !== undefined) alarms++
     return { sends, alarms, late }
