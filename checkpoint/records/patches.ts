@@ -57,6 +57,7 @@ export function shallowCopy(container: object): object {
 export function patched(value: unknown, patch: Patch, owned?: WeakSet<object>): unknown {
   if (!Array.isArray(patch)) throw misfit()
   if (patch[0] === VALUE) return patch[1]
+  if (!Array.isArray(patch[1])) throw misfit()
   if (typeof value === 'string' && patch[0] === PIECES) return patchedText(value, patch[1])
   if (isBinary(value) && patch[0] === PIECES) return patchedBinary(value, patch[1])
   if (typeof value !== 'object' || value === null) throw misfit()
@@ -65,7 +66,7 @@ export function patched(value: unknown, patch: Patch, owned?: WeakSet<object>): 
   const fits = Array.isArray(value)
     ? patch[0] === PIECES
     : patch[0] === KEYS && (isCollection || isPlain(value))
-  if (!fits || !Array.isArray(patch[1])) throw misfit()
+  if (!fits) throw misfit()
   const own = owned === undefined || owned.has(value) ? value : shallowCopy(value)
   if (own !== value) owned?.add(own)
   if (Array.isArray(own)) patchList(own, patch, owned)
