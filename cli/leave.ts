@@ -1,6 +1,7 @@
 // `mesh leave`: hands the actors of the running node over, and stops it.
 
 import type { CommandSpec } from './helpers/command.ts'
+import { EXIT } from './helpers/exit-codes.ts'
 
 export const leaveCommand: CommandSpec = {
   usage: 'leave',
@@ -15,6 +16,6 @@ export const leaveCommand: CommandSpec = {
         ? `${name} has left the mesh\n`
         : `${name} has stopped without handing its actors over. The others recover them from their copies\n`,
     )
-    return undefined
+    return handedOver ? EXIT.ok : EXIT.notHandedOver
   },
 }

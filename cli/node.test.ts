@@ -187,7 +187,7 @@ test('a failed hand-over ends with a close', async () => {
   const { run, node } = await started()
   node.onLeave = () => Promise.reject(new Error('no head'))
   run.signal()
-  expect(await run.exit).toBe(0)
+  expect(await run.exit).toBe(11)
   expect(node.asked).toEqual(['leave', 'close'])
   expect(run.out()).toContain('warning: handing over failed: no head')
 })

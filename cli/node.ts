@@ -117,7 +117,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       )
       .option(
         '--metrics <host:port>',
-        'serve /metrics for Prometheus, /livez and /readyz there; a port alone is for this machine only',
+        'serve /metrics for Prometheus, /livez, /readyz and /servingz there; a port alone is for this machine only',
       )
   },
   async run(run) {

@@ -19,7 +19,7 @@ import { Leaving } from './leaving.ts'
 import type { DamagedCopy, Pointer, StoreFacts } from './log-types.ts'
 import { Damage } from './logs/damage.ts'
 import { LogKeeper } from './logs/keeper.ts'
-import { KeptLogs } from './logs/kept-logs.ts'
+import { KeptLogs, soundLength } from './logs/kept-logs.ts'
 import { Repairs } from './logs/repairs.ts'
 import { initialFact } from './membership/facts.ts'
 import { Membership } from './membership/membership.ts'
@@ -171,6 +171,18 @@ export class MeshCore {
   get heldLogs(): readonly LogKey[] {
     return this.#parts.logs.held().map(({ facts }) => facts.key)
   }
+  /** The copies on which a take-over or a recovery could rely, with their lengths. */
+  get soundCopies(): readonly (readonly [LogKey, number])[] {
+    const { logs } = this.#parts
+    return logs.held().flatMap((log) => {
+      const { key } = log.facts
+      const status = this.registry?.journals.get(key)?.status.kind
+      const isSound =
+        status === undefined ? key === this.pointer?.key : status !== 'open' || !logs.isTainted(log)
+      return isSound ? [[key, soundLength(log)] as const] : []
+    })
+  }
+
   get damagedCopies(): readonly DamagedCopy[] {
     return this.#damage.copies
   }

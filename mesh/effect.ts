@@ -113,6 +113,6 @@ export type Effect =
   | { readonly type: 'storeForeign'; readonly detail: string }
   /** The mesh has another encryption key than this peer. */
   | { readonly type: 'keyRefused'; readonly detail: string }
-  /** This peer has handed over what it could, and may stop. `clean`: nothing is left behind. */
   | { readonly type: 'stopAnnounced' }
-  | { readonly type: 'leaveDone'; readonly clean: boolean }
+  /** This peer may stop. `clean`: nothing is left behind. `isFinished`: or nobody stays who could take it. */
+  | { readonly type: 'leaveDone'; readonly clean: boolean; readonly isFinished: boolean }

@@ -53,7 +53,8 @@ export class Leaving {
     this.#headAt = this.#parts.env.now
     this.#state = 'handing-over'
     // A peer that is alone has nobody to hand over to, so everything stays here: even the whole mesh, if all others have left.
-    if (this.#alone()) return this.#done(this.#parts.pointers.current === undefined)
+    if (this.#alone() && !this.#isCutOff(this.#parts.follower.state))
+      return this.#done(this.#parts.pointers.current === undefined)
     this.tick()
   }
 
@@ -111,14 +112,14 @@ export class Leaving {
   #giveUp(why: string): void {
     const text = `this peer leaves without handing its actors over: ${why}. The others recover them from their copies, and its data directory stays as it is`
     this.#parts.env.event({ kind: 'warning', code: 'NOT_HANDED_OVER', text })
-    this.#done(false)
+    this.#done(false, false)
   }
 
   #waited(ms: number): boolean {
     return this.#parts.env.now - this.#began >= ms
   }
 
-  #done(clean: boolean): void {
+  #done(clean: boolean, isFinished = true): void {
     const { env, membership } = this.#parts
     if (this.#state === 'gone') return
     this.#state = 'gone'
@@ -126,7 +127,7 @@ export class Leaving {
       if (effect.type === 'publish') env.emit(effect)
       else if (effect.type === 'send') env.send(effect.to, effect.message)
     }
-    env.emit({ type: 'leaveDone', clean })
+    env.emit({ type: 'leaveDone', clean, isFinished })
   }
 
   /** There is no other peer to hand anything to. */
@@ -134,10 +135,12 @@ export class Leaving {
     return this.#parts.membership.live().every(({ peer }) => peer === this.#parts.env.self)
   }
 
-  /** A peer that did not leave is gone. */
+  /** A peer that keeps logs is gone, and did not leave. */
   #isCutOff(state: RegistryState | undefined): boolean {
-    const isLost = ({ peer, liveness }: Member): boolean =>
-      (liveness === 'dead' || liveness === 'busy') && state?.peers.get(peer)?.leaving === false
+    const isLost = ({ peer, liveness, description }: Member): boolean =>
+      (liveness === 'dead' || liveness === 'busy') &&
+      description.canKeep &&
+      state?.peers.get(peer)?.leaving === false
     return this.#parts.membership.members().some(isLost)
   }
 

@@ -4,21 +4,14 @@ import type { MeshNode } from './api/node.ts'
 
 /** Resolves once the node has closed, with whether it handed over. If leaving fails, `failed` gets the reason before that. */
 export async function handOver(
-  node: Pick<MeshNode, 'leave' | 'close' | 'on'>,
+  node: Pick<MeshNode, 'leave' | 'close'>,
   failed: (why: string) => void = () => {},
 ): Promise<boolean> {
-  let isStranded = false
-  const unlisten = node.on('warning', ({ code }) => {
-    isStranded ||= code === 'NOT_HANDED_OVER'
-  })
   try {
-    await node.leave()
-    return !isStranded
+    return (await node.leave()).handedOver
   } catch (error) {
     failed(error instanceof Error ? error.message : String(error))
     await node.close()
     return false
-  } finally {
-    unlisten()
   }
 }

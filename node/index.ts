@@ -130,6 +130,7 @@ export type {
   BackupOutcome,
   Daemon,
   EncryptionStatus,
+  LeaveOutcome,
   MemberStatus,
   MeshNode,
   MissingLink,

@@ -96,7 +96,7 @@ export function heldBytes(): number {
 }
 
 export const invite = (): Promise<string> => running().invite({ uses: 1000 })
-export const leave = (): Promise<void> => running().leave()
+export const leave = (): Promise<unknown> => running().leave()
 
 /** Waits until the mesh has this many peers, this one is admitted, and enough of them keep the registry. */
 export const settled = ({

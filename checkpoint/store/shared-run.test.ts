@@ -3,7 +3,7 @@ import { SharedRun } from './shared-run.ts'
 
 function controlled() {
   const runs: { end: () => void; fail: (error: Error) => void }[] = []
-  const shared = new SharedRun(
+  const shared = new SharedRun<void>(
     () => new Promise((resolve, reject) => runs.push({ end: resolve, fail: reject })),
   )
   return { runs, shared }

@@ -22,6 +22,8 @@ export const EXIT = {
   nodeTooOld: 9,
   /** Not available at present: no majority, no host, or a time-out. A later attempt may work. */
   unavailable: 10,
+  /** The peer has stopped, but its hand-over did not finish. */
+  notHandedOver: 11,
   /** A second Ctrl-C. */
   interrupted: 130,
 } as const
@@ -81,5 +83,6 @@ export const EXIT_CODE_TABLE: readonly (readonly [ExitCode, string])[] = [
   [EXIT.actorsModule, 'the actors module does not load'],
   [EXIT.nodeTooOld, 'Node is too old'],
   [EXIT.unavailable, 'not available now (no majority, no host, time-out): try again later'],
+  [EXIT.notHandedOver, 'the peer has stopped, but its hand-over did not finish'],
   [EXIT.interrupted, 'interrupted'],
 ]

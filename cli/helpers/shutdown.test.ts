@@ -10,6 +10,7 @@ type Warned = (warning: NodeEvents['warning']) => void
 test.each([
   ['its disk failed, or is a copy', 'STOPPED', 1],
   ['`mesh leave`', 'OLDER_DISK', 0],
+  ['`mesh leave` that does not finish', 'NOT_HANDED_OVER', 11],
 ])('a node that ends by itself: %s', async (_, code, expected) => {
   const closed = Promise.withResolvers<void>()
   let warned: Warned = () => {}

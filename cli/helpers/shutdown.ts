@@ -15,20 +15,24 @@ type Stopping = Pick<MeshNode, 'status' | 'members' | 'leave' | 'close' | 'close
 
 /** Resolves with the exit code once the node has stopped: 1 if it failed, so that a process manager starts it again. */
 export async function untilStopped(node: Stopping, io: Io, log: Logger): Promise<ExitCode> {
+  let code: ExitCode = EXIT.ok
+  const unfinished = (): void => {
+    if (code === EXIT.ok) code = EXIT.notHandedOver
+  }
   let first: number | undefined
   const end = io.onSignal(() => {
     const now = performance.now()
     if (first !== undefined) return now - first < SAME_SIGNAL_MS ? undefined : io.exit(EXIT.interrupted)
     first = now
-    stop(node, log).catch((error: unknown) => {
+    stop(node, log, unfinished).catch((error: unknown) => {
       log.error(`stopping failed: ${error instanceof Error ? error.message : error}`)
       io.exit(EXIT.failed)
     })
     return undefined
   })
-  let code: ExitCode = EXIT.ok
   const unlisten = node.on('warning', (warning) => {
     if (warning.code === 'STOPPED') code = EXIT.failed
+    if (warning.code === 'NOT_HANDED_OVER') unfinished()
   })
   await node.closed
   unlisten()
@@ -37,7 +41,7 @@ export async function untilStopped(node: Stopping, io: Io, log: Logger): Promise
   return code
 }
 
-async function stop(node: Stopping, log: Logger): Promise<void> {
+async function stop(node: Stopping, log: Logger, failed: () => void): Promise<void> {
   const { actorsHere } = node.status()
   const others = node.members().filter((member) => !member.self && member.liveness === 'alive')
   log.info(
@@ -46,6 +50,7 @@ async function stop(node: Stopping, log: Logger): Promise<void> {
       : `leaving: handing ${count(actorsHere, 'actor')} over to ${count(others.length, 'other peer')} (Ctrl-C again stops at once)`,
   )
   await handOver(node, (why) => {
+    failed()
     log.warn(`handing over failed: ${why}`)
     log.warn('stopping without the hand-over. The others recover the actors from their copies')
   })

@@ -16,6 +16,7 @@ x-peer: &peer
   restart: unless-stopped
   # A peer hands its actors over and closes within 9 seconds.
   stop_grace_period: 15s
+  # Healthy: any one other peer may be ended. "up --wait" waits for that.
   healthcheck:
     test: [CMD, node, -e, "fetch('http://127.0.0.1:9464/readyz').then((r) => process.exit(r.ok ? 0 : 1))"]
     interval: 10s

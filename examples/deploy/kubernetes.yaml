@@ -29,8 +29,6 @@ spec:
   replicas: 3
   # By default, the second pod would wait for the first, and the first for a majority.
   podManagementPolicy: Parallel
-  # Time for a restarted peer to get its copies, before an upgrade stops the next one.
-  minReadySeconds: 30
   selector:
     matchLabels: { app: mesh }
   template:
@@ -73,8 +71,10 @@ spec:
             httpGet: { path: /livez, port: metrics }
             timeoutSeconds: 5
             failureThreshold: 6
+          # A new pod waits for the same copies as /readyz, and an upgrade or a drain waits for the pod.
+          # /readyz itself would take all pods out of your services as soon as one is lost.
           readinessProbe:
-            httpGet: { path: /readyz, port: metrics }
+            httpGet: { path: /servingz, port: metrics }
             timeoutSeconds: 5
           # No processor limit: a throttled peer answers late, and the others may consider it lost.
           resources:

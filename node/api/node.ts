@@ -108,7 +108,7 @@ export interface NodeOptions {
    */
   readonly dashboard?: boolean
   /**
-   * Where to serve `/metrics` for Prometheus, `/livez` and `/readyz` over HTTP: `host:port`, or only a port, which only
+   * Where to serve `/metrics` for Prometheus, `/livez`, `/readyz` and `/servingz` over HTTP: `host:port`, or only a port, which only
    * this machine can reach. Whoever reaches it can read it. Default: nowhere.
    */
   readonly metrics?: string
@@ -274,6 +274,15 @@ export interface RecoverOutcome {
   /** The reason why the recovery waits, if this peer is the head; else empty. */
   readonly waitingFor: string
   readonly reports: readonly Report[]
+}
+
+/** The result of {@link MeshNode.leave}. */
+export interface LeaveOutcome {
+  /**
+   * False if the hand-over did not finish, so that the others have to recover actors or copies as after a crash. The last
+   * peer, and peers that all leave at once, have nothing to finish: their disks keep everything.
+   */
+  readonly handedOver: boolean
 }
 
 /** The outcome for one actor of a lost peer. */
@@ -517,7 +526,7 @@ export interface MeshNode {
    * MESH_UNAVAILABLE and `executed: 'no'`. The last peer, and peers that all leave at once, keep everything on their disks, including the changes of
    * `onDeactivate`.
    */
-  leave(): Promise<void>
+  leave(): Promise<LeaveOutcome>
   /**
    * Closes this peer within about four seconds, without handing its actors over. Running calls may return,
    * `onDeactivate` runs, and answered changes are written. The others recover the actors from their copies, or the peer

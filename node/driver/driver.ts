@@ -107,6 +107,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   #sealed: (journal: LogKey) => void = () => {}
   #left: ((clean: boolean) => void) | undefined
   readonly #stopAnnounced = Promise.withResolvers<void>()
+  #handedOver = false
   #sent = 0
   #received = 0
 
@@ -169,6 +170,11 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       this.#left = resolve
       this.#input({ type: 'leave', spentMs })
     })
+  }
+
+  /** Whether {@link leave} got to its end. */
+  get handedOver(): boolean {
+    return this.#handedOver
   }
 
   /** Records that this process ends on purpose, so that its actors are not charged with a crash. Never rejects. */
@@ -240,6 +246,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   olderHome(actor: ActorKey): number | undefined {
     return this.#core?.homes.olderHome(actor)
   }
+  soundCopies(): MeshCore['soundCopies'] {
+    return this.#core?.soundCopies ?? []
+  }
+
   /** Copies in this store that lack blocks which the mesh needs. */
   damagedCopies(): readonly DamagedCopy[] {
     return this.#core?.damagedCopies ?? []
@@ -475,6 +485,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'stopAnnounced':
         return this.#stopAnnounced.resolve()
       case 'leaveDone':
+        this.#handedOver = effect.isFinished
         return this.#left?.(effect.clean)
       default:
         return runInStore(

@@ -31,7 +31,7 @@ const OBSERVED: readonly Observed[] = [
     name: 'actor_mesh.ready',
     unit: '{peer}',
     description: '1 if the peer takes part in its mesh, else 0.',
-    values: (_state, { whyNotReady }) => [[whyNotReady() === undefined ? 1 : 0]],
+    values: (_state, { readiness }) => [[readiness.whyAbsent === undefined ? 1 : 0]],
   },
   {
     name: 'actor_mesh.heads',

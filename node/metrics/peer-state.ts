@@ -9,6 +9,7 @@ import type { DiskFigures } from '../api/figures.ts'
 import type { MeshNode } from '../api/node.ts'
 import type { Risk } from '../api/status.ts'
 import type { MeshDriver } from '../driver/driver.ts'
+import type { Readiness } from '../observe/readiness.ts'
 
 /** The calls of all actors of one type here. */
 export interface TypeCalls {
@@ -44,8 +45,7 @@ export interface PeerState {
 export interface MeasuredNode {
   readonly peer: PeerId
   readonly name: string
-  /** Why it does not take part in its mesh, as a sentence; undefined if it does. */
-  readonly whyNotReady: () => string | undefined
+  readonly readiness: Pick<Readiness, keyof Readiness>
   readonly state: () => Promise<PeerState>
 }
 

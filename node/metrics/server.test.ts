@@ -123,9 +123,26 @@ test('it says whether it is alive and ready, and ends with the node', async () =
   }
   expect(await get('/livez')).toBe('200 ok\n')
   expect(await get('/readyz')).toBe('200 ok\n')
-  expect(await get('/')).toBe('404 there is /metrics, /livez, /readyz\n')
+  expect(await get('/')).toBe('404 there is /metrics, /livez, /readyz, /servingz\n')
   await node.close()
   await expect(fetch(`${url}/livez`)).rejects.toThrow()
+})
+
+test('after a loss, the others are not ready but go on serving, and the last one cannot hand over', async () => {
+  const a = await start()
+  const invite = await a.node.invite({ uses: 2 })
+  const [b, c] = [await start({ invite }), await start({ invite })]
+  await a.node.actor(Counter, 'x').increment()
+  const statuses = async () => [
+    (await fetch(`${a.url}/readyz`)).status,
+    (await fetch(`${a.url}/servingz`)).status,
+  ]
+  await expect.poll(statuses, { timeout: 20_000 }).toEqual([200, 200])
+  const closing = [b.node.close(), c.node.close()]
+  await Promise.race(closing)
+  expect(await statuses()).toEqual([503, 200])
+  expect(await a.node.leave()).toEqual({ handedOver: false })
+  expect(await (await start()).node.leave()).toEqual({ handedOver: true })
 })
 
 test('a peer that still waits for its mesh is alive, but not ready', async () => {

@@ -24,13 +24,13 @@ export async function serveMetrics(listen: string, node: MeasuredNode): Promise<
   const answer = (response: ServerResponse, status: number, text: string, type = TEXT): void => {
     response.writeHead(status, { 'content-type': type, 'cache-control': 'no-store' }).end(text)
   }
+  const verdict = (response: ServerResponse, why: string | undefined): void =>
+    answer(response, why === undefined ? 200 : 503, `${why ?? 'ok'}\n`)
   const pages: Readonly<Record<string, (response: ServerResponse) => void | Promise<void>>> = {
     '/metrics': async (response) => answer(response, 200, await meter.text(), METRICS),
-    '/livez': (response) => answer(response, 200, 'ok\n'),
-    '/readyz': (response) => {
-      const why = node.whyNotReady()
-      answer(response, why === undefined ? 200 : 503, `${why ?? 'ok'}\n`)
-    },
+    '/livez': (response) => verdict(response, undefined),
+    '/readyz': async (response) => verdict(response, await node.readiness.whyNotReady()),
+    '/servingz': async (response) => verdict(response, await node.readiness.whyNotServing()),
   }
   const server = createServer(async (request, response) => {
     const path = request.url?.split('?', 1)[0] ?? ''

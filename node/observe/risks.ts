@@ -26,12 +26,24 @@ const SAFE_KEEPERS = 3
 const MOST_NAMED = 5
 
 const REGISTRY = 'the registry'
+const BEING_COPIED = 'actors that are being copied'
 
 interface Seen {
   readonly registry: RegistryState
   readonly here: ReadonlyMap<PeerId, Member>
   readonly reach: Reach
   readonly nameOf: (peer: string) => string
+  readonly lacks?: Lacks
+}
+
+/** Whether a keeper lacks a part of a log, for a caller who knows that better than the gossip. */
+type Lacks = (peer: PeerId, log: Pick<Log, 'key' | 'keepers'>) => boolean
+
+/** A reason not to end another peer. */
+export interface Obstacle {
+  readonly text: string
+  /** The mesh removes it by itself. */
+  readonly isPassing: boolean
 }
 
 /** Findings with the same `why` become one sentence. */
@@ -43,6 +55,8 @@ interface Finding {
   /** The cause, and what to do about it. */
   readonly why: string
   readonly intended: boolean
+  /** The mesh mends it by itself. */
+  readonly isPassing?: boolean
 }
 
 interface Log {
@@ -123,6 +137,21 @@ export function risksOf(mesh: MeshHandle): readonly Risk[] {
   }))
 }
 
+/** The risks that the end of another peer would meet, except those that a class has asked for, and all copies under way. */
+export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly Obstacle[] {
+  const found = look(mesh)!
+  const seen = { ...found.seen, lacks }
+  // A recovery has to seal the journals without actors, too.
+  const logs = found.logs.map((log) => (log.what.length > 0 ? log : { ...log, what: ['a recovery'] }))
+  const findings = [...logs.flatMap((log) => ofLog(log, seen)), ...ofHomes(seen)].filter(
+    ({ intended, isPassing, peers }) =>
+      !intended && (isPassing || peers.length !== 1 || peers[0] !== mesh.self),
+  )
+  return [...Map.groupBy(findings, ({ isPassing = false }) => isPassing)].flatMap(([isPassing, alike]) =>
+    inSentences(alike, seen).map(({ text }) => ({ text, isPassing })),
+  )
+}
+
 function inSentences(findings: readonly Finding[], { nameOf }: Seen): readonly Risk[] {
   const risks = [...Map.groupBy(findings, ({ why }) => why)].map(([why, alike]): Risk => {
     const peers = [...new Set(alike.flatMap(({ peers }) => peers))].sort()
@@ -151,9 +180,7 @@ function contentOf(journal: JournalEntry, { actors }: RegistryState): readonly s
   const waiting = actors
     .unusual()
     .filter(({ home, sources }) => home === null && sources.some((source) => source.journal === journal.key))
-  return waiting.length > 0
-    ? waiting.map(({ key }) => titleOf(typeOfActor(key)))
-    : ['actors that are being copied']
+  return waiting.length > 0 ? waiting.map(({ key }) => titleOf(typeOfActor(key))) : [BEING_COPIED]
 }
 
 /** The same for all archives, in one pass over the groups. */
@@ -194,7 +221,7 @@ type Flaw = 'lost' | 'left' | 'new disk' | 'damaged' | 'behind'
 function flawOf(
   { peer, store }: Keeper,
   { key, writer, keepers, whole }: Log,
-  { registry, here }: Seen,
+  { registry, here, lacks }: Seen,
 ): Flaw | undefined {
   const member = here.get(peer)
   if (member === undefined) return 'lost'
@@ -202,6 +229,7 @@ function flawOf(
   if (member.description.store !== store) return 'new disk'
   if (member.description.damaged) return 'damaged'
   const isIt = (keeper: Keeper): boolean => keeper.store === store
+  if (keepers.some(isIt) && lacks?.(peer, { key, keepers })) return 'behind'
   if (whole) return keepers.some(isIt) && !whole.some(isIt) ? 'behind' : undefined
   return here.get(writer)?.behind?.some((copy) => copy.log === key && copy.peer === peer)
     ? 'behind'
@@ -217,7 +245,11 @@ const FLAWS: Readonly<Record<Flaw, readonly [string, string]>> = {
   behind: ['is behind with its copies', 'are behind with their copies'],
 }
 
-function whyTooFew(log: Log, sound: readonly PeerId[], seen: Seen): Pick<Finding, 'why' | 'intended'> {
+function whyTooFew(
+  log: Log,
+  sound: readonly PeerId[],
+  seen: Seen,
+): Pick<Finding, 'why' | 'intended' | 'isPassing'> {
   const { registry, here, nameOf } = seen
   const asked = Math.min(SAFE_KEEPERS, log.class.keepers, log.class.peers?.length ?? SAFE_KEEPERS)
   if (asked < SAFE_KEEPERS && sound.length >= asked)
@@ -239,9 +271,13 @@ function whyTooFew(log: Log, sound: readonly PeerId[], seen: Seen): Pick<Finding
     return names.length === 0 ? [] : `${listed(names)} ${names.length === 1 ? one : several}`
   })
   const apart = missingLinks(sound, seen)
+  const readable = log.keepers.filter(({ peer }) => [undefined, 'behind', 'left'].includes(flaws.get(peer)))
+  const isCopied =
+    (log.isRenewed || log.what[0] === BEING_COPIED) && readable.length >= majority(log.keepers.length)
   const said = (remedy: string, otherwise = '') => ({
     why: `${[...flawed, ...apart].join('; ') || otherwise}. ${remedy}`,
     intended: false,
+    isPassing: isCopied && !isShort && apart.length === 0,
   })
   const away = having('lost', 'left')
   const another = isPicky ? 'a peer that their options allow as a keeper' : 'a peer'

@@ -211,7 +211,9 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
     disk: { used: { journals: 1, registry: 1, other: 1 }, free: 9 },
   })
   const logger = pino({ enabled: false })
-  const node = { peer: peer.self, name: 'a', whyNotReady: () => undefined, state }
+  const none = async () => undefined
+  const readiness = { whyAbsent: undefined, whyNotReady: none, whyNotServing: none }
+  const node = { peer: peer.self, name: 'a', readiness, state }
   const endOffer = await offerMetrics(node, undefined, logger)
   const call = () => mesh.await(runtime.ref(Counter, 'x').increment())
   const read = async () => {

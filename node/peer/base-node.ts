@@ -9,7 +9,7 @@ import type { CallOptions } from '../api/call-options.ts'
 import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
-import type { Daemon, MemberStatus, NodeEvents, NodeStatus } from '../api/node.ts'
+import type { Daemon, LeaveOutcome, MemberStatus, NodeEvents, NodeStatus } from '../api/node.ts'
 import type { GroupStatus } from '../api/status.ts'
 import { actorPage } from '../observe/actor-pages.ts'
 import type { ActorView } from '../observe/actor-view.ts'
@@ -149,10 +149,11 @@ export abstract class BaseNode {
     return this.#parts.events.on(event, listener)
   }
 
-  leave(): Promise<void> {
+  async leave(): Promise<LeaveOutcome> {
     this.#leaving ??=
       this.#closing ?? leave(this.#parts.driver, this.#parts.runtime).then(() => this.#closeOnce('leaving'))
-    return this.#leaving
+    await this.#leaving
+    return { handedOver: this.#parts.driver.handedOver }
   }
 
   close(): Promise<void> {

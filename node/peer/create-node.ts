@@ -247,11 +247,11 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         unwatch() // Last, because the end of the runtime rejects calls that actors may have left behind.
       },
     })
-    const whyNotReady = () => node?.whyNotReady
+    const { readiness } = node
     const headChanges = countHeadChanges(node)
     const state = () =>
       peerState({ driver, runtime, disk, warnings, headChanges, risks: () => risksOf(driver) })
-    const endMetrics = await offerMetrics({ peer: self, name, whyNotReady, state }, options.metrics, logger)
+    const endMetrics = await offerMetrics({ peer: self, name, readiness, state }, options.metrics, logger)
     undo.push(endMetrics)
     void node.closed.then(endMetrics)
     if (joining.kind === 'found') {

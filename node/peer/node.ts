@@ -23,7 +23,9 @@ import type { Figures } from '../observe/figures.ts'
 import { LastingGaps } from '../observe/lasting-gaps.ts'
 import { inSentences } from '../observe/link-sentences.ts'
 import { missingLinksOf } from '../observe/node-status.ts'
+import { Readiness } from '../observe/readiness.ts'
 import type { Warnings } from '../observe/warnings.ts'
+import { realClock } from '../real-world.ts'
 import { encodeIdentity, type Identity } from '../transport/identity.ts'
 import type { LibP2pNetwork } from '../transport/index.ts'
 import type { Doorkeeper } from '../trust/doorkeeper.ts'
@@ -49,6 +51,7 @@ export interface NodeParts extends BaseParts {
 const LOOK_EVERY_MS = 1000
 
 export class Node extends BaseNode implements MeshNode {
+  readonly readiness: Readiness
   readonly #parts: NodeParts
   readonly #looking: NodeJS.Timeout
   readonly #unwatchLoop = onBlock((block) => this.#parts.warnings.blocked(block, performance.now()))
@@ -62,6 +65,7 @@ export class Node extends BaseNode implements MeshNode {
   constructor(parts: NodeParts) {
     super(parts)
     this.#parts = parts
+    this.readiness = new Readiness(parts.driver, realClock, () => this.isEnding)
     this.#addresses = parts.description.addresses.join()
     this.#looking = setInterval(() => this.#look(), LOOK_EVERY_MS)
     this.#looking.unref()
@@ -70,14 +74,6 @@ export class Node extends BaseNode implements MeshNode {
   get dataDir(): string {
     return this.#parts.directory.path
   }
-  /** Why it does not take part in its mesh, as a sentence; undefined if it does. */
-  get whyNotReady(): string | undefined {
-    if (this.isEnding) return 'the peer is leaving its mesh'
-    return this.#parts.driver.admitted
-      ? undefined
-      : 'the mesh has not admitted this peer yet. Its log says what it waits for'
-  }
-
   figures(): Promise<readonly PeerFigures[]> {
     return this.#parts.figures.all()
   }

@@ -10,6 +10,7 @@ import type { ActorExplained, ActorState, StateOptions } from '../../api/inspect
 import type { KeyValueStore } from '../../api/kv.ts'
 import type {
   BackupOutcome,
+  LeaveOutcome,
   MemberStatus,
   MeshNode,
   NodeEvents,
@@ -265,10 +266,11 @@ export class FakeNode implements MeshNode {
   async restoreActor(backup: string, type: string, name: string): Promise<void> {
     this.asked.push(`restore ${backup} ${type}/${name}`)
   }
-  async leave(): Promise<void> {
+  async leave(): Promise<LeaveOutcome> {
     this.asked.push('leave')
     await this.onLeave()
     this.#stopped()
+    return { handedOver: true }
   }
   async close(): Promise<void> {
     this.asked.push('close')

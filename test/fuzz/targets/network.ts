@@ -33,6 +33,7 @@ import { readWatchFrame } from '../../../node/actors/messages/watch-frames.ts'
 import { digestOfValue, nextValue } from '../../../node/actors/watch/values.ts'
 import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
 import { FIGURES } from '../../../node/observe/figures-schema.ts'
+import { COPIES } from '../../../node/observe/readiness.ts'
 import { dialable, isOfOneMachine, probeTargets } from '../../../node/transport/addresses.ts'
 import { ChunkReader, LANES, type Lane } from '../../../node/transport/chunks.ts'
 import {
@@ -400,6 +401,7 @@ export const network: Targets = {
   'journal-frames': passedOn(journalFrames, (body) =>
     journalReaders.map((read) => tryRead(read, body)).find((value) => value !== undefined),
   ),
+  copies: passedOn([{ boot: 'peer/1', lengths: [['log', 3]] }], (body) => tryRead(COPIES.answer, body)),
   figures: passedOn([figures], (body) => tryRead(FIGURES.answer, body)),
   commands: target({
     seeds: [...commands.map((command) => [command]), commands].map(plain),

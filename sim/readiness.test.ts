@@ -1,0 +1,81 @@
+// When a peer says that another one may be ended, and when it wants requests.
+
+import { expect, test } from 'vitest'
+import type { PeerId } from '../mesh/ids.ts'
+import { Readiness } from '../node/observe/readiness.ts'
+import { risksOf } from '../node/observe/risks.ts'
+import { meshOf } from './actor-stage.ts'
+
+/** With an actor on the first peer, which says that the mesh is ready. */
+async function readyMesh(size: number) {
+  const at = await meshOf(size)
+  const ids = at.ids as [PeerId, PeerId, PeerId, PeerId]
+  await at.place('a', ids[0], 'first')
+  await at.settled('a')
+  const all = new Map(at.live.map(({ id, driver, clock }) => [id, new Readiness(driver, clock, () => false)]))
+  const whyNotReady = (id = ids[0]) => at.mesh.await(all.get(id)!.whyNotReady())
+  const whyNotServing = (id = ids[0]) => at.mesh.await(all.get(id)!.whyNotServing())
+  const ready = async (id = ids[0]): Promise<void> => {
+    for (let polls = 0; await whyNotReady(id); polls++) {
+      expect(polls, await whyNotReady(id)).toBeLessThan(100)
+      await at.mesh.clock.run(50)
+    }
+  }
+  await ready()
+  return { at, ids, whyNotReady, whyNotServing, ready }
+}
+
+test('readiness D1: a kill counts before anybody has noticed it, also where copies are to spare', async () => {
+  const { at, ids, whyNotReady } = await readyMesh(7)
+  const { driver } = at.live[0]!
+  const keepers = at.journals('a').flatMap((journal) => journal.keepers.map(({ peer }) => peer))
+  at.mesh.freeze(ids.findLast((id) => !keepers.includes(id) && id !== driver.head())!)
+  expect(await whyNotReady()).toMatch(/does not answer|is lost/)
+})
+
+test('readiness D1: a peer that gets no news of the registry is not ready', async () => {
+  const { at, ids, whyNotReady } = await readyMesh(3)
+  const { driver } = at.live.find((peer) => peer.driver.isHead)!
+  const stale = ids.find((id) => id !== driver.self)
+  at.mesh.network.fate = (_from, to, { kind }) => (to === stale && kind === 'records' ? 'lost' : 0)
+  await at.mesh.await(driver.command({ kind: 'noop' }))
+  expect(await whyNotReady(stale)).toMatch(/no head answers/)
+})
+
+test.each(['a journal', 'the registry'])('readiness D2: one block of %s is missing', async (log) => {
+  const { at, ids, whyNotReady, whyNotServing, ready } = await readyMesh(3)
+  const { driver } = at.live[0]!
+  at.mesh.network.fate = (_from, to, message) =>
+    to === ids[2] && message.kind === 'append' && (message.class === 'registry') === (log === 'the registry')
+      ? 'lost'
+      : 0
+  await at.call(ids[0], 'a', 'add', 'second')
+  await at.mesh.await(driver.command({ kind: 'noop' }))
+  expect(await whyNotReady()).toMatch(/peer-02 is behind/)
+  expect(await whyNotServing(ids[2])).toMatch(/peer-02 is behind/)
+  expect(risksOf(driver)).toEqual([])
+  at.mesh.network.fate = undefined
+  await ready()
+  expect(await whyNotServing(ids[2])).toBeUndefined()
+})
+
+test('readiness D3: two peers of three are not ready, but go on serving, or begin to', async () => {
+  const { at, ids, whyNotReady, whyNotServing } = await readyMesh(3)
+  at.mesh.freeze(ids[2])
+  expect(await whyNotServing()).toBeUndefined()
+  at.mesh.kill(ids[2])
+  await at.mesh.clock.run(10_000)
+  expect(await whyNotReady(ids[1])).toMatch(/peer-02 is lost/)
+  expect(await whyNotServing(ids[1])).toBeUndefined()
+})
+
+test('peer after peer is killed at the signal, and the actor goes on', async () => {
+  const { at, ids, ready } = await readyMesh(7)
+  const last = ids.at(-1)!
+  for (const id of ids.slice(0, 5)) {
+    await ready(last)
+    at.mesh.kill(id)
+  }
+  await at.call(last, 'a', 'add', 'second')
+  expect(await at.call(last, 'a', 'all')).toMatchObject({ size: 2 })
+})
