@@ -23,6 +23,7 @@ interface Options extends CommonOptions {
   readonly allow?: readonly string[]
   readonly deny?: readonly string[]
   readonly join?: readonly string[]
+  readonly expect?: number
   readonly joinTimeout?: number
   readonly leaveTimeout?: number
   readonly busyTimeout?: number
@@ -48,7 +49,7 @@ const LEAVE_TIMEOUT_MS = 5000
 export const nodeCommand: CommandSpec = {
   usage: 'node',
   summary: 'Run a peer: found a mesh, or join one.',
-  details: `With an empty data directory and nothing to join, the peer founds a new mesh. With an invite (in MESH_INVITE, or by --invite-file) or --join it joins. Started again with its data directory, it comes back to its mesh and needs neither.
+  details: `With an empty data directory and nothing to join, the peer founds a new mesh. With an invite (in MESH_INVITE, or by --invite-file) or --join it joins. Identical machines all get --join, --secret-file and --expect. Started again with its data directory, it comes back to its mesh and needs neither.
 
 Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers and leaves; the last peer just stops and keeps everything. A second Ctrl-C stops at once, as a crash would: nothing acknowledged is lost by it.`,
   options: (command) => {
@@ -74,6 +75,11 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         '--join <host:port>',
         'a peer of the mesh to join; repeatable; needs the secret too',
         (text, before: readonly string[] | undefined) => collect(parseAddress(text, '--join'), before),
+      )
+      .option(
+        '--expect <n>',
+        'found a mesh together once so many peers answer at --join, unless one is there',
+        (text) => parseCount(text, '--expect', 1, 1000),
       )
       .option('--invite-file <file>', 'a file with the invite from `mesh invite`; - is standard input')
       .addOption(new Option('--invite <invite>').hideHelp().conflicts('inviteFile'))
@@ -179,6 +185,7 @@ function nodeOptions(options: Options, log: NodeLog, cwd: string): NodeOptions {
     ...(allow !== undefined && { allow }),
     ...(deny !== undefined && { deny }),
     ...(join !== undefined && { join }),
+    ...(options.expect !== undefined && { expect: options.expect }),
     ...(name !== undefined && { name }),
     ...(labels !== undefined && { labels }),
     ...(resources !== undefined && { resources }),

@@ -9,6 +9,7 @@ import { Apart } from './apart.ts'
 import { Archives } from './archives.ts'
 import type { Effect } from './effect.ts'
 import { type Codec, Env, type Random } from './env.ts'
+import { Founding } from './founding.ts'
 import { Leadership } from './head/leadership.ts'
 import { Plan } from './head/plan.ts'
 import type { WaitingRecovery } from './head/recovery.ts'
@@ -48,6 +49,8 @@ export interface CoreInit {
   readonly systemBoot: string
   /** Found a mesh if the store knows none. Never set together with a join address. */
   readonly found: boolean
+  /** Found a mesh together with others, if so many are there and none of them knows one. */
+  readonly expect?: number | undefined
   /** Somebody says that the store was copied and that its original will never run again. */
   readonly moved?: boolean | undefined
   readonly settings: MeshSettings
@@ -59,6 +62,7 @@ export class MeshCore {
   readonly #env: Env
   readonly #parts: Parts
   readonly #found: boolean
+  readonly #founding: Founding | undefined
   readonly #keeper: LogKeeper
   readonly #damage: Damage
   readonly #archives: Archives
@@ -114,6 +118,8 @@ export class MeshCore {
       applied: () => this.#registryMoved(),
       fence: () => this.#fence(),
     })
+    if (init.expect !== undefined)
+      this.#founding = new Founding(parts, init.expect, facts.vote, () => this.#leadership.found())
     this.#journals = new Journals(parts, () => this.#fence())
     this.#leaving = new Leaving({ ...parts, leadership: this.#leadership, journals: this.#journals })
     this.#addresses = new Addresses(parts, facts.peers)
@@ -167,6 +173,11 @@ export class MeshCore {
   get apart(): ReadonlyMap<PeerId, string> {
     return this.#apart.peers
   }
+  /** Why the expected peers have founded no mesh yet. */
+  get whyNotFounded(): string | undefined {
+    return this.#founding?.waitingFor
+  }
+
   /** The logs in this store. */
   get heldLogs(): readonly LogKey[] {
     return this.#parts.logs.held().map(({ facts }) => facts.key)
@@ -260,6 +271,8 @@ export class MeshCore {
       case 'probed':
         if (peerOfBoot(input.boot) === env.self) return this.#admission.probed(input.boot, input.result)
         return input.result === 'accepted' ? this.#member({ type: 'accepted', boot: input.boot }) : undefined
+      case 'named':
+        return this.#founding?.named(input.peers)
       case 'describe':
         return this.#describe(input.description)
       case 'load':
@@ -313,6 +326,10 @@ export class MeshCore {
         if (this.#parts.follower.records(from, message).length > 0 || message.blocks.length > 0)
           this.#registryMoved()
         return
+      case 'vote':
+        // It may have missed the pointer.
+        this.#parts.pointers.sendTo(from)
+        return this.#founding?.heard(from, message)
       case 'follow':
         return this.#parts.follower.serve(from, message)
       case 'done':
@@ -452,6 +469,7 @@ export class MeshCore {
     for (const boot of env.relays.avoided()) this.#parts.membership.asks(boot)
     this.#dismissExpelled()
     this.#member({ type: 'tick' })
+    this.#founding?.tick()
     this.#parts.follower.tick()
     this.#parts.issuer.tick()
     this.#journals.tick()

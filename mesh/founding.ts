@@ -1,8 +1,16 @@
-// Founding a mesh: explicit, by one peer, in an empty store (docs/internals/protocol/registry.md).
+// Founding a mesh (docs/adr/0045). A peer that has nobody to join founds one at once. Identical peers, which all have the
+// same addresses to join, vote on which of them does.
+//
+// F1 A store has one vote, and it is on the disk before anybody hears of it.
+// F2 A peer founds the mesh only with the votes of `expect` peers, and of every peer behind its addresses. A member of a
+//    mesh never votes, so there is no second mesh while an address leads to the first, or to nobody.
+// F3 A vote is taken back only when its candidate has given up for good. Silence proves nothing: it may have founded.
 
 import type { Env } from './env.ts'
-import type { ChosenLog } from './log-types.ts'
+import { compareIds, type PeerId, type StoreId } from './ids.ts'
+import type { Candidacy, ChosenLog, Vote } from './log-types.ts'
 import type { KeptLogs } from './logs/kept-logs.ts'
+import type { Parts } from './parts.ts'
 import { snapshotBlocks } from './registry/blocks.ts'
 import { emptyRegistry } from './registry/state.ts'
 
@@ -30,4 +38,129 @@ export function foundMesh(env: Env, logs: KeptLogs, then: (log: ChosenLog, lengt
         })
     })
   })
+}
+
+interface Voter extends Vote {
+  readonly store: StoreId
+}
+
+const isSame = (one: Candidacy | undefined, other: Candidacy): boolean =>
+  one?.store === other.store && one.n === other.n
+
+/** The vote of a peer that is in no mesh yet. Peers repeat their votes, so no message has to arrive. */
+export class Founding {
+  readonly #parts: Parts
+  readonly #expect: number
+  readonly #found: () => void
+  readonly #heard = new Map<PeerId, Voter>()
+  /** Undefined while some address does not answer. */
+  #named: readonly PeerId[] | undefined
+  #vote: Vote
+  /** It is writing a vote, or the first log. */
+  #isBusy = false
+  #toldAt = Number.NEGATIVE_INFINITY
+  /** When its candidacy ends, or the pause after one. Rivals without a link to each other may have split the votes. */
+  #dueAt = 0
+
+  constructor(parts: Parts, expect: number, stored: Vote | undefined, found: () => void) {
+    this.#parts = parts
+    this.#expect = expect
+    this.#vote = stored ?? { n: 0 }
+    this.#found = found
+  }
+
+  /** The peers behind the addresses that this one was given. */
+  named(peers: readonly PeerId[] | undefined): void {
+    this.#named = peers
+  }
+
+  heard(from: PeerId, voter: Voter): void {
+    const before = this.#heard.get(from)
+    if (before?.store !== voter.store || before.n < voter.n) this.#heard.set(from, voter)
+  }
+
+  /** Why there is no mesh yet, although all addresses answer. */
+  get waitingFor(): string {
+    const { env } = this.#parts
+    const votes = [this.#vote, ...this.#voters().values()]
+    const away = votes.find(({ for: chosen }) => chosen && !env.reaches(chosen.peer))?.for
+    if (away)
+      return `${away.peer} was about to found the mesh, and may have done so. Start it again. If it is gone for good, start the other peers with empty data directories`
+    const silent = this.#named?.filter((peer) => !this.#heard.has(peer)) ?? []
+    if (silent.length > 0)
+      return `${silent.join(', ')} does not vote on a new mesh. It was started without "expect", or is a member of a mesh and has lost its store`
+    return `${votes.length} of the ${this.#expect} expected peers are here. Start the others, with the same secret`
+  }
+
+  tick(): void {
+    const { env, pointers } = this.#parts
+    if (pointers.current || pointers.isMoving || this.#isBusy) return // F2
+    if (env.now - this.#toldAt >= env.settings.resendMs) this.#tell()
+    const chosen = this.#vote.for
+    if (chosen === undefined) this.#choose()
+    else if (chosen.store === env.store) this.#count(chosen)
+    else if (this.#hasGivenUp(chosen)) this.#cast(undefined) // F3
+  }
+
+  #choose(): void {
+    const { env } = this.#parts
+    const voters = [...this.#voters().keys()]
+    if (!this.#includesNamed(voters)) return
+    const best = this.#bestRival()
+    if (best) this.#cast(best)
+    else if (voters.length + 1 >= this.#expect && env.now >= this.#dueAt)
+      this.#cast({ peer: env.self, store: env.store, n: this.#vote.n + 1 })
+  }
+
+  #count(own: Candidacy): void {
+    const { env } = this.#parts
+    const ayes = [...this.#heard].flatMap(([peer, vote]) => (isSame(vote.for, own) ? peer : []))
+    if (ayes.length + 1 >= this.#expect && this.#includesNamed(ayes)) {
+      this.#isBusy = true // F3: it never gives up now
+      return this.#found()
+    }
+    const rival = this.#bestRival()
+    if (env.now >= this.#dueAt || (rival && compareIds(rival.peer, env.self) < 0)) this.#cast(undefined)
+  }
+
+  /** F2 */
+  #includesNamed(peers: readonly PeerId[]): boolean {
+    return this.#named?.every((peer) => peers.includes(peer)) === true
+  }
+
+  #hasGivenUp({ peer, store, n }: Candidacy): boolean {
+    const now = this.#heard.get(peer)
+    return now?.store === store && now.n > n
+  }
+
+  #voters(): ReadonlyMap<PeerId, Voter> {
+    return new Map([...this.#heard].filter(([peer]) => this.#parts.env.reaches(peer)))
+  }
+
+  #bestRival(): Candidacy | undefined {
+    return [...this.#voters().values()]
+      .flatMap((voter) => (voter.for?.store === voter.store ? voter.for : []))
+      .sort((one, other) => compareIds(one.peer, other.peer))[0]
+  }
+
+  #cast(chosen: Candidacy | undefined): void {
+    const { env } = this.#parts
+    const vote = { n: this.#vote.n + 1, ...(chosen && { for: chosen }) }
+    const began = env.now
+    this.#isBusy = true
+    env.persist({ vote }, () => {
+      this.#isBusy = false
+      this.#vote = vote // F1
+      // A voter may need two syncs, on a disk that is as slow as this one.
+      const stepMs = env.settings.stepTimeoutMs + 4 * (env.now - began)
+      this.#dueAt = env.now + stepMs * ((chosen ? 1 : 0) + env.random.number())
+      this.#tell()
+    })
+  }
+
+  #tell(): void {
+    const { env } = this.#parts
+    this.#toldAt = env.now
+    for (const peer of env.connected.keys()) env.send(peer, { kind: 'vote', store: env.store, ...this.#vote })
+  }
 }

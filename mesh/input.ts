@@ -46,6 +46,8 @@ export type Input =
     }
   /** Whether anything still listens where that boot did. */
   | { readonly type: 'probed'; readonly boot: BootId; readonly result: ProbeResult }
+  /** The other peers behind the addresses to join; undefined while one of these does not answer (founding F2). */
+  | { readonly type: 'named'; readonly peers: readonly PeerId[] | undefined }
   | { readonly type: 'describe'; readonly description: PeerDescription }
   | { readonly type: 'load'; readonly load: number }
   /** `spentMs`: how much of `leaveTimeoutMs` the node has used before. */

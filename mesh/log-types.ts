@@ -74,6 +74,18 @@ export interface DamagedCopy {
   readonly holders: readonly PeerId[]
 }
 
+/** One attempt of a store to found the mesh. `n` is the number of its vote for itself. */
+export interface Candidacy extends Keeper {
+  readonly n: number
+}
+
+/** Who should found the mesh, according to one store (founding.ts). */
+export interface Vote {
+  /** Higher after each change. */
+  readonly n: number
+  readonly for?: Candidacy
+}
+
 /** Everything small that a store keeps. Changed atomically and always synced. */
 export interface StoreFacts {
   readonly storeId: StoreId
@@ -81,6 +93,7 @@ export interface StoreFacts {
   readonly boots: readonly BootId[]
   /** The last admitted boot that was stopped on purpose (recover E2). */
   readonly stopped?: BootId
+  readonly vote?: Vote
   readonly pointer?: Pointer
   readonly logs: Readonly<Record<LogKey, LogFacts>>
   /** Journals with a lower opening order and no facts here were retired, and their names forgotten (kept-logs K9). */
@@ -105,6 +118,7 @@ export interface FactsPatch {
   readonly copied?: Copied | null
   readonly boots?: readonly BootId[]
   readonly stopped?: BootId
+  readonly vote?: Vote
   readonly pointer?: Pointer
   readonly logs?: Readonly<Record<LogKey, LogFacts | null>>
   readonly journalFloor?: number

@@ -2,7 +2,7 @@
 // actors are not here: they travel beside the protocol and never change it.
 
 import type { ActorKey, BootId, LogKey, PeerId, StoreId } from './ids.ts'
-import type { Ballot, LogClass, Pointer, Successor } from './log-types.ts'
+import type { Ballot, LogClass, Pointer, Successor, Vote } from './log-types.ts'
 import type { MembershipMessage } from './membership/types.ts'
 import type { CommandResult, IssuedCommand } from './registry/types.ts'
 
@@ -130,6 +130,8 @@ export interface RegistryCopy {
 }
 
 export type RegistryMessage =
+  /** The sender is in no mesh yet, and helps to found one. */
+  | ({ readonly kind: 'vote'; readonly store: StoreId } & Vote)
   | { readonly kind: 'pointer'; readonly pointer: Pointer }
   /** Committed blocks of the registry log from its writer or any follower; empty as a heartbeat. */
   | {

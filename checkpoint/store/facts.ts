@@ -9,6 +9,7 @@ export class FactsTable {
   readonly #peers: Map<string, readonly string[]>
   #boots: StoreFacts['boots']
   #stopped: StoreFacts['stopped']
+  #vote: StoreFacts['vote']
   #pointer: StoreFacts['pointer']
   #journalFloor: StoreFacts['journalFloor']
   #storeId: StoreFacts['storeId']
@@ -19,6 +20,7 @@ export class FactsTable {
     this.#copied = facts.copied
     this.#boots = facts.boots
     this.#stopped = facts.stopped
+    this.#vote = facts.vote
     this.#pointer = facts.pointer
     this.#journalFloor = facts.journalFloor
     this.#logs = new Map(Object.entries(facts.logs))
@@ -30,6 +32,7 @@ export class FactsTable {
     if (patch.copied !== undefined) this.#copied = patch.copied ?? undefined
     if (patch.boots !== undefined) this.#boots = patch.boots
     if (patch.stopped !== undefined) this.#stopped = patch.stopped
+    if (patch.vote !== undefined) this.#vote = patch.vote
     if (patch.pointer !== undefined) this.#pointer = patch.pointer
     if (patch.journalFloor !== undefined) this.#journalFloor = patch.journalFloor
     for (const [log, facts] of Object.entries(patch.logs ?? {})) {
@@ -61,6 +64,7 @@ export class FactsTable {
       storeId: this.#storeId,
       boots: this.#boots,
       ...(this.#stopped === undefined ? {} : { stopped: this.#stopped }),
+      ...(this.#vote === undefined ? {} : { vote: this.#vote }),
       ...(this.#pointer === undefined ? {} : { pointer: this.#pointer }),
       logs: Object.fromEntries(this.#logs),
       ...(this.#journalFloor === undefined ? {} : { journalFloor: this.#journalFloor }),

@@ -53,9 +53,14 @@ export interface NodeOptions {
   readonly deny?: readonly string[]
   /**
    * Addresses of peers of the mesh. This peer tries them, and looks up their names again, as long as a peer is missing.
-   * A peer with this option never founds a mesh.
+   * A peer with this option founds no mesh, unless it has `expect`.
    */
   readonly join?: readonly string[]
+  /**
+   * For identical machines, which all have the same `secret` and `join`: once this many are there, they found one mesh.
+   * They do so only if every address behind `join` answers, and none leads to a mesh. Later peers simply join. Usually 3.
+   */
+  readonly expect?: number
   /**
    * Milliseconds after which a first join fails with `JOIN_FAILED`, because nobody answers or the mesh has no head.
    * Meanwhile the log says what the peer waits for. Default 45,000; `Infinity`: never. A peer that returns to its mesh

@@ -36,7 +36,8 @@ import { Questions } from './questions.ts'
 import { Scrubber } from './scrubber.ts'
 import { runInStore } from './store-effects.ts'
 
-export interface DriverOptions extends Pick<CoreInit, 'self' | 'random' | 'settings' | 'found' | 'moved'> {
+export interface DriverOptions
+  extends Pick<CoreInit, 'self' | 'random' | 'settings' | 'found' | 'expect' | 'moved'> {
   readonly store: LogStore
   readonly clock: Clock
   readonly onEvent: (event: MeshEvent) => void
@@ -123,7 +124,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
 
   /** Begins to take part. Messages that the network delivered earlier were kept. */
   async start(network: Network, description: PeerDescription, abilities: Abilities): Promise<void> {
-    const { store, clock, random, settings, found, moved, self } = this.#options
+    const { store, clock, random, settings, found, expect, moved, self } = this.#options
     this.#network = network
     const { facts } = store
     const lengths = new Map<LogKey, number>()
@@ -140,6 +141,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       lengths,
       systemBoot: store.systemBoot,
       found,
+      expect,
       moved,
       settings,
       codec: { encode, decode },
@@ -189,6 +191,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   keepJournals(by: string, ms: number): void {
     this.#input({ type: 'keepJournals', by, ms })
+  }
+  named(peers: readonly PeerId[] | undefined): void {
+    this.#input({ type: 'named', peers })
   }
   load(actors: number): void {
     this.#input({ type: 'load', load: actors })
@@ -256,6 +261,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
     return this.#core?.recoveries() ?? new Map()
+  }
+  whyNotFounded(): string | undefined {
+    return this.#core?.whyNotFounded
   }
   lossRefusal(boot: BootId): string | null | undefined {
     return this.#core?.lossRefusal(boot)

@@ -31,6 +31,7 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   allow: NETWORKS,
   deny: NETWORKS,
   join: ADDRESSES,
+  expect: [(value) => Number.isInteger(value) && (value as number) >= 1, 'a number of peers, such as 3'],
   joinTimeoutMs: [(value) => typeof value === 'number' && value >= 0, 'a number of milliseconds'],
   invite: [isText, 'a text; invite() of a node gives a promise, which has to be awaited'],
   secret: TEXT,
@@ -67,6 +68,10 @@ export function checkOptions(options: NodeOptions): void {
     const shown = SECRETS.has(name) ? `of type ${typeof value}` : shownValue(value)
     throw wrong(`${name} of createNode`, shown, wanted)
   }
+  if (options.expect !== undefined && (!options.join?.length || options.invite !== undefined))
+    throw new BadInputError(
+      'peers that found a mesh together (expect) have to find each other. Give all of them the same secret and the same addresses to join, and no invite',
+    )
   if (!options.dataDir)
     throw new BadInputError(
       'createNode needs a dataDir, the directory for the identity and the logs of this peer',

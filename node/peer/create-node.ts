@@ -104,6 +104,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       random: realRandom,
       settings,
       found: joining.kind === 'found',
+      expect: joining.kind === 'vote' ? options.expect : undefined,
       moved: options.moved,
       onEvent: (event) => {
         if (fatal) return
@@ -254,7 +255,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const endMetrics = await offerMetrics({ peer: self, name, readiness, state }, options.metrics, logger)
     undo.push(endMetrics)
     void node.closed.then(endMetrics)
-    if (joining.kind === 'found') {
+    if (joining.kind === 'found' || joining.kind === 'vote') {
       // Before the mesh exists. After a crash, the first lets the peer found it still, and the second lets others join.
       await watch.wait(peerFile.save(undefined))
       await watch.wait(credentials.save())

@@ -1,9 +1,11 @@
 // How a peer gets into a mesh. With an empty directory and no peer to join, it founds one. Otherwise it joins one for
 // the first time, or returns to the mesh of its directory. A member that has lost its store rejoins.
+// With `expect`, it joins a mesh if there is one, and otherwise votes on a founder (mesh/founding.ts).
 
 import { existsSync } from 'node:fs'
 import { isError } from '../../checkpoint/realms.ts'
 import type { BootId } from '../../mesh/ids.ts'
+import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { mayKeep } from '../../mesh/placement/keepers.ts'
 import { tolerance } from '../../mesh/quorum.ts'
 import { isHeard } from '../../mesh/registry/access.ts'
@@ -25,7 +27,7 @@ import {
 import { type Credentials, lostSecret } from '../trust/credentials.ts'
 
 export interface Joining {
-  readonly kind: 'found' | 'join' | 'return' | 'rejoin'
+  readonly kind: 'found' | 'join' | 'vote' | 'return' | 'rejoin'
   /** Known from an invite or the disk; a founder has none yet. */
   readonly meshId: string | undefined
   readonly addresses: readonly string[]
@@ -33,6 +35,7 @@ export interface Joining {
 
 /** The default limit of a first join: long enough for machines that start at the same time, short enough for a wrong address. */
 const JOIN_TIMEOUT_MS = 45_000
+const ROLL_CALL_MS = 50
 /** If a start takes longer, the log says what it waits for… */
 const REPORT_AFTER_MS = 3_000
 /** …and repeats it after this time. */
@@ -88,8 +91,9 @@ export function planJoining(
     )
   credentials.clear()
   credentials.give(secret, invite?.id)
+  const mayVote = options.expect !== undefined && !directory.wasMember // own-store O1
   return toJoin
-    ? { kind: 'join', meshId: invite?.meshId, addresses }
+    ? { kind: mayVote ? 'vote' : 'join', meshId: invite?.meshId, addresses }
     : { kind: 'found', meshId: undefined, addresses }
 }
 
@@ -125,10 +129,12 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
     })
     return
   }
+  const calling = kind === 'vote' ? callTheRoll(driver, network) : undefined
   const hasJoined = (): boolean => driver.admitted && credentials.newest !== undefined
   try {
     await until(() => hasJoined() || refusal !== undefined || signal.aborted, timeoutMs)
   } finally {
+    clearInterval(calling)
     clearInterval(reporting)
   }
   if (refusal !== undefined) throw refusal
@@ -150,16 +156,30 @@ function hasCopies({ registry, pointer, registrySafe }: MeshDriver): boolean {
   })
 }
 
+const callTheRoll = (driver: MeshDriver, network: LibP2pNetwork): NodeJS.Timeout =>
+  setInterval(() => {
+    const call = network.rollCall()
+    driver.named(call?.silent.length === 0 ? call.peers : undefined)
+  }, ROLL_CALL_MS)
+
+function whyNotFounded(driver: MeshDriver, network: LibP2pNetwork): string {
+  const silent = network.rollCall()?.silent ?? []
+  return silent.length === 0
+    ? withNames(driver.whyNotFounded() ?? '', knownNames(driver))
+    : `no peer with this secret answers at ${silent.join(', ')}. There may be a mesh already, so none is founded. Start a peer there, or remove the address from those to join`
+}
+
 const isStop = (error: Error): boolean => error instanceof TransportError && error.code === 'STOPPED'
 
 /** Empty if there is nothing to report. */
 function whyNotYet(kind: Joining['kind'], driver: MeshDriver, network: LibP2pNetwork): string {
   const isReached = network.connected().length > 0
   if (isReached && driver.admitted) return ''
+  if (kind === 'vote' && driver.pointer === undefined) return whyNotFounded(driver, network)
   if (kind === 'rejoin' && driver.pointer === undefined)
     return `this peer has lost its store, and ${isReached ? 'so have the peers that answer' : 'no other member answers'}. Start a member that has its store. If none has, stop all peers, and ${WITHOUT_ANY_STORE}`
   if (isReached && driver.pointer === undefined)
-    return 'the peers that answer are in no mesh yet, and wait to join one as well. Start one of them without an invite or address, so that it founds the mesh'
+    return 'the peers that answer are in no mesh yet, and wait to join one as well. Start all of them with "expect", or one without an invite or address, so that it founds the mesh'
   const [head, { registry }] = [driver.head(), driver]
   const isUnheard =
     !isHeard(registry, driver.self, true) && !network.connected().some(({ peer }) => peer === head)

@@ -51,7 +51,7 @@ import { type Attempt, Meeting } from './links/meeting.ts'
 import { probe } from './links/probe.ts'
 import { Redialer } from './links/redial.ts'
 import { deriveKeys, type MeshKeys } from './secret.ts'
-import { Seeds } from './seeds.ts'
+import { type RollCall, Seeds } from './seeds.ts'
 import type { Trust } from './trust.ts'
 import { WarningThrottle } from './warnings.ts'
 
@@ -299,12 +299,17 @@ export class LibP2pNetwork implements Network {
       addresses: targets,
       isConnected: (peer) => this.#links.get(peer) !== undefined,
       isWhole: () => inMesh() && this.#links.all().length > 0 && this.#redialer.missing().size === 0,
-      isRedialled: (target) => this.#redialer.dials(target),
+      isRedialled: (target) => inMesh() && this.#redialer.dials(target),
       dial: (target, patience) => this.#meeting.attempt([target], patience),
     })
     this.#seeds = seeds
     if (timeoutMs === 0) return seeds.met
     return await within(seeds.met, timeoutMs, () => seeds.problem())
+  }
+
+  /** Who answers at the addresses of {@link connectTo}. */
+  rollCall(): RollCall | undefined {
+    return this.#seeds?.rollCall()
   }
 
   /** Why nobody was met at the addresses of {@link connectTo}, and what to check: UNREACHABLE or NOT_A_MESH_PEER. */

@@ -25,7 +25,7 @@ import {
 } from '../../checkpoint/shapes.ts'
 import type { Ability } from '../../mesh/abilities.ts'
 import type { BootId, LogKey, StoreId } from '../../mesh/ids.ts'
-import type { Ballot, Keeper, LogCopy, Pointer, Successor } from '../../mesh/log-types.ts'
+import type { Ballot, Candidacy, Keeper, LogCopy, Pointer, Successor } from '../../mesh/log-types.ts'
 import { MAX_UNREACHED } from '../../mesh/membership/settings.ts'
 import type { Fact, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage, RegistryCopy, RelayedMessage } from '../../mesh/messages.ts'
@@ -361,6 +361,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
   campaigning: { log, ballot },
   offer: { log },
   suggest: { actor, epoch: count, to: peer },
+  vote: { store, n: count, for: optional(object<Candidacy>({ peer, store, n: count })) },
   survey: { id: count },
   surveyed: {
     id: count,

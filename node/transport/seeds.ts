@@ -3,13 +3,13 @@
 // S1 Each address is dialled at least once, and then again as long as a peer is missing, here or by S4.
 // S2 A name stands for all its present addresses, because the whole mesh may be behind one name.
 // S3 An address is not dialled while its peer has a link, and an address that hangs delays no other.
-// S4 Once a peer was met, the addresses that links/redial.ts dials anyway are left to it.
+// S4 Once a peer of a mesh was met, the addresses that links/redial.ts dials anyway are left to it.
 
 import type { Multiaddr } from '@multiformats/multiaddr'
 import type { PeerId } from '../../mesh/ids.ts'
-import { placesOf } from './addresses.ts'
+import { inWords, placesOf } from './addresses.ts'
 import { refusalText, TransportError } from './errors.ts'
-import type { Attempt } from './links/meeting.ts'
+import { type Attempt, metItself } from './links/meeting.ts'
 import { nextPatience, pauseBefore } from './links/redial.ts'
 
 /** One address, and how the last dial ended. */
@@ -18,6 +18,11 @@ interface Place {
   isDialling: boolean
   patience: number
   last?: Attempt
+}
+
+export interface RollCall {
+  readonly peers: readonly PeerId[]
+  readonly silent: readonly string[]
 }
 
 export interface SeedsInit {
@@ -33,6 +38,8 @@ export class Seeds {
   readonly #init: SeedsInit
   readonly #met = Promise.withResolvers<PeerId>()
   #places: ReadonlyMap<string, Place> = new Map()
+  /** For each given address, the present ones. */
+  #targets: readonly (readonly Multiaddr[])[]
   #attempt = 0
   #since = 0
   #timer: NodeJS.Timeout | undefined
@@ -41,6 +48,7 @@ export class Seeds {
 
   constructor(init: SeedsInit) {
     this.#init = init
+    this.#targets = init.addresses.map((address) => [address])
     this.#met.promise.catch(() => {}) // not everybody waits for it
     this.hurry()
   }
@@ -55,6 +63,24 @@ export class Seeds {
     this.#attempt = 0
     this.#since = performance.now()
     this.#schedule(0)
+  }
+
+  /** Who is behind the addresses, apart from this peer, and where nobody answers. */
+  rollCall(): RollCall {
+    const lastAt = (target: Multiaddr) => this.#places.get(target.toString())?.last
+    const isSilent = (target: Multiaddr): boolean => {
+      const last = lastAt(target)
+      return last?.kind === 'linked' ? !this.#init.isConnected(last.peer) : !(last && metItself(last))
+    }
+    const silent = this.#targets.flatMap((targets) => {
+      // A name may list each machine with IPv4 and IPv6, while its peer listens on only one of them.
+      const families = [...Map.groupBy(targets, (target) => target.getComponents()[0]?.name).values()]
+      const isAnswered = (family: readonly Multiaddr[]): boolean =>
+        families.every(({ length }) => length <= family.length) && !family.some(isSilent)
+      return families.some(isAnswered) ? [] : targets.filter(isSilent)
+    })
+    const peers = [...this.#places.values()].flatMap(({ last }) => (last?.kind === 'linked' ? last.peer : []))
+    return { peers, silent: silent.map(inWords) }
   }
 
   /** Why nobody is reached, and what to do about it. */
@@ -87,8 +113,8 @@ export class Seeds {
     this.#schedule(pauseBefore(this.#attempt++, performance.now() - this.#since) * (0.5 + Math.random()))
     const isAsked = this.#places.size > 0
     if (isAsked && this.#init.isWhole()) return // S1
-    const targets = (await Promise.all(this.#init.addresses.map(placesOf))).flat() // S2
-    const places = targets.map((target): [string, Place] => {
+    this.#targets = await Promise.all(this.#init.addresses.map(placesOf)) // S2
+    const places = this.#targets.flat().map((target): [string, Place] => {
       const key = target.toString()
       return [key, this.#places.get(key) ?? { target, isDialling: false, patience: 1 }]
     })

@@ -22,6 +22,7 @@ const SHOWN: Readonly<Record<Kind, boolean>> = {
   offer: true,
   roll: true,
   suggest: true,
+  vote: true,
   survey: true,
   surveyed: true,
   relay: true,

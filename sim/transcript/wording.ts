@@ -83,6 +83,8 @@ export function wording(message: MeshMessage, names: Names): string {
       return `roll ${names.log(message.journal)}`
     case 'suggest':
       return `${message.actor} would be better at ${message.to}`
+    case 'vote':
+      return `${message.for?.peer ?? 'nobody'} should found the mesh`
     case 'survey':
       return 'what do you know of the registry?'
     case 'surveyed':

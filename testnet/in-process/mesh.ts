@@ -38,6 +38,10 @@ export interface SimOptions {
    * the limits.
    */
   readonly steady?: boolean
+  /** For a peer that votes on a founder: how many it expects, and who is behind its addresses. */
+  readonly founding?: (
+    id: PeerId,
+  ) => { readonly expect: number; readonly named: readonly PeerId[] } | undefined
   /** Additional parts of a peer's description. */
   readonly describe?: (id: PeerId) => Partial<Omit<PeerDescription, 'store' | 'addresses'>>
   /** The abilities of the actors that `onStart` adds to the peer. */
@@ -163,6 +167,8 @@ export class SimMesh {
     const store = this.watchesDisks ? watch.around(opened) : opened
     this.#starting.delete(id)
     const events: MeshEvent[] = []
+    const founding = this.#options.founding?.(id)
+    const named = founding?.named.filter((other) => other !== id) ?? []
     const driver = new MeshDriver({
       self: id,
       store,
@@ -170,6 +176,7 @@ export class SimMesh {
       random: { id: () => randomHex(bootDraws), number: draws('chance') },
       settings: this.settings,
       found,
+      expect: founding?.expect,
       moved: this.moved.has(id),
       onEvent: (event) => {
         events.push(event)
@@ -188,13 +195,14 @@ export class SimMesh {
     }
     this.peers.set(id, peer)
     this.network.contact.runs(id)
-    const seeds = new Set(this.#joinTo(id))
+    const seeds = new Set([...this.#joinTo(id), ...named])
     const network = this.network.attach({
       peer: id,
       boot: () => driver.boot,
       listener: driver,
       schedule,
       seeds,
+      isVoting: () => founding !== undefined && driver.pointer === undefined,
       wanted: seeds,
     })
     this.#options.onStart?.(peer)
@@ -210,6 +218,7 @@ export class SimMesh {
       ...this.#options.describe?.(id),
     }
     await driver.start(network, description, this.#options.abilities?.(id) ?? {})
+    if (founding) driver.named(named)
     this.network.maintain()
     return peer
   }

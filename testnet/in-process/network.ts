@@ -22,6 +22,8 @@ export interface SimEndpoint {
   readonly schedule: (run: () => void) => void
   /** Addresses that a user has given. They are dialled again whenever no peer is connected. */
   readonly seeds: ReadonlySet<PeerId>
+  /** They are also dialled while the peer votes on a founder. */
+  readonly isVoting?: () => boolean
   wanted: ReadonlySet<PeerId>
 }
 
@@ -222,8 +224,8 @@ export class SimNetwork {
 
   #dial(): void {
     const connected = new Set([...this.#streams.keys()].flatMap(ends))
-    for (const { peer, seeds, wanted } of this.#endpoints.values())
-      for (const other of connected.has(peer) ? wanted : new Set([...wanted, ...seeds]))
+    for (const { peer, seeds, wanted, isVoting } of this.#endpoints.values())
+      for (const other of connected.has(peer) && !isVoting?.() ? wanted : new Set([...wanted, ...seeds]))
         this.#connect(peer, other)
   }
 

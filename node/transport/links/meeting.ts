@@ -280,6 +280,11 @@ const failed = (where: string, code: TransportError['code'], why: string): Attem
   late: why.includes(NO_ANSWER),
 })
 
+const ITSELF =
+  'that is this peer itself (to found a mesh, start it without an address to join, or with "expect")'
+export const metItself = (attempt: Attempt): boolean =>
+  attempt.kind === 'failed' && attempt.error.message.includes(ITSELF)
+
 const SOMETHING_ELSE = 'something else than actor-mesh listens there'
 
 const dialFailure = (error: unknown): string => {
@@ -293,8 +298,7 @@ const dialFailure = (error: unknown): string => {
     if (/ECONNRESET|Unexpected EOF/.test(text)) return 'the connection was closed at once'
     if (/ENOTFOUND|EAI_AGAIN/.test(text)) return 'unknown host'
     if (/abort|timeout|timed out/i.test(text)) return NO_ANSWER
-    if (/dial self/i.test(text))
-      return 'that is this peer itself (the first peer of a mesh is started without an address to join, or founds it with "mesh init")'
+    if (/dial self/i.test(text)) return ITSELF
     return text
   })
   return [...new Set(texts)].join(', ')

@@ -223,6 +223,7 @@ export const samples = [
   { kind: 'offer', log },
   { kind: 'roll', journal: log },
   { kind: 'suggest', actor: 'T/a', epoch: 2, to: 'p' },
+  { kind: 'vote', store: 's', n: 2, for: { peer, store: 's', n: 1 } },
   { kind: 'survey', id: 3 },
   {
     kind: 'surveyed',

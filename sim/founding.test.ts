@@ -1,0 +1,105 @@
+// Identical peers found one mesh (mesh/founding.ts).
+
+import { expect, test } from 'vitest'
+import type { PeerId } from '../mesh/ids.ts'
+import { nameOf, SimMesh } from '../testnet/in-process/mesh.ts'
+
+const peers = (count: number): readonly PeerId[] => Array.from({ length: count }, (_, index) => nameOf(index))
+const meshOf = (seed: number, named: () => readonly PeerId[]): SimMesh =>
+  new SimMesh({ seed, founding: () => ({ expect: 3, named: named() }) })
+const meshesIn = ({ disks }: SimMesh): number =>
+  new Set([...disks.values()].flatMap(({ durablePointer }) => durablePointer?.meshId ?? [])).size
+
+function split({ network }: SimMesh, some: readonly PeerId[], others: readonly PeerId[]): void {
+  for (const one of some)
+    for (const other of others) {
+      network.cut(one, other)
+      network.cut(other, one)
+    }
+}
+
+async function startAll(mesh: SimMesh, ids: readonly PeerId[]): Promise<void> {
+  await mesh.await(Promise.all(ids.filter((id) => !mesh.peers.has(id)).map((id) => mesh.begin(id))))
+}
+
+async function endsAsOneMesh(mesh: SimMesh, ids: readonly PeerId[]): Promise<void> {
+  mesh.network.heal()
+  await startAll(mesh, ids)
+  const areIn = () => ids.every((id) => mesh.peers.get(id)!.driver.admitted)
+  await mesh.until('all are admitted', () => meshesIn(mesh) > 1 || areIn())
+  expect([meshesIn(mesh), mesh.failures]).toEqual([1, []])
+}
+
+test('founding F2: fewer peers than expected wait, and say so', async () => {
+  const mesh = meshOf(1, () => peers(2))
+  await startAll(mesh, peers(2))
+  await mesh.clock.run(20_000)
+  expect(meshesIn(mesh)).toBe(0)
+  expect(mesh.peers.get(nameOf(0))!.driver.whyNotFounded()).toContain('2 of the 3 expected peers are here')
+  await endsAsOneMesh(mesh, peers(3))
+})
+
+test('founding F2: three new peers that are cut off from the mesh found no second one', async () => {
+  let named = peers(3)
+  const mesh = meshOf(1, () => named)
+  await endsAsOneMesh(mesh, named)
+  named = peers(6)
+  split(mesh, named.slice(0, 3), named.slice(3))
+  await startAll(mesh, named)
+  await mesh.clock.run(20_000)
+  await endsAsOneMesh(mesh, named)
+})
+
+test('founding F1, F3: voters wait for a founder that has vanished, also after a power failure', async () => {
+  const mesh = meshOf(1, () => [])
+  let founder: PeerId | undefined
+  mesh.onDiskOperation = (id, operation) => {
+    if (operation !== 'append' || founder !== undefined) return
+    founder = id
+    split(
+      mesh,
+      [id],
+      peers(5).filter((other) => other !== id),
+    )
+  }
+  await startAll(mesh, peers(3))
+  await mesh.until('one has founded', () => meshesIn(mesh) === 1)
+  for (const id of peers(3)) if (id !== founder) mesh.kill(id, true)
+  await startAll(mesh, peers(5))
+  await mesh.clock.run(20_000)
+  expect(mesh.peers.get(nameOf(4))!.driver.whyNotFounded()).toContain(`${founder} was about to found`)
+  await endsAsOneMesh(mesh, peers(5))
+})
+
+test.each([
+  ['three peers', 3, true],
+  ['six peers behind one name', 6, true],
+  ['five peers whose name lists nobody', 5, false],
+])(
+  '%s found one mesh through cuts, power failures, and lost or late messages',
+  async (_, count, areNamed) => {
+    for (let seed = 1; seed <= 25; seed++) {
+      const ids = peers(count)
+      const mesh = meshOf(seed, () => (areNamed ? ids : []))
+      const { random, network } = mesh
+      const fates = [{ lost: true }, { lateMs: 700 }, { againMs: 1500 }] as const
+      network.chaos = () => fates[Math.floor(random() * 20)]
+      for (let step = 0; step < 12; step++) {
+        const some = ids.filter(() => random() < 0.4)
+        if (random() < 0.6) network.heal()
+        else
+          split(
+            mesh,
+            some,
+            ids.filter((id) => !some.includes(id)),
+          )
+        await startAll(mesh, ids)
+        await mesh.clock.run(random() * 600)
+        for (const id of ids) if (random() < 0.1) mesh.kill(id, true)
+      }
+      network.chaos = () => undefined
+      await endsAsOneMesh(mesh, ids)
+    }
+  },
+  60_000,
+)
