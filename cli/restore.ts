@@ -3,8 +3,14 @@
 import { resolve } from 'node:path'
 import { restoreBackup } from '../node/on-demand.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
+import { UsageError } from './helpers/errors.ts'
 import { parseRecord } from './helpers/parse.ts'
 import { findActor } from './helpers/peers.ts'
+import { readKeys } from './helpers/secret-files.ts'
+
+interface Options extends CommonOptions {
+  readonly encryptionKeyFile?: string
+}
 
 export const restoreCommand: CommandSpec = {
   usage: 'restore <what> [which]',
@@ -16,21 +22,33 @@ export const restoreCommand: CommandSpec = {
 "mesh restore <actor> <record>" gives an actor the state that it had at an earlier record. "mesh history" lists the records.
 
 <actor> is <type>/<name>. Its state is written as a new record: nothing is erased, and calls that were answered stay answered.`,
+  options: (command) => {
+    command.option(
+      '--encryption-key-file <file>',
+      'the key of an encrypted backup, as for "mesh node"; it shows that nobody has changed the backup',
+    )
+  },
   async run(run) {
     const which = run.args[1]
     if (typeof which !== 'string') return restoreAll(run)
+    if (run.options<Options>().encryptionKeyFile !== undefined)
+      throw new UsageError(
+        'for one actor, the running node uses its own keys. Leave --encryption-key-file out',
+      )
     return /^\d+$/.test(which) ? restoreRecord(run, which) : restoreActor(run, which)
   },
 }
 
 async function restoreAll(run: Run): Promise<undefined> {
-  const { dataDir } = run.options<CommonOptions>()
-  const restored = await restoreBackup(resolve(run.io.cwd, argument(run, 0)), dataDir)
+  const { dataDir, encryptionKeyFile: keyFile } = run.options<Options>()
+  const options = keyFile === undefined ? {} : { encryption: readKeys(resolve(run.io.cwd, keyFile)) }
+  const start = `mesh node --data-dir ${dataDir}${keyFile === undefined ? '' : ` --encryption-key-file ${keyFile}`}`
+  const restored = await restoreBackup(resolve(run.io.cwd, argument(run, 0)), dataDir, options)
   run.print({ dataDir, ...restored }, () =>
     restored.kind === 'peer'
-      ? `${dataDir} is peer ${restored.peerId} again: start it with "mesh node --data-dir ${dataDir}", and it gets its data from the others\n`
+      ? `${dataDir} is peer ${restored.peerId} again: start it with "${start}", and it gets its data from the others\n`
       : `${dataDir} is a new mesh with ${restored.actors} actors, as of ${new Date(restored.at).toISOString()}. Start its first peer with
-  mesh node --data-dir ${dataDir} --actors <module>
+  ${start} --actors <module>
 and invite the others with "mesh invite": the mesh has a new secret.\n`,
   )
   return undefined

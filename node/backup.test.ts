@@ -13,7 +13,14 @@ import { createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
+import {
+  type BackupHead,
+  type BackupPiece,
+  readBackup,
+  writeBackup,
+} from '../checkpoint/records/backup-file.ts'
 import type { MeshNode, NodeOptions } from './api/node.ts'
+import { ciphersOf } from './encryption-key.ts'
 import { Actor, createNode, restoreBackup, type Workflow } from './index.ts'
 
 const OPENING = 1000
@@ -164,9 +171,55 @@ test('encrypted data stays encrypted, and needs its key after the restore', asyn
     false,
   )
   const dataDir = tempDir()
-  await restoreBackup(file, dataDir)
+  await expect(restoreBackup(file, dataDir)).rejects.toThrow('needs its encryption key')
+  await restoreBackup(file, dataDir, { encryption })
   const again = await start({ dataDir, encryption })
   expect(await again.actor(Account, 'a').look()).toMatchObject({ balance: OPENING - 1 })
+})
+
+test('a plain backup does not pass for an encrypted one', async () => {
+  const encryption = { key: '7'.repeat(64) }
+  const [real, other] = [await start({ encryption }), await start()]
+  await other.actor(Account, 'a').receive('forged', 1)
+  const [plain, named] = [join(tempDir(), 'plain'), join(tempDir(), 'named')]
+  await other.backup(plain)
+  const [heads, pieces]: [BackupHead[], BackupPiece[]] = [[], []]
+  await readBackup(plain, {
+    head: (head) => heads.push(head),
+    piece: (piece) => pieces.push(piece),
+    peer() {},
+  })
+  const registry = { ...(heads[0]!.registry as object), keyId: real.status().encryption!.keyId }
+  await writeBackup(named, { ...heads[0]!, registry }, pieces)
+  const dataDir = tempDir()
+  for (const file of [plain, named]) {
+    await expect(restoreBackup(file, dataDir, { encryption })).rejects.toThrow(
+      'not made with an encryption key',
+    )
+    await expect(real.restoreActor(file, 'Account', 'a')).rejects.toThrow('not made with an encryption key')
+  }
+  await expect(restoreBackup(named, dataDir)).rejects.toThrow('not made with that key')
+  expect(readdirSync(dataDir)).toEqual([])
+
+  // Even if a plain actor gets into the registry of an encrypted mesh, its records are not believed.
+  await writeBackup(named, { ...heads[0]!, registry }, pieces, ciphersOf(encryption)[0])
+  await restoreBackup(named, dataDir, { encryption })
+  const restored = await start({ dataDir, encryption })
+  await expect(restored.actor(Account, 'a').with({ timeoutMs: 8000 }).look()).rejects.toThrow(
+    'is not encrypted as it should be',
+  )
+})
+
+test('a peer without the key neither makes nor restores a backup of an encrypted mesh', async () => {
+  const encryption = { key: '7'.repeat(64) }
+  const real = await start({ encryption })
+  const keyless = await start({ invite: await real.invite() })
+  const file = join(tempDir(), 'backup')
+  await expect(keyless.backup(file)).rejects.toThrow('on a peer that has the key')
+  await expect(keyless.restoreActor(file, 'Account', 'a')).rejects.toThrow('on a peer that has the key')
+  await real.backupPeer(file)
+  await expect(restoreBackup(file, tempDir())).rejects.toThrow('needs its encryption key')
+  expect(await restoreBackup(file, tempDir(), { encryption })).toMatchObject({ peerId: real.peerId })
 })
 
 test('a damaged or cut off backup, and a directory that is not empty, are refused and stay as they are', async () => {
@@ -361,7 +414,7 @@ test('a restored mesh has the dead letters, and its warning does not tell an enc
   const file = join(tempDir(), 'backup')
   await node.backup(file)
   const dataDir = tempDir()
-  await restoreBackup(file, dataDir)
+  await restoreBackup(file, dataDir, { encryption })
   const restored = await start({ dataDir, encryption })
   expect(await restored.deadLetters()).toMatchObject([{ args: ['rent', 5], code: 'ACTOR_DIED' }])
   const warning = '1 dead letter: a send to Account/closed failed for good in receive. '

@@ -260,7 +260,7 @@ test('after a change of the key, the old one opens nothing in any log, and the n
   expect(await codeOf(start({ invite: await a.invite(), encryption: { key: oldKey } }))).toBe('WRONG_KEY')
   // A mesh from the older backup needs the old key once more, and changes it by itself.
   const dataDir = tempDir()
-  await restoreBackup(backup, dataDir)
+  await restoreBackup(backup, dataDir, { encryption })
   const restored = await start({ dataDir, encryption })
   await vi.waitFor(() => expect(restored.status().encryption).toMatchObject(settled), 30_000)
   expect(await restored.actor(Vault, 'v').said()).toEqual(said.slice(0, 4))

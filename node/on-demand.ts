@@ -20,8 +20,12 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
  * backup of a mesh (`node.backup`), the node is the first peer of a new mesh with a new secret, to which you can invite
  * others. From a backup of a peer (`node.backupPeer`), it is that peer, and returns to its mesh. Rejects with BAD_INPUT
  * if the backup is damaged or incomplete, and with DATA_DIR_IN_USE if the directory is not empty. Nothing is changed
- * then.
+ * then. The backup of an encrypted mesh needs `encryption`, and with that, only a backup made with such a key is taken.
  */
-export async function restoreBackup(backup: string, dataDir: string): Promise<Restored> {
-  return (await importNative(() => import('./peer/restoring.ts'))).restoreBackup(backup, dataDir)
+export async function restoreBackup(
+  backup: string,
+  dataDir: string,
+  options?: Pick<NodeOptions, 'encryption'>,
+): Promise<Restored> {
+  return (await importNative(() => import('./peer/restoring.ts'))).restoreBackup(backup, dataDir, options)
 }

@@ -3,21 +3,30 @@
 //     magic · frames: length, checksum (4 bytes each, big endian), one value (CBOR)
 //
 // The first value is the head, pieces of logs follow, and the last value is the number of frames. The pieces are the
-// blocks of the journals with their proofs. So they are encrypted exactly as in the journals, and nobody can change one
-// without being noticed.
+// blocks of the journals with their proofs. So they are encrypted exactly as in the journals.
+//
+// The proofs show only that a block belongs to its log, and anybody can make logs. So a backup with a key begins with the
+// key's ID, and each later frame ends with a tag.
+//
+//  B1 A tag covers its frame and the tag before it. So no frame can be changed, dropped, moved, or taken from another
+//     backup. Nothing of a frame is used before its tag is checked.
+//  B2 A reader with keys takes only a backup with tags, because a forger can leave them out.
 
-import { randomBytes } from 'node:crypto'
+import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
 import type { LogKey, Pointer, StoreFacts } from '../mesh-types.ts'
-import { bytes, count, list, number, object, text, tryRead, tuple } from '../shapes.ts'
+import { bytes, count, list, number, object, text, tryRead, tuple, where } from '../shapes.ts'
 import { codeOf, reasonOf } from '../store/errors.ts'
 import { openFile, syncDirectory } from '../store/files.ts'
+import type { Cipher } from './cipher.ts'
 import { decode, encode } from './codec.ts'
 
 const MAGIC = Buffer.from('ACTOR-MESH BACKUP 1\n')
 const FRAME_BYTES = 8
+const TAG_BYTES = 32
+const FIRST_TAG: Uint8Array = new Uint8Array(TAG_BYTES)
 
 export interface BackupHead {
   /** The moment that it shows, in wall-clock milliseconds. */
@@ -46,11 +55,11 @@ export interface BackupPiece {
   readonly proofs: readonly Uint8Array[]
 }
 
-/** The file is no backup, or is damaged or cut off. */
+/** The file is no backup, or is damaged, cut off or forged, or needs another key. */
 export class BackupUnreadable extends Error {
   override name = 'BackupUnreadable'
-  constructor(file: string, why: string, cause?: unknown) {
-    super(`${file} can't be restored: ${why}. Nothing was changed. Use another backup.`, { cause })
+  constructor(file: string, why: string, cause?: unknown, advice = 'Use another backup') {
+    super(`${file} can't be restored: ${why}. Nothing was changed. ${advice}.`, { cause })
   }
 }
 
@@ -62,19 +71,25 @@ export async function writeBackup(
   name: string,
   head: BackupHead | PeerHead,
   pieces: AsyncIterable<BackupPiece> | readonly BackupPiece[],
+  key?: Cipher,
 ): Promise<number> {
   const file = await replaceable(name)
   const begun = `${file}.${randomBytes(4).toString('hex')}.part`
   const handle = await openFile(begun, 'wx', 0o600)
   try {
     await handle.write(MAGIC)
-    let bytes = MAGIC.length + (await writeFrame(handle, head))
-    let frames = 1
-    for await (const piece of pieces) {
-      bytes += await writeFrame(handle, piece)
+    let bytes = MAGIC.length + (key ? await writeFrame(handle, encode({ taggedBy: key.keyId })) : 0)
+    let frames = 0
+    let tag = FIRST_TAG
+    const write = async (value: Frame): Promise<void> => {
+      const content = encode(value)
+      if (key) tag = key.backupTag(tag, content)
+      bytes += await writeFrame(handle, key ? Buffer.concat([content, tag]) : content)
       frames++
     }
-    bytes += await writeFrame(handle, { frames })
+    await write(head)
+    for await (const piece of pieces) await write(piece)
+    await write({ frames })
     await handle.sync()
     await handle.close()
     await rename(begun, file)
@@ -95,8 +110,7 @@ async function replaceable(name: string): Promise<string> {
   return realpath(name)
 }
 
-async function writeFrame(handle: FileHandle, value: unknown): Promise<number> {
-  const payload = encode(value)
+async function writeFrame(handle: FileHandle, payload: Uint8Array): Promise<number> {
   const header = Buffer.alloc(FRAME_BYTES)
   header.writeUInt32BE(payload.length, 0)
   header.writeUInt32BE(crc32(payload), 4)
@@ -105,7 +119,7 @@ async function writeFrame(handle: FileHandle, value: unknown): Promise<number> {
   return FRAME_BYTES + payload.length
 }
 
-type Frame = BackupHead | PeerHead | BackupPiece | { readonly frames: number }
+type Frame = BackupHead | PeerHead | BackupPiece | { readonly taggedBy: string } | { readonly frames: number }
 
 /** Each kind of frame, by the field that only it has. */
 const FRAMES: Readonly<Record<string, (value: unknown) => unknown>> = {
@@ -116,6 +130,9 @@ const FRAMES: Readonly<Record<string, (value: unknown) => unknown>> = {
     secret: bytes,
   }),
   log: object<BackupPiece>({ log: text(), proofs: list(bytes) }),
+  taggedBy: object({
+    taggedBy: where((id) => typeof id === 'string' && /^[0-9a-f]{32}$/.test(id), 'a key ID'),
+  }),
   frames: object({ frames: count }),
 }
 
@@ -126,6 +143,18 @@ const frameIn = (payload: Uint8Array): Frame | undefined =>
     FRAMES[Object.keys(FRAMES).find((field) => field in value) ?? 'frames']!(value)
     return value
   }, payload)
+
+function keyFor(file: string, first: Frame, keys: readonly Cipher[]): Cipher | undefined {
+  if (!('taggedBy' in first) || Object.keys(first).length > 1) {
+    if (keys.length === 0) return undefined // B2
+    const advice = 'If it should be encrypted, do not trust it. If not, restore it without a key'
+    throw new BackupUnreadable(file, 'it was not made with an encryption key', undefined, advice)
+  }
+  const key = keys.find(({ keyId }) => keyId === first.taggedBy)
+  if (key !== undefined) return key
+  const advice = 'Give that key, first or as a previous one (--encryption-key-file, or the option encryption)'
+  throw new BackupUnreadable(file, `it needs its encryption key (id ${first.taggedBy})`, undefined, advice)
+}
 
 /** Calls back with the head, and then with each piece. Throws {@link BackupUnreadable}, maybe after some pieces. */
 export async function readBackup(
@@ -139,6 +168,7 @@ export async function readBackup(
     peer: (peer: PeerHead) => unknown
     piece: (piece: BackupPiece) => unknown
   },
+  keys: readonly Cipher[] = [],
 ): Promise<void> {
   const handle = await open(file, 'r').catch((error: unknown) => {
     const why = codeOf(error) === 'ENOENT' ? 'there is no such file' : reasonOf(error)
@@ -158,16 +188,30 @@ export async function readBackup(
     }
     if (size < MAGIC.length || !(await take(MAGIC.length)).equals(MAGIC))
       throw new BackupUnreadable(file, 'it is not a backup, or this release cannot read it')
-    for (let frames = 0; ; frames++) {
+    let key: Cipher | undefined
+    let tag = FIRST_TAG
+    const next = async (): Promise<Frame> => {
       const header = await take(FRAME_BYTES)
       const payload = await take(header.readUInt32BE(0))
       if (header.readUInt32BE(4) !== crc32(payload)) throw new BackupUnreadable(file, 'it is damaged')
-      const value = frameIn(payload)
+      const content = key ? payload.subarray(0, -TAG_BYTES) : payload
+      if (key) {
+        tag = key.backupTag(tag, content)
+        if (content.length === 0 || !timingSafeEqual(tag, payload.subarray(-TAG_BYTES)))
+          throw new BackupUnreadable(file, 'somebody without its key has changed it') // B1
+      }
+      const value = frameIn(content)
       if (value === undefined) throw new BackupUnreadable(file, 'it is damaged')
+      return value
+    }
+    const first = await next()
+    key = keyFor(file, first, keys)
+    for (let frames = 0; ; frames++) {
+      const value = frames === 0 && !key ? first : await next()
       if ('registry' in value) await head(value)
       else if ('identity' in value) await peer(value)
       else if ('log' in value) await piece(value)
-      else if (value.frames === frames) return
+      else if ('frames' in value && value.frames === frames) return
       else throw new BackupUnreadable(file, 'a part of it is missing')
     }
   } finally {

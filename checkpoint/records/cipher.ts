@@ -87,6 +87,11 @@ export class Cipher {
     }
   }
 
+  /** Proves that somebody with the key wrote this frame of a backup, right after the frame with the tag `before`. */
+  backupTag(before: Uint8Array, frame: Uint8Array): Uint8Array {
+    return this.#derive('backup', Buffer.concat([before, frame]))
+  }
+
   /** As a KeyObject: Node.js also accepts bytes, but is four times slower with them. */
   #keyOf(nonce: Uint8Array): KeyObject {
     return createSecretKey(this.#derive('text', nonce.subarray(0, HALF_BYTES)))

@@ -7,35 +7,35 @@ import type { Cipher, CipherPlace } from './cipher.ts'
 export type Keys = Pick<Cipher, 'keyId' | 'encrypt' | 'decrypt'>
 
 export class Keyring implements Keys {
-  readonly #ciphers: readonly Cipher[]
+  readonly ciphers: readonly Cipher[]
   readonly #used: () => string | undefined
 
   /** `ciphers`: at least one. `used`: the ID of the mesh's key; if it is none of these, the first one stands in. */
   constructor(ciphers: readonly Cipher[], used: () => string | undefined) {
-    this.#ciphers = ciphers
+    this.ciphers = ciphers
     this.#used = used
   }
 
   /** ID of the key that encrypts at present. */
   get keyId(): string {
-    return this.#present.keyId
+    return this.present.keyId
   }
 
   has(id: string): boolean {
-    return this.#ciphers.some(({ keyId }) => keyId === id)
+    return this.ciphers.some(({ keyId }) => keyId === id)
   }
 
   encrypt(place: CipherPlace, text: Uint8Array): Uint8Array {
-    return this.#present.encrypt(place, text)
+    return this.present.encrypt(place, text)
   }
 
   /** Throws if no key opens the text. */
   decrypt(place: CipherPlace, bytes: Uint8Array): Uint8Array {
-    const present = this.#present
+    const present = this.present
     try {
       return present.decrypt(place, bytes)
     } catch (error) {
-      for (const other of this.#ciphers)
+      for (const other of this.ciphers)
         try {
           if (other !== present) return other.decrypt(place, bytes)
         } catch {
@@ -47,11 +47,11 @@ export class Keyring implements Keys {
 
   /** The same text under the present key: as long as before, and the same bytes whoever does it. Throws like `decrypt`. */
   reencrypt(place: CipherPlace, bytes: Uint8Array): Uint8Array {
-    return this.#present.encrypt(place, this.decrypt(place, bytes), bytes)
+    return this.present.encrypt(place, this.decrypt(place, bytes), bytes)
   }
 
-  get #present(): Cipher {
+  get present(): Cipher {
     const used = this.#used()
-    return this.#ciphers.find(({ keyId }) => keyId === used) ?? this.#ciphers[0]!
+    return this.ciphers.find(({ keyId }) => keyId === used) ?? this.ciphers[0]!
   }
 }

@@ -3,6 +3,7 @@
 
 import type { BackupPiece } from '../../checkpoint/records/backup-file.ts'
 import { BackupUnreadable, readBackup, writeBackup } from '../../checkpoint/records/backup-file.ts'
+import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import { readEntries } from '../../checkpoint/records/records.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
@@ -55,6 +56,11 @@ export class Backups {
     this.moments = new Moments(init)
   }
 
+  /** The key that authenticates what this peer writes. */
+  get key(): Cipher | undefined {
+    return this.#init.cipher?.present
+  }
+
   async write(file: string): Promise<BackupOutcome> {
     try {
       return await this.#write(file)
@@ -66,9 +72,13 @@ export class Backups {
   async #write(file: string): Promise<BackupOutcome> {
     const { at, registry, lengths, busy } = await this.moments.take()
     const table = decodeRegistry(registry)
+    if (table.keyId !== undefined && this.key === undefined)
+      throw new BadInputError(
+        'this mesh is encrypted, and its key protects a backup from changes. Make the backup on a peer that has the key',
+      )
     const needed = neededJournals(table)
     const logs = [...lengths].filter(([log, length]) => length > 0 && needed.has(log))
-    const bytes = await writeBackup(file, { at, registry, logs }, this.#pieces(logs)).catch(
+    const bytes = await writeBackup(file, { at, registry, logs }, this.#pieces(logs), this.key).catch(
       (cause: unknown) => {
         const failed = `writing the backup to ${file} failed: ${reasonOf(cause)}`
         if (cause instanceof MeshUnavailableError)
@@ -113,27 +123,35 @@ export class Backups {
 
   async #stateIn(file: string, actor: ActorKey): Promise<Replayed & { readonly entry: ActorEntry }> {
     const { mesh, store, makeRef, cipher } = this.#init
+    if (mesh.registry?.keyId !== undefined && cipher === undefined)
+      throw new BadInputError(
+        'this mesh is encrypted, and only its key shows that a backup is genuine. Restore the actor on a peer that has the key',
+      )
     let backedUp: RegistryState | undefined
     const blocks = new Map<LogKey, VerifiedBlock[]>()
-    await readBackup(file, {
-      peer: () => {
-        throw new BackupUnreadable(file, 'it is the backup of one peer and has no actors')
+    await readBackup(
+      file,
+      {
+        peer: () => {
+          throw new BackupUnreadable(file, 'it is the backup of one peer and has no actors')
+        },
+        head: ({ registry, logs }) => {
+          const table = decodeRegistry(registry)
+          restoreRegistry(table, {
+            meshId: table.meshId,
+            keeper: { peer: mesh.self, store: store.facts.storeId },
+            ends: new Map(logs.map(([log, length]) => [log, { length, hash: '' }])),
+          })
+          backedUp = table
+          for (const { journal } of table.actors.groupOf(actor)?.sources ?? []) blocks.set(journal, [])
+        },
+        piece: async ({ log, proofs }) => {
+          for (const found of await store.verify(log, blocks.has(log) ? proofs : []))
+            if (readEntries(found.block).some((each) => each.actor === actor)) blocks.get(log)?.push(found)
+        },
       },
-      head: ({ registry, logs }) => {
-        const table = decodeRegistry(registry)
-        restoreRegistry(table, {
-          meshId: table.meshId,
-          keeper: { peer: mesh.self, store: store.facts.storeId },
-          ends: new Map(logs.map(([log, length]) => [log, { length, hash: '' }])),
-        })
-        backedUp = table
-        for (const { journal } of table.actors.groupOf(actor)?.sources ?? []) blocks.set(journal, [])
-      },
-      piece: async ({ log, proofs }) => {
-        for (const found of await store.verify(log, blocks.has(log) ? proofs : []))
-          if (readEntries(found.block).some((each) => each.actor === actor)) blocks.get(log)?.push(found)
-      },
-    }).catch((cause: unknown) => {
+      cipher?.ciphers,
+    ).catch((cause: unknown) => {
       throw new BadInputError(cause instanceof BackupUnreadable ? cause.message : textOf(cause), { cause })
     })
     const group = backedUp?.actors.groupOf(actor)

@@ -499,7 +499,7 @@ export interface MeshNode {
    * Writes a backup of the whole mesh, as of one moment, into a file on this machine. {@link restoreBackup} makes a new
    * mesh from it. Running calls get three seconds to end. New calls wait only briefly, and continue while the
    * file is written. Rejects with MESH_UNAVAILABLE if a lost peer is not recovered within a minute, and with BAD_INPUT
-   * if the file cannot be written.
+   * if the file cannot be written, or if the mesh is encrypted and this peer lacks the key.
    */
   backup(file: string): Promise<BackupOutcome>
   /**

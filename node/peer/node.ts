@@ -115,7 +115,7 @@ export class Node extends BaseNode implements MeshNode {
       pointer,
       peers: Object.fromEntries(others.map(({ peer, description }) => [peer, description.addresses])),
     }
-    await writeBackup(resolve(file), head, [])
+    await writeBackup(resolve(file), head, [], this.#parts.runtime.backups.key)
   }
   async restoreActor(backup: string, type: string, name: string): Promise<void> {
     return this.#parts.runtime.backups.restoreActor(resolve(backup), type, name)

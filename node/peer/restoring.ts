@@ -10,6 +10,7 @@ import {
   type PeerHead,
   readBackup,
 } from '../../checkpoint/records/backup-file.ts'
+import type { Cipher } from '../../checkpoint/records/cipher.ts'
 import { decode, encode } from '../../checkpoint/records/codec.ts'
 import { InvalidProofError } from '../../checkpoint/store/errors.ts'
 import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
@@ -19,25 +20,32 @@ import { bootId, type LogKey, type PeerId } from '../../mesh/ids.ts'
 import type { LogFacts, Pointer } from '../../mesh/log-types.ts'
 import { livingIn } from '../../mesh/registry/actor-table.ts'
 import { snapshotBlocks } from '../../mesh/registry/blocks.ts'
+import { keysInUse } from '../../mesh/registry/keys.ts'
 import { restoreRegistry } from '../../mesh/registry/restored.ts'
 import { decodeRegistry } from '../../mesh/registry/state.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
-import type { Restored } from '../api/node.ts'
+import type { NodeOptions, Restored } from '../api/node.ts'
 import { STRAYS, storeIn } from '../directory/own-store.ts'
+import { ciphersOf } from '../encryption-key.ts'
 import { realRandom } from '../real-world.ts'
 import { writeCheckedFile } from '../transport/checked-file.ts'
 import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../transport/index.ts'
 import { writePrivateFile } from '../transport/private-file.ts'
 
 /** Apps call it through on-demand.ts, which describes it. */
-export async function restoreBackup(backup: string, dataDir: string): Promise<Restored> {
+export async function restoreBackup(
+  backup: string,
+  dataDir: string,
+  { encryption }: Pick<NodeOptions, 'encryption'> = {},
+): Promise<Restored> {
+  const keys = ciphersOf(encryption)
   const path = resolve(dataDir)
   await checkEmpty(path)
   const made = ['store.restoring', 'identity.key', 'mesh.secret', 'key.id'].map((name) => join(path, name))
   const [begun, identity, secret, keyId] = made as [string, string, string, string]
   try {
     const store = await openHypercoreStore({ directory: begun, random: realRandom.id })
-    const { head, peer } = await read(store, backup).catch(async (error: unknown) => {
+    const { head, peer } = await read(store, backup, keys).catch(async (error: unknown) => {
       await store.close()
       throw error
     })
@@ -71,22 +79,33 @@ async function checkEmpty(path: string): Promise<void> {
 async function read(
   store: LogStore,
   backup: string,
+  keys: readonly Cipher[],
 ): Promise<{ readonly head?: BackupHead; readonly peer?: PeerHead }> {
   const found: { head?: BackupHead; peer?: PeerHead } = {}
-  await readBackup(backup, {
-    head: (value) => {
-      found.head = value
+  await readBackup(
+    backup,
+    {
+      head: (value) => {
+        found.head = value
+      },
+      peer: (value) => {
+        found.peer = value
+      },
+      piece: ({ log, proofs }) =>
+        store.ingest(log, proofs).catch((error: unknown) => {
+          if (error instanceof InvalidProofError) throw new BackupUnreadable(backup, 'it is damaged', error)
+          throw error
+        }),
     },
-    peer: (value) => {
-      found.peer = value
-    },
-    piece: ({ log, proofs }) =>
-      store.ingest(log, proofs).catch((error: unknown) => {
-        if (error instanceof InvalidProofError) throw new BackupUnreadable(backup, 'it is damaged', error)
-        throw error
-      }),
-  })
+    keys,
+  )
   if (!found.head && !found.peer) throw new BackupUnreadable(backup, 'a part of it is missing')
+  // Otherwise it would become an encrypted mesh that no key has vouched for.
+  const isEncrypted =
+    found.peer?.keyId !== undefined ||
+    (found.head && keysInUse(decodeRegistry(found.head.registry)).length > 0)
+  if (isEncrypted && keys.length === 0)
+    throw new BackupUnreadable(backup, 'it names an encryption key, but was not made with that key')
   for (const [log, length] of found.head?.logs ?? [])
     if ((await store.length(log)) !== length) throw new BackupUnreadable(backup, 'a part of it is missing')
   return found

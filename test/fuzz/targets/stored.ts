@@ -219,6 +219,24 @@ const backups = [
   ),
   await written((file) => writeBackup(file, ofPeer, [])),
 ]
+const taggedBackup = await written((file) => writeBackup(file, ofPeer, [{ log, proofs }], cipher))
+const backupTarget = (seeds: typeof backups, keys: readonly Cipher[]) =>
+  target({
+    seeds,
+    envelope: envelopes.frames(seeds[0]!.indexOf('\n') + 1, true),
+    share: 10,
+    refusal: BackupUnreadable,
+    read: (bytes) =>
+      readBackup(
+        asFile(bytes),
+        {
+          head: ({ logs }) => new Map(logs),
+          peer: ({ identity, secret }) => Buffer.concat([identity, secret]),
+          piece: ({ proofs }) => Buffer.concat(proofs),
+        },
+        keys,
+      ),
+  })
 
 export const stored: Targets = {
   values: target({
@@ -286,16 +304,6 @@ export const stored: Targets = {
     share: 5,
     read: (bytes) => readPromised(asFile(bytes), 'a start'),
   }),
-  backups: target({
-    seeds: backups,
-    envelope: envelopes.frames(backups[0]!.indexOf('\n') + 1, true),
-    share: 10,
-    refusal: BackupUnreadable,
-    read: (bytes) =>
-      readBackup(asFile(bytes), {
-        head: ({ logs }) => new Map(logs),
-        peer: ({ identity, secret }) => Buffer.concat([identity, secret]),
-        piece: ({ proofs }) => Buffer.concat(proofs),
-      }),
-  }),
+  backups: backupTarget(backups, []),
+  'tagged-backups': backupTarget([taggedBackup], [cipher]),
 }
