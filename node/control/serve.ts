@@ -11,6 +11,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { createConnection } from 'node:net'
 import { dirname, join } from 'node:path'
 import { type Reader, WrongShape } from '../../checkpoint/shapes.ts'
+import { inTurns } from '../http-turns.ts'
 import { chooseSocketPath, identityOf, readLocation, removeLocation, writeLocation } from './location.ts'
 import { errorToWire, MAX_BODY_BYTES } from './wire.ts'
 
@@ -54,7 +55,7 @@ export async function serve(
   if (old !== undefined && (await answers(old))) throw inUse()
   if (old !== undefined) removeLocation(directory, old) // S2: left behind by a kill
   const socket = chooseSocketPath(directory)
-  const server = createServer((request, response) => void respond(routes, request, response))
+  const server = createServer(inTurns((request, response) => void respond(routes, request, response)))
   // S4: a closing server removes the path on which it began to listen, whoever has it by then.
   const first = join(dirname(socket), `.${randomBytes(4).toString('hex')}`)
   await listen(server, first)

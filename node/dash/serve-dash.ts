@@ -15,6 +15,7 @@ import type { Route } from '../control/routes.ts'
 import { ControlSocket } from '../control/socket.ts'
 import { ControlError, MAX_BODY_BYTES } from '../control/wire.ts'
 import { PACKAGE_ROOT } from '../entries.ts'
+import { inTurns } from '../http-turns.ts'
 
 export interface DashOptions {
   /** The data directory of the node, which must serve its control socket. */
@@ -82,9 +83,11 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
     what: `the node in ${dataDir}`,
     notRunning: `no node is running in ${dataDir}. Start it with "mesh node --data-dir ${dataDir}"`,
   })
-  const server = createServer((request, response) => {
-    answer(request, response).catch((error: unknown) => send(response, 500, 'text/plain', String(error)))
-  })
+  const server = createServer(
+    inTurns((request, response) => {
+      answer(request, response).catch((error: unknown) => send(response, 500, 'text/plain', String(error)))
+    }),
+  )
 
   async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const [, given = '', ...rest] = (request.url ?? '').split('?')[0]!.split('/')

@@ -4,6 +4,7 @@ import type { EventEmitter } from 'node:events'
 import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
 import { type Duplex, pipeline, Readable } from 'node:stream'
 import { WebSocketServer } from 'ws'
+import { inTurns } from '../http-turns.ts'
 import { ClientConnection } from './connection.ts'
 import type { Guard } from './guard.ts'
 import { RequestRefused } from './problems.ts'
@@ -25,6 +26,7 @@ export function attach(guard: Guard, server: Server): void {
     maxPayload: guard.settings.limits.maxMessageBytes,
     handleProtocols: () => SUBPROTOCOL,
   })
+  const serve = inTurns((incoming, response) => void respond(guard, incoming, response))
   // Each listener of a server hears each request, and frameworks add theirs at any time. So ours are taken out before.
   const events: EventEmitter = server
   const emit = events.emit.bind(server)
@@ -36,7 +38,7 @@ export function attach(guard: Guard, server: Server): void {
     // What nobody else will answer gets our 404.
     const isWanted = !isFirst || appListens(server, event)
     if (isWanted && !guard.owns(pathOf(incoming))) return emit(event, ...args)
-    if (event === 'request') void respond(guard, incoming, to)
+    if (event === 'request') serve(incoming, to)
     else upgrade(guard, sockets, incoming, to, head)
     return true
   }

@@ -3,6 +3,7 @@
 
 import { createServer, type ServerResponse } from 'node:http'
 import { listenAt, placeOf } from '../http-listening.ts'
+import { inTurns } from '../http-turns.ts'
 import { report } from './instruments.ts'
 import type { MeasuredNode } from './peer-state.ts'
 import { reportProcess } from './process.ts'
@@ -13,6 +14,9 @@ export interface MetricsServer {
   readonly url: string
   close(): void
 }
+
+/** A client that neither asks nor reads for this long loses its connection, and the answer that waits there. */
+const IDLE_MS = 30_000
 
 const TEXT = 'text/plain; charset=utf-8'
 const METRICS = 'text/plain; version=0.0.4; charset=utf-8'
@@ -32,18 +36,21 @@ export async function serveMetrics(listen: string, node: MeasuredNode): Promise<
     '/readyz': async (response) => verdict(response, await node.readiness.whyNotReady()),
     '/servingz': async (response) => verdict(response, await node.readiness.whyNotServing()),
   }
-  const server = createServer(async (request, response) => {
-    const path = request.url?.split('?', 1)[0] ?? ''
-    const page = Object.hasOwn(pages, path) ? pages[path] : undefined
-    if (page === undefined) return answer(response, 404, `there is ${Object.keys(pages).join(', ')}\n`)
-    if (request.method !== 'GET' && request.method !== 'HEAD')
-      return answer(response, 405, 'only GET is possible here\n')
-    try {
-      await page(response)
-    } catch (error) {
-      answer(response, 500, `the peer cannot be measured: ${(error as Error).message}\n`)
-    }
-  })
+  const server = createServer(
+    inTurns(async (request, response) => {
+      const path = request.url?.split('?', 1)[0] ?? ''
+      const page = Object.hasOwn(pages, path) ? pages[path] : undefined
+      if (page === undefined) return answer(response, 404, `there is ${Object.keys(pages).join(', ')}\n`)
+      if (request.method !== 'GET' && request.method !== 'HEAD')
+        return answer(response, 405, 'only GET is possible here\n')
+      try {
+        await page(response)
+      } catch (error) {
+        answer(response, 500, `the peer cannot be measured: ${(error as Error).message}\n`)
+      }
+    }),
+  )
+  server.setTimeout(IDLE_MS)
   const url = await listenAt(server, place)
   const stops = [report(meter, () => [node]), reportProcess(meter)]
   return {
