@@ -25,6 +25,7 @@ function wanted(b: {
     follower: {
       state: b.registry && {
         access: NO_ACCESS,
+        boots: new Map(),
         peers: new Map([[id, { peer: id, addresses: [b.registry] }]]),
       },
     },

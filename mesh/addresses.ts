@@ -54,7 +54,7 @@ export class Addresses {
    * place in the registry has also left, but its farewell was lost.
    */
   #remember({ members, registry }: Seen): void {
-    const { env } = this.#parts
+    const { env, membership } = this.#parts
     const changed: Record<PeerId, readonly string[]> = {}
     for (const { peer, liveness, description } of members) {
       const hasLeft = liveness === 'left' || (liveness === 'dead' && registry?.peers.has(peer) === false)
@@ -65,6 +65,13 @@ export class Addresses {
       this.#onDisk.set(peer, text)
       changed[peer] = addresses
     }
+    // Those that left while this peer was away, or after its view had forgotten them. An admitted peer's registry is recent.
+    if (registry?.boots.get(env.boot)?.status === 'live')
+      for (const [peer, text] of this.#onDisk) {
+        if (text === '' || registry.peers.has(peer) || membership.get(peer)) continue
+        this.#onDisk.set(peer, '')
+        changed[peer] = []
+      }
     if (Object.keys(changed).length > 0) env.persist({ peers: changed }, () => {})
   }
 

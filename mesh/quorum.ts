@@ -5,6 +5,9 @@ export function majority(size: number): number {
   return Math.floor(size / 2) + 1
 }
 
+/** The smallest number of members, out of `size`, that share a member with every majority: one of two, two of three. */
+export const meetsEveryMajority = (size: number): number => size - majority(size) + 1
+
 /** Whether these answers, out of `size`, are enough: a majority that are not from copied stores, or all (keeper K10). */
 export function decides(answers: readonly { readonly copied?: true }[], size: number): boolean {
   return answers.length === size || answers.filter(({ copied }) => !copied).length >= majority(size)

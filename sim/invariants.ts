@@ -15,7 +15,7 @@ import type { Ballot, JournalClass, Keeper, LogFacts, Pointer } from '../mesh/lo
 import { compareBallots } from '../mesh/logs/ballot.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
 import { comparePointers } from '../mesh/pointer.ts'
-import { majority } from '../mesh/quorum.ts'
+import { majority, meetsEveryMajority } from '../mesh/quorum.ts'
 import type { RegistryState } from '../mesh/registry/types.ts'
 import type { SimMesh, SimPeer } from '../testnet/in-process/mesh.ts'
 import { Assignments } from './assignments.ts'
@@ -193,7 +193,7 @@ export class Invariants {
       this.#ended.add(key)
       if (this.#isRetired(key, order)) continue
       const holding = keepers.filter((keeper) => this.#holds(keeper, { key, order }, status.length, of.level))
-      if (holding.length < majority(keepers.length))
+      if (holding.length < (status.kind === 'sealed' ? meetsEveryMajority : majority)(keepers.length))
         this.#fail(
           `${peer.id}: protocol I7 journal ${key.slice(0, 6)} ended at ${status.length}, held by ${holding.length} of ${keepers.length}`,
         )

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { FIXTURES } from './fixtures/seeds.ts'
-import { type Profile, withDamage } from './swarm/profile.ts'
+import { FIXED_PEERS, type Profile, withDamage } from './swarm/profile.ts'
 import { Report } from './swarm/report.ts'
 import { runSeed } from './swarm/run-seed.ts'
 
@@ -39,9 +39,17 @@ test('20 seeds in which a minority of the disks is damaged at any moment', { tim
 test.each(FIXTURES)(
   'seed $seed, which found that $why',
   { timeout: 60_000 },
-  async ({ seed, agenda = false, asDrawn = false, damage = false, withAllWork = false }) => {
+  async ({
+    seed,
+    agenda = false,
+    asDrawn = false,
+    damage = false,
+    withAllWork = false,
+    peersAsDrawn = false,
+  }) => {
     const without = { kv: false, daemons: false, encrypted: false, looksBack: false, renews: false }
     await run([seed], () => ({
+      ...(!peersAsDrawn && FIXED_PEERS),
       ...(!withAllWork && { nested: false, keys: false, workflows: false }),
       ...(damage ? withDamage(seed) : asDrawn ? {} : { agenda, ...without }),
     }))

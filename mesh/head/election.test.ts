@@ -13,6 +13,7 @@ function tries(hasStoppedHead: boolean): boolean {
     follower: { progressAt: env.now },
     head: { sealed: false, writing: false },
     membership: {
+      self: { description: { canHost: true, canKeep: true } },
       doubt: 1,
       get: () => ({ boot: pointer.writer, liveness: 'alive' }),
       hasEnded: () => false,

@@ -2,6 +2,7 @@
 // (docs/internals/protocol/registry.md). This is only an opinion. The keepers decide what a candidate may do.
 
 import { type BootId, compareIds, peerOfBoot } from '../ids.ts'
+import type { PeerDescription } from '../membership/types.ts'
 import type { Force } from '../messages.ts'
 import type { Parts } from '../parts.ts'
 import type { Candidate } from './candidate.ts'
@@ -11,6 +12,10 @@ export interface ElectionParts extends Parts {
   readonly head: Head
   readonly candidate: Candidate
 }
+
+/** A peer that only calls may be a script, and can end at any moment. */
+export const mayLead = ({ canHost, canKeep }: Pick<PeerDescription, 'canHost' | 'canKeep'>): boolean =>
+  canHost || canKeep
 
 export class Election {
   readonly #parts: ElectionParts
@@ -28,7 +33,7 @@ export class Election {
   tick(): void {
     const { env, membership, pointers, follower, head, candidate } = this.#parts
     const pointer = pointers.current
-    if (!pointer || candidate.active) return
+    if (!pointer || candidate.active || !mayLead(membership.self.description)) return
     if (head.sealed) return candidate.campaign('consent')
     if (head.writing) return
     // A peer that is cut off hears no head, and cannot be one.
@@ -58,9 +63,11 @@ export class Election {
     return { gone: isDown || candidate.hasStoppedHead, force: 'none' } // candidate C11
   }
 
-  /** The number of live peers with a lower ID. */
+  /** The number of live peers with a lower ID that may lead. */
   #rank(): number {
     const { env, membership } = this.#parts
-    return membership.live().filter(({ peer }) => peer !== env.self && compareIds(peer, env.self) < 0).length
+    return membership
+      .live()
+      .filter(({ peer, description }) => mayLead(description) && compareIds(peer, env.self) < 0).length
   }
 }

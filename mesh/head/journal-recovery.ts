@@ -1,7 +1,8 @@
 // Recovers one journal of a lost boot: seals it at its keepers, and repairs it until a majority has all of it.
 //
 // V1 (guarantees R4, protocol I7) the journal's end is committed only once a majority has everything up to it, and it
-//    includes everything that was acknowledged.
+//    includes everything that was acknowledged. Half of the keepers will do if the others are missing: no record was
+//    acknowledged without one of them, and none will be.
 // V2 (guarantees R7) only `sealed` answers of the listed stores count; `unknown` never does.
 // V3 a tainted length (written before the operating system restarted, not synced) counts only when every keeper has
 //    answered, and is reported as possible loss.
@@ -14,7 +15,7 @@ import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
 import type { Force, LogMessage, SealedMessage } from '../messages.ts'
-import { coversAcknowledged, majority, owing } from '../quorum.ts'
+import { coversAcknowledged, majority, meetsEveryMajority, owing } from '../quorum.ts'
 import type { JournalEnd, JournalEntry } from '../registry/types.ts'
 
 interface Goal extends JournalEnd {
@@ -79,13 +80,13 @@ export class JournalRecovery {
 
   /** What the recovery waits for, in words; empty if nothing is missing. */
   get waitingFor(): string {
-    const need = majority(this.#keepers.length)
+    const need = this.#enough()
     const silent = this.#keepers.filter(({ store }) => !this.#answers.has(store)).map(({ peer }) => peer)
     const damaged = owing([...this.#answers.values()]).map(({ store }) => this.#peerOf(store))
     if (!this.#goal && damaged.length > 0)
       return `its journal is damaged at ${damaged.join(', ')}, and no keeper that has answered has the lost records${silent.length > 0 ? `; missing: ${silent.join(', ')}` : ''}`
     if (!this.#goal)
-      return `${need} of ${this.#keepers.length} keepers of its journal must answer; missing: ${silent.join(', ')}`
+      return `${Math.max(need, this.#answers.size + 1)} of ${this.#keepers.length} keepers of its journal must answer; missing: ${silent.join(', ')}`
     if (this.#isRepaired(this.#goal)) return ''
     return `its journal is being repaired; ${this.#holders.size} of ${need} copies are complete`
   }
@@ -184,7 +185,7 @@ export class JournalRecovery {
     // A tainted keeper is as unsure as a silent one, but its blocks count.
     const doubtful = answers.filter((answer) => answer.tainted || owing(answers).includes(answer))
     const sound =
-      untainted.length >= majority(size) && size - answers.length + doubtful.length < majority(size)
+      untainted.length >= this.#enough() && size - answers.length + doubtful.length < majority(size)
     if (best && (sound || (answers.length === size && coversAcknowledged(answers, size))))
       return { length: best.length, hash: best.hash, tainted: !sound }
     return this.#endWithLoss(best)
@@ -223,10 +224,18 @@ export class JournalRecovery {
 
   #isRepaired({ length, since }: Goal): boolean {
     // If the journal had ended before, one complete copy is enough.
-    const need = this.#known === undefined ? majority(this.#keepers.length) : 1
+    const need = this.#known === undefined ? this.#enough() : 1
     if (this.#holders.size >= need) return true
     const waited = this.#env.now - since >= this.#env.settings.stepTimeoutMs
     return this.#lossAccepted && waited && (this.#holders.size > 0 || length === 0) // V4
+  }
+
+  /** V1. A majority is better, because records that were not acknowledged yet then have more copies. */
+  #enough(): number {
+    const { length } = this.#keepers
+    const here = this.#keepers.filter((keeper) => this.#isHere(keeper))
+    const isLate = this.#env.now - this.#began >= this.#env.settings.stepTimeoutMs
+    return here.length < majority(length) || isLate ? meetsEveryMajority(length) : majority(length)
   }
 
   #source(): PeerId | undefined {

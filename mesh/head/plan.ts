@@ -13,6 +13,7 @@ import {
   archiveKeepers,
   chooseKeepers,
   chooseRegistryKeepers,
+  goesOnAlone,
   type HostCandidate,
   type KeeperCandidate,
   keepersNeedChange,
@@ -121,11 +122,11 @@ export class Plan {
   }
 
   /** For each journal: why it should continue in a new one, or false. */
-  rolling(state: RegistryState): (journal: JournalEntry) => false | string {
+  rolling(state: RegistryState, ofRegistry: readonly Keeper[]): (journal: JournalEntry) => false | string {
     let candidates: KeeperCandidate[] | undefined
     return (journal) => {
       candidates ??= this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
-      return this.#needsRoll(state, journal, candidates)
+      return this.#needsRoll(state, journal, candidates, goesOnAlone(journal.keepers, ofRegistry))
     }
   }
 
@@ -141,12 +142,18 @@ export class Plan {
     }
   }
 
-  #needsRoll(state: RegistryState, journal: JournalEntry, all: readonly KeeperCandidate[]): false | string {
+  #needsRoll(
+    state: RegistryState,
+    journal: JournalEntry,
+    all: readonly KeeperCandidate[],
+    alone: Keeper | undefined,
+  ): false | string {
     const entry = [...state.peers.values()].find((peer) => peer.boot === journal.boot)
     if (!entry) return false
     const candidates = this.#reachedBy(entry.peer, all)
     const reason = keepersNeedChange({
       keepers: journal.keepers,
+      alone,
       spec: journal.class,
       candidates,
       host: { peer: entry.peer, store: entry.store },

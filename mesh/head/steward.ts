@@ -1,7 +1,7 @@
 // The head's background work. All of it follows from the committed registry and the view, so a new head finds
 // everything that it needs. It recovers lost boots, gives homes to actors without one, moves actors to better ones,
-// keeps journals and the registry on enough keepers, retires unneeded journals, changes the encryption key, and passes
-// the head to a stable peer with a lower ID.
+// keeps journals and the registry on enough keepers, retires unneeded journals, changes the encryption key, forgets peers
+// that stay away, and passes the head to a stable peer with a lower ID.
 
 import { type ActorKey, type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
@@ -14,9 +14,11 @@ import { isRewritten, nextKey } from '../registry/keys.ts'
 import { journalsToEnd, needsRecovery } from '../registry/recover.ts'
 import { freshShard } from '../registry/shards.ts'
 import type { ActorEntry, BootEntry, Command, KeyChange, RegistryState } from '../registry/types.ts'
+import { Absentees } from './absentees.ts'
 import { Balancer, hasToFollow } from './balancer.ts'
 import type { Candidate } from './candidate.ts'
 import { CutOffHosts } from './cut-off.ts'
+import { mayLead } from './election.ts'
 import type { Head } from './head.ts'
 import type { HomePlan } from './home-plan.ts'
 import { lossRefusal } from './loss.ts'
@@ -48,6 +50,7 @@ export class Steward {
   readonly #busy = new Set<string>()
   readonly #balancer: Balancer
   readonly #cutOff: CutOffHosts
+  readonly #absentees: Absentees
   readonly #askedToRoll = new Map<LogKey, number>()
   /**
    * Journals that a keeper has sealed. If a recovery is called off, such a journal is rolled. Otherwise an idle host would be
@@ -69,6 +72,7 @@ export class Steward {
     this.#parts = parts
     this.#balancer = new Balancer(parts)
     this.#cutOff = new CutOffHosts(parts)
+    this.#absentees = new Absentees(parts)
   }
 
   /** The registry or the view has changed, so everything is checked. */
@@ -230,6 +234,7 @@ export class Steward {
     this.#retireJournals(state)
     this.#rekeepArchives(state)
     this.#changeKey(state)
+    for (const command of this.#absentees.due(state)) this.#issue(`forget ${command.peer}`, command)
     const next = this.#successor(state)
     // If this head is leaving, its successor will choose the keepers. A new term before that would only take time.
     if (next === undefined || !this.#isLeaving(state)) this.#renewRegistry(state)
@@ -391,8 +396,8 @@ export class Steward {
   }
 
   #rollJournals(state: RegistryState): void {
-    const { env, plan } = this.#parts
-    const needsRoll = plan.rolling(state)
+    const { env, plan, head } = this.#parts
+    const needsRoll = plan.rolling(state, head.keepers)
     for (const journal of state.journals.values()) {
       const asked = this.#askedToRoll.get(journal.key) ?? Number.NEGATIVE_INFINITY
       if (journal.status.kind !== 'open' || state.boots.get(journal.boot)?.status !== 'live') continue
@@ -486,6 +491,7 @@ export class Steward {
           liveness === 'alive' &&
           entry?.boot === boot &&
           !entry.leaving &&
+          mayLead(entry) &&
           env.connected.get(peer) === boot &&
           !reach.isCutOff(peer)
         )

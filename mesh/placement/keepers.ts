@@ -62,8 +62,7 @@ function wantedKeepers({ spec, host, head }: KeeperQuestion, able: number): numb
  * The head only when nobody else is left: with keepers {host, head, x}, host and head dying together would take the
  * majority of the journal at the very moment when a new head must recover it.
  *
- * With fewer candidates than wanted, all of them: two of two must both answer, and yet two copies are wanted more than a
- * journal that goes on while its only copy dies.
+ * With fewer candidates than wanted, all of them. Two of two must both answer, until one goes on alone.
  */
 export function chooseKeepers(question: KeeperQuestion & { readonly seed: string }): Keeper[] {
   const { candidates, spec, host, head, seed } = question
@@ -82,6 +81,15 @@ export function chooseKeepers(question: KeeperQuestion & { readonly seed: string
     wanted,
   )
   return takeSpread(chosen, others, wanted).map(asKeeper)
+}
+
+/**
+ * Which of two keepers goes on if the other is lost: the one that keeps the registry alone, so that a second peer makes
+ * a mesh no less available than one. In a larger mesh, writes rather wait than have a single copy.
+ */
+export function goesOnAlone(keepers: readonly Keeper[], ofRegistry: readonly Keeper[]): Keeper | undefined {
+  if (keepers.length !== 2 || ofRegistry.length !== 1) return undefined
+  return keepers.find(({ store }) => store === ofRegistry[0]!.store)
 }
 
 /** Those that stay, and others in the place of those that leave or are lost. A lost one stays until it has a successor. */
@@ -104,13 +112,13 @@ export function archiveKeepers(
 
 /**
  * Why a journal should continue in a new one with other keepers, or false. A keeper that is only away is replaced by
- * another one, but never just dropped, because it may return with its copy. The exception: a smaller set of present
- * keepers can survive more losses than the rest of a large one.
+ * another one, but never just dropped, because it may return with its copy. The exceptions: a smaller set of present
+ * keepers can survive more losses than the rest of a large one, or `alone` is left ({@link goesOnAlone}).
  */
 export function keepersNeedChange(
-  question: KeeperQuestion & { readonly keepers: readonly Keeper[] },
+  question: KeeperQuestion & { readonly keepers: readonly Keeper[]; readonly alone?: Keeper | undefined },
 ): false | string {
-  const { candidates, spec, host, head, keepers } = question
+  const { candidates, spec, host, head, keepers, alone } = question
   const able = candidates.filter((candidate) => isEligible(candidate, spec))
   if (able.length === 0) return false
   const peers = new Set(keepers.map((keeper) => keeper.peer))
@@ -137,7 +145,11 @@ export function keepersNeedChange(
   const present = keepers.filter((keeper) =>
     candidates.some((candidate) => candidate.live && isSame(candidate, keeper)),
   )
-  if (tolerance(Math.min(wanted, peersIn(able))) > Math.max(0, tolerance(keepers.length, present.length)))
+  const isLeftAlone = present.length === 1 && present[0] === alone
+  if (
+    isLeftAlone ||
+    tolerance(Math.min(wanted, peersIn(able))) > Math.max(0, tolerance(keepers.length, present.length))
+  )
     return `${present.length} of ${keepers.length} keepers are left`
   return false
 }

@@ -48,7 +48,7 @@ const setting = fc.record({
 const ableOf = (candidates: readonly KeeperCandidate[]): PeerId[] =>
   candidates.filter((c) => c.live && !c.away && c.canKeep && !c.leaving).map((c) => c.peer)
 
-test('1, 3 or 5 able stores of different peers, the head’s among them', () => {
+test('1, 3 or 5 able stores of different peers, the head’s among them unless another one keeps it alone', () => {
   fc.assert(
     fc.property(setting, ({ candidates, current, head }) => {
       const chosen = chooseRegistryKeepers(candidates, current, head)
@@ -56,11 +56,14 @@ test('1, 3 or 5 able stores of different peers, the head’s among them', () => 
       expect(chosen.length).toBe(able.length >= 5 ? 5 : able.length >= 3 ? 3 : Math.min(1, able.length))
       expect(new Set(chosen.map((k) => k.peer)).size).toBe(chosen.length)
       for (const { peer } of chosen) expect(able).toContain(peer)
-      if (head !== undefined && able.includes(head)) expect(chosen[0]?.peer).toBe(head)
+      const keeping = current.map((k) => k.peer).filter((peer) => able.includes(peer))
+      const hasHead =
+        head !== undefined && (chosen.length === 1 && keeping.length > 0 ? keeping : able).includes(head)
+      if (hasHead) expect(chosen[0]?.peer).toBe(head)
       // Current keepers stay, as far as there is room beside the head.
       const stay = current.filter((k) => able.includes(k.peer) && k.peer !== head).length
       const kept = chosen.filter((k) => current.some((c) => c.peer === k.peer) && k.peer !== head).length
-      const room = chosen.length - (head !== undefined && able.includes(head) ? 1 : 0)
+      const room = chosen.length - (hasHead ? 1 : 0)
       expect(kept).toBe(Math.min(stay, room))
     }),
     { numRuns: 3000 },

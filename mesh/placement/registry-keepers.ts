@@ -1,5 +1,6 @@
 // Chooses the stores that keep the registry: 1, 3 from three peers on, 5 from five on. Never 2 or 4, because one keeper
-// more than 1 or 3 does not survive another failure, and can fail itself. With two peers, the head is the only keeper.
+// more than 1 or 3 does not survive another failure, and can fail itself. Of two peers, the one that had it keeps it,
+// whoever is head: a second peer must not take the mesh along when it goes (docs/adr/0046).
 // The other peer follows the log like everybody, so `mesh rescue` can use its copy.
 
 import type { PeerId } from '../ids.ts'
@@ -24,7 +25,7 @@ function ableOf(candidates: readonly KeeperCandidate[], current: readonly Keeper
 
 /**
  * The head's store first, where it may keep (it writes the log), then current keepers (their disks have it already),
- * then others; within each, spread over zones. Empty only when nobody may keep.
+ * then others; within each, spread over zones. A single keeper is a current one if possible. Empty only when nobody may keep.
  */
 export function chooseRegistryKeepers(
   candidates: readonly KeeperCandidate[],
@@ -33,12 +34,9 @@ export function chooseRegistryKeepers(
 ): Keeper[] {
   const able = byScore('registry', ableOf(candidates, current))
   const size = sizeFor(able.length)
-  const own = able.filter((candidate) => candidate.peer === head)
-  const kept = takeSpread(
-    own,
-    able.filter((candidate) => isOf(candidate, current)),
-    size,
-  )
+  const keeping = able.filter((candidate) => isOf(candidate, current))
+  const own = (size === 1 && keeping.length > 0 ? keeping : able).filter(({ peer }) => peer === head)
+  const kept = takeSpread(own, keeping, size)
   return takeSpread(kept, able, size).slice(0, size).map(asKeeper)
 }
 

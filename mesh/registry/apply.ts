@@ -271,7 +271,8 @@ function left(table: RegistryTable, { peer, boot }: Command & { kind: 'left' }):
   }
   table.peers.delete(peer)
   mayReturn(table, entry)
-  table.boots.delete(boot)
+  // A boot that was recovered may only be cut off, and has to find itself dead (A5).
+  if (table.boots.get(boot)?.status !== 'dead') table.boots.delete(boot)
   table.issued.delete(boot)
   // Its store keeps nothing, so an older state of it could not give wrong answers. No boot speaks for it any more.
   for (const old of table.boots.values())

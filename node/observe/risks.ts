@@ -9,7 +9,7 @@ import { Reach } from '../../mesh/membership/reach.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import { knownNames } from '../../mesh/peer-names.ts'
 import { type HostCandidate, hasRoom, isOpen, suits } from '../../mesh/placement/fit.ts'
-import { mayKeep } from '../../mesh/placement/keepers.ts'
+import { goesOnAlone, mayKeep } from '../../mesh/placement/keepers.ts'
 import { majority } from '../../mesh/quorum.ts'
 import { isOnDisks, wholeKeepers } from '../../mesh/registry/archived.ts'
 import { sameClass } from '../../mesh/registry/class.ts'
@@ -66,6 +66,8 @@ interface Log {
   readonly isRenewed: boolean
   /** For an archive: the keepers that have all of it. */
   readonly whole?: readonly Keeper[]
+  /** The one of two keepers that can do without the other. */
+  readonly alone?: Keeper | undefined
   readonly writer: PeerId
   readonly keepers: readonly Keeper[]
   readonly class: JournalClass
@@ -95,6 +97,7 @@ function look(mesh: MeshHandle): { readonly seen: Seen; readonly logs: readonly 
       // The keepers of a new archive need a moment to report their copies, and that is no risk.
       ...(isOnDisks(journal) && { whole: wholeKeepers(journal) }),
       writer: peerOfBoot(journal.boot),
+      alone: goesOnAlone(journal.keepers, pointer.keepers),
     })),
   ]
   return { seen, logs }
@@ -206,6 +209,7 @@ function ofLog(log: Log, seen: Seen): readonly Finding[] {
   const areEnough = (peers: readonly PeerId[]): boolean =>
     peers.some(
       (one) =>
+        one === log.alone?.peer ||
         peers.filter((other) => !seen.reach.areApart(one, other)).length >= majority(log.keepers.length),
     )
   const needed = sound.filter((lost) => !areEnough(sound.filter((peer) => peer !== lost)))

@@ -2,6 +2,7 @@
 // lost boot (recover). Without `acceptLoss`, both only say what they would do. They report every actor.
 
 import { generationOf, withinGeneration } from '../../mesh/generation.ts'
+import { mayLead } from '../../mesh/head/election.ts'
 import { type BootId, parseBootId, peerOfBoot } from '../../mesh/ids.ts'
 import { isCalled, knownNames, withNames } from '../../mesh/peer-names.ts'
 import { namesIn } from '../../mesh/registry/actor-table.ts'
@@ -19,6 +20,10 @@ import { until } from '../real-world.ts'
 const RECOVERED_WITHIN_MS = 30_000
 
 export async function rescueMesh(driver: MeshDriver, acceptLoss: boolean): Promise<RescueOutcome> {
+  if (driver.members().some(({ peer, description }) => peer === driver.self && !mayLead(description)))
+    throw new BadInputError(
+      'a rescue makes its peer the head, and this one neither hosts nor keeps. Run it on another peer',
+    )
   const before = driver.pointer?.rescues.length ?? 0
   const result = await driver.rescue(acceptLoss)
   if (!result.ok) {

@@ -84,6 +84,10 @@ export function planJoining(
   }
   const toJoin = addresses.length > 0 || (options.mdns === true && given !== undefined)
   if (!toJoin && directory.wasMember) throw storeIsGone(directory.path) // own-store O1
+  if ((!toJoin || options.expect !== undefined) && options.host === false && options.keep === false)
+    throw new BadInputError(
+      'a peer that neither hosts nor keeps cannot found a mesh. Give it an invite, or the secret and an address to join, without "expect"',
+    )
   const secret = given ?? stored ?? (toJoin ? undefined : createSecret())
   if (!secret)
     throw new BadInputError(

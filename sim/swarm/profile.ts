@@ -75,6 +75,12 @@ export type Durability = 'replicated' | 'synced' | 'both'
 
 export interface Profile {
   readonly peers: number
+  /** Only two of these peers start. In the end, the one without the registry goes for good. */
+  readonly isPair: boolean
+  /** The first peers vote on a founder, while links are cut and processes end. */
+  readonly votes: boolean
+  /** Peers that are away are forgotten within seconds. */
+  readonly forgets: boolean
   readonly durability: Durability
   readonly settings: Partial<MeshSettings>
   /** The largest delay in one direction of the healthy network. */
@@ -189,6 +195,9 @@ export function profileOf(seed: number): Profile {
     own: false,
     proven: 0,
     halfBroken: false,
+    isPair: false,
+    votes: false,
+    forgets: false,
   }
   // About the time between two calls, so that passivations and calls coincide.
   const idleMs = chance(0.3) ? pick([100, 300, 1000]) : 0
@@ -207,8 +216,18 @@ export function profileOf(seed: number): Profile {
   if (drawLater(seed, 0x4a2f, 0.08)) return halfBroken(seed, whole)
   if (drawLater(seed, 0xb5e1, 0.05)) return onlyBusy(seed, whole)
   if (drawLater(seed, 0xb5e2, 0.15)) faults.set(BUSY, 1)
-  return drawLater(seed, 0x5a4d, 0.4) ? crowded(seed, whole) : whole
+  const needsAllPeers = whole.placing !== undefined || whole.encrypted || whole.daemons
+  const changing = {
+    ...whole,
+    isPair: drawLater(seed, 0x2a12, 0.2) && !needsAllPeers,
+    votes: drawLater(seed, 0x707e, 0.15) && !whole.encrypted,
+    forgets: drawLater(seed, 0xf049, 0.1),
+  }
+  return drawLater(seed, 0x5a4d, 0.4) ? crowded(seed, changing) : changing
 }
+
+/** One peer founds a mesh of three or more, and nobody is forgotten. */
+export const FIXED_PEERS = { isPair: false, votes: false, forgets: false }
 
 /** A few actors behave like millions: they share shards, push each other out of memory, and sleep in archives. */
 function crowded(seed: number, profile: Profile): Profile {

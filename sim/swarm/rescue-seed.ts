@@ -17,7 +17,7 @@ import { Assignments } from '../assignments.ts'
 import type { Listed, Seen } from '../ledger.ts'
 import { inject } from './faults.ts'
 import type { Named } from './looking-back.ts'
-import { DESTRUCTIVE, type FaultKind, POWER, type Profile, profileOf } from './profile.ts'
+import { DESTRUCTIVE, type FaultKind, FIXED_PEERS, POWER, type Profile, profileOf } from './profile.ts'
 import { drawn } from './run-seed.ts'
 import { World } from './world.ts'
 
@@ -84,6 +84,7 @@ function rescueProfile(seed: number): Profile {
   const faults = new Map([...profile.faults].filter(([kind]) => !isLeftOut(kind)))
   return {
     ...profile,
+    ...FIXED_PEERS,
     faults: faults.size > 0 ? faults : new Map([['kill', 1]]),
     rawJournals: false,
     kv: false,

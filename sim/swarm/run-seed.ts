@@ -94,6 +94,7 @@ async function play(world: World): Promise<void> {
     await mesh.clock.run(profile.gapMs * 2 * world.random())
   }
   await world.recover(RECOVERED_MS)
+  if (profile.isPair) await world.loseSecond(RECOVERED_MS)
   work.running = false
   if (world.kv) world.kv.running = false
   if (world.nested) world.nested.running = false

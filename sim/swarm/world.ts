@@ -5,6 +5,7 @@ import { Cipher } from '../../checkpoint/records/cipher.ts'
 import type { Crash, DiskImage } from '../../checkpoint/store/memory-disk.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Keeper } from '../../mesh/log-types.ts'
+import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
 import { majority } from '../../mesh/quorum.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import { KV_TYPE } from '../../node/actors/kv/shard.ts'
@@ -31,6 +32,8 @@ const FIRST = 10
 
 /** Never the founder of the mesh, which decides on the key. */
 const KEYLESS = nameOf(FIRST + 1)
+
+const FORGETFUL = { ...defaultMembershipSettings, forgetAfterMs: 2000 }
 
 /** Always returns the same bytes for a seed. */
 function bytesFrom(seed: number): (size: number) => Uint8Array {
@@ -78,6 +81,8 @@ export class World {
   /** Called for each new process, after the world's own checkers. */
   onStarted: (peer: SimPeer) => void = () => {}
   readonly #trace: (line: string) => void
+  readonly #first: readonly PeerId[]
+  #isVoting = false
   readonly #cipher: Cipher | undefined
   readonly #lasting = new Set<() => void>()
   /** Of every journal that any registry has had. */
@@ -88,7 +93,10 @@ export class World {
     this.profile = profile
     this.#trace = trace
     this.random = seededRandom(seed ^ 0xfa017)
-    const peers = Array.from({ length: profile.peers }, (_, index) => nameOf(FIRST + index))
+    const peers = Array.from({ length: profile.isPair ? 2 : profile.peers }, (_, index) =>
+      nameOf(FIRST + index),
+    )
+    this.#first = peers
     this.#cipher = profile.encrypted ? new Cipher(new Uint8Array(32).fill(7), bytesFrom(seed)) : undefined
     const able = peers.filter((id) => this.#cipherOf(id) === this.#cipher)
     this.work = new Workload(profile, seededRandom(seed ^ 0x0a11), able)
@@ -103,7 +111,8 @@ export class World {
     })
     this.mesh = new SimMesh({
       seed,
-      settings: profile.settings,
+      settings: { ...profile.settings, ...(profile.forgets && { membership: FORGETFUL }) },
+      founding: () => (this.#isVoting ? { expect: Math.min(3, peers.length), named: peers } : undefined),
       types: [
         KV_TYPE,
         DEAD_LETTERS_TYPE,
@@ -175,11 +184,36 @@ export class World {
     return least + this.random() * (most - least)
   }
 
-  /** Starts all base peers at once. The first one founds the mesh. */
+  /** Starts all base peers at once. The first one founds the mesh; of a pair, it may be the one that is not head later. */
   async start(): Promise<void> {
-    for (let index = 0; index < this.profile.peers; index++)
-      this.join(this.mesh.name(FIRST + index), index === 0)
+    const { votes, isPair } = this.profile
+    const founder = isPair ? this.pick(this.#first) : this.#first[0]
+    this.#isVoting = votes
+    for (const id of this.#first) this.join(id, id === founder && !votes)
+    if (votes) await this.#disturbVote()
     await this.mesh.until('everybody is admitted', () => this.#isComplete() && this.#areAdmitted())
+    this.#isVoting = false
+  }
+
+  async #disturbVote(): Promise<void> {
+    const [one, other] = [this.pick(this.#first)!, this.pick(this.#first)!]
+    this.trap('disk', this.pick(this.#first)!, this.between(2, 12), () => ({ loseUnsynced: true }))
+    await this.mesh.clock.run(this.between(0, 400))
+    if (one !== other) this.mesh.network.cut(one, other)
+    await this.mesh.clock.run(this.between(0, 4000))
+    this.heal()
+  }
+
+  /** Of two peers, ends the one that does not keep the registry, for good. The other has to manage alone. */
+  async loseSecond(ms: number): Promise<void> {
+    await this.mesh.clock.run(this.between(5000, 10_000))
+    await this.recover(ms)
+    const { keepers } = this.live[0]!.driver.pointer!
+    if (this.live.length !== 2 || keepers.length !== 1) return
+    const { id } = this.live.find((peer) => peer.id !== keepers[0]!.peer)!
+    this.departed.add(id)
+    this.crash(id, { loseUnsynced: false })
+    await this.recover(ms)
   }
 
   join(id: PeerId, found = false): void {
@@ -306,8 +340,10 @@ export class World {
 
   /** All violations so far. */
   wrong(): readonly string[] {
+    const meshes = new Set([...this.mesh.disks.values()].flatMap((disk) => disk.durablePointer?.meshId ?? []))
     return [
       ...this.mesh.failures,
+      ...(meshes.size > 1 ? ['founding F2 there are several meshes'] : []),
       ...this.invariants.broken,
       ...this.oracle.wrong,
       ...this.work.history.wrong,
