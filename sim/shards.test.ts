@@ -8,6 +8,7 @@ import type { JournalEntry } from '../mesh/registry/types.ts'
 import { BLOCKS } from '../node/actors/messages/journal-questions.ts'
 import type { Runtime } from '../node/actors/runtime.ts'
 import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import type { Workflow } from '../node/api/workflow-types.ts'
 import { encryptionStatus } from '../node/encryption-key.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
@@ -516,3 +517,37 @@ test.each(['throws', 'ends its host'])(
     expect(await at.tokens(zero, 'poisoned')).toEqual(['x', 'x.rung'])
   },
 )
+
+test('activation H3: an actor whose move waits for a step does not fall asleep and wake up behind its release', async () => {
+  let step = Promise.withResolvers<void>()
+  class Working extends Member {
+    static override readonly actorName = 'Ledger'
+    begin(): void {
+      this.workflows.start('work', this._work)
+    }
+    async _work(flow: Workflow): Promise<void> {
+      await flow.step('long', () => step.promise)
+    }
+  }
+  const { at, zero, one, two } = await stage({ types: [Working, SyncedLedger], idleMs: 4 })
+  const tokens = ['a1']
+  for (let round = 0; round < 12; round++) {
+    const [from, to] = at.home('a') === one ? [one, two] : [two, one]
+    step = Promise.withResolvers()
+    await at.call(from, 'a', 'begin')
+    await at.mesh.clock.run(100)
+    const { key: actor, epoch } = at.entry('a')!
+    await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', actor, epoch, to }))
+    await at.mesh.clock.run(500 + 7 * round)
+    at.mesh.freeze(zero) // so that the release is not committed at once
+    step.resolve()
+    await at.mesh.clock.run(300)
+    tokens.push(`late ${round}`)
+    const added = at.send(from, 'a', 'add', [tokens.at(-1)])
+    await at.mesh.clock.run(100)
+    at.mesh.thaw(zero)
+    await at.mesh.await(added)
+    await at.mesh.clock.run(1000)
+    expect(await at.tokens(to, 'a')).toEqual(tokens)
+  }
+})

@@ -85,7 +85,7 @@ export class Activation implements ActivatorOwner {
   #phase: Phase = { kind: 'idle' }
   /** Resolves when onDeactivate has run, or nobody waits for it. That of a passivated object can last into any phase. */
   #lastWords: { readonly over: Promise<void>; readonly cutShort: () => void } | undefined
-  /** Number of copies, repairs and passivations that use the log now (passive P1). */
+  /** Number of copies, repairs, passivations and releases that use the log now (passive P1). */
   #users = 0
   #isPassivating = false
   #released: Promise<Position | undefined> | undefined
@@ -352,6 +352,7 @@ export class Activation implements ActivatorOwner {
   }
 
   async #release(keepState: boolean, reason: DeactivateReason | undefined): Promise<Position | undefined> {
+    this.#users++ // H3: if it were passivated while it waits, its next activation would know nothing of the release
     if (keepState && this.live?.workflows !== undefined) await this.live.workflows.finishSteps()
     await this.#part(reason)
     const log = await (keepState ? this.log.load() : this.#logWithSends())
