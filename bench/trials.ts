@@ -1,7 +1,8 @@
 // Repeats trials on a real mesh on this machine, and prints figures. The tests run each of them once.
 //
 //   node bench/trials.ts head-and-host --times 20     kill the head and the host of an actor at the same moment
-//   node bench/trials.ts many-peers --peers 20        all see all, one head
+//   node bench/trials.ts many-peers --peers 50        all see all, one head; then a tenth of them are killed under load
+//   node bench/trials.ts replacement --megabytes 500  three identical peers are all replaced twice, by kill -9 at /readyz
 //   node bench/trials.ts whole-mesh                   kill every peer and start them again; then with one disk wiped
 //   node bench/trials.ts damaged-files --only facts   damage each kind of file of one keeper, while another is behind
 //   node bench/trials.ts idle --minutes 10            memory, processor time and messages of a mesh at rest
@@ -24,6 +25,7 @@ import { headAndHost } from './trials/head-and-host.ts'
 import { idle } from './trials/idle.ts'
 import { manyPeers } from './trials/many-peers.ts'
 import { overload } from './trials/overload.ts'
+import { replacement } from './trials/replacement.ts'
 import { scenarios } from './trials/scenarios.ts'
 import type { Outcome, Trial } from './trials/trial.ts'
 import { wholeMesh } from './trials/whole-mesh.ts'
@@ -33,6 +35,7 @@ const TRIALS: Readonly<
 > = {
   'head-and-host': { peers: 5, run: headAndHost },
   'many-peers': { peers: 20, run: manyPeers },
+  replacement: { peers: 3, run: replacement },
   'whole-mesh': { peers: 5, run: wholeMesh },
   'damaged-files': { peers: 3, run: damagedFiles },
   idle: { peers: 5, run: idle },
@@ -51,6 +54,7 @@ async function main(): Promise<void> {
       minutes: { type: 'string', default: '10' },
       seconds: { type: 'string', default: '600' },
       actors: { type: 'string', default: '1000000' },
+      megabytes: { type: 'string', default: '500' },
       first: { type: 'string', default: '1' },
       parallel: { type: 'string', default: '1' },
       clients: { type: 'string', default: '4' },
@@ -64,7 +68,7 @@ async function main(): Promise<void> {
   const trial = TRIALS[name]
   if (trial === undefined || values.help) {
     process.stderr.write(
-      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--actors n] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
+      `usage: trials.ts <${Object.keys(TRIALS).join('|')}> [--times n] [--peers n] [--minutes n] [--seconds n] [--actors n] [--megabytes n] [--first seed] [--parallel n] [--clients n] [--pace ms] [--only pattern] [--json]\n`,
     )
     process.exitCode = values.help ? 0 : 2
     return
@@ -78,6 +82,7 @@ async function main(): Promise<void> {
       minutes: Number(values.minutes),
       seconds: Number(values.seconds),
       actors: Number(values.actors),
+      megabytes: Number(values.megabytes),
       first: Number(values.first),
       parallel: Number(values.parallel),
       clients: Number(values.clients),

@@ -19,7 +19,7 @@ import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { LiveLines, type LiveState } from './helpers/live.ts'
 import { loadActors } from './helpers/load-actors.ts'
-import { parseCount, parseDuration, parseNames } from './helpers/parse.ts'
+import { MAX_TESTNET_PEERS, parseCount, parseDuration, parseNames } from './helpers/parse.ts'
 import { withoutDump } from './helpers/testnet-errors.ts'
 
 interface Options extends CommonOptions {
@@ -52,7 +52,7 @@ export const chaosCommand: CommandSpec = {
       parseCount(text, flag, min, max)
     const timed = (flag: string) => (text: string) => parseDuration(text, flag)
     command
-      .option('--peers <n>', 'peers, from 3', counted('--peers', 3, 30), 5)
+      .option('--peers <n>', 'peers, from 3', counted('--peers', 3, MAX_TESTNET_PEERS), 5)
       .option('--time <duration>', 'how long faults happen, for example 30s or 2m', timed('--time'), 60_000)
       .option(
         '--faults <kinds>',

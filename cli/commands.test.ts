@@ -346,7 +346,7 @@ test.each([
   [['node', '--join', '127.0.0.1:0'], 'needs the port'],
   [['node', '--join', '/ip4/127.0.0.1/udp/1'], 'not a TCP multiaddress'],
   [['node', '--secret-file', '/does/not/exist'], 'there is no file /does/not/exist'],
-  [['testnet', '--peers', '2'], 'from 4 to 30'],
+  [['testnet', '--peers', '2'], 'from 4 to 100'],
 ])('mesh %j is a usage error in one line', async (argv, says) => {
   const { code, out, err } = await cli(argv)
   expect({ code, out }).toEqual({ code: 2, out: '' })

@@ -14,7 +14,7 @@ import { EXIT } from './helpers/exit-codes.ts'
 import { loadActors } from './helpers/load-actors.ts'
 import { loadGateway } from './helpers/load-gateway.ts'
 import { count, table } from './helpers/output.ts'
-import { parseCount } from './helpers/parse.ts'
+import { MAX_TESTNET_PEERS, parseCount } from './helpers/parse.ts'
 import { withoutDump } from './helpers/testnet-errors.ts'
 
 /** The testnet's directory if neither --dir nor MESH_TESTNET_DIR is set. */
@@ -45,7 +45,7 @@ export const upCommand: CommandSpec = {
   details: `Every peer is a process with its own data directory in --dir, which the other commands of "mesh" can use: mesh status --data-dir <dir>/peer-0. "mesh testnet down" ends the processes and removes all files.`,
   options: (command) => {
     dirOption(command)
-      .option('--peers <n>', 'peers', (text: string) => parseCount(text, '--peers', 1, 30), 5)
+      .option('--peers <n>', 'peers', (text: string) => parseCount(text, '--peers', 1, MAX_TESTNET_PEERS), 5)
       .option(
         '--actors <module>',
         'a .js or .ts module with actors (default: Ledger and Counter of the demo)',

@@ -5,7 +5,7 @@ import { type DemoResult, runDemo } from '../testnet/demo/demo.ts'
 import type { CommandSpec, CommonOptions } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { LiveLines } from './helpers/live.ts'
-import { parseCount } from './helpers/parse.ts'
+import { MAX_TESTNET_PEERS, parseCount } from './helpers/parse.ts'
 import { withoutDump } from './helpers/testnet-errors.ts'
 import { resultJson, resultText } from './helpers/testnet-text.ts'
 import { downCommand, lsCommand, upCommand } from './testnet-background.ts'
@@ -30,7 +30,7 @@ The commands below are for a testnet that stays in the background: "mesh testnet
     const counted = (flag: string, min: number, max: number) => (text: string) =>
       parseCount(text, flag, min, max)
     command
-      .option('--peers <n>', 'peers, from 4', counted('--peers', 4, 30), 5)
+      .option('--peers <n>', 'peers, from 4', counted('--peers', 4, MAX_TESTNET_PEERS), 5)
       .option('--actors <n>', 'actors', counted('--actors', 1, 10_000), 50)
       .option(
         '--seconds <n>',

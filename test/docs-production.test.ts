@@ -13,17 +13,15 @@ async function unknownFlags(command: string, text: string): Promise<readonly str
   return (text.match(/--[a-z][a-z-]*/g) ?? []).filter((flag) => !out.includes(`\n  ${flag} `))
 }
 
-test.each([
-  ['mesh.service', 'node', '--join'],
-  ['compose.yaml', 'node', '--join'],
-  ['kubernetes.yaml', 'node', '--join'],
-  ['kubernetes-init.yaml', 'init', '--secret-file'],
-])('%s runs "mesh %s" with flags that exist, and with %s', async (file, command, needed) => {
-  const text = read(`examples/deploy/${file}`).replace(/^ *#.*/gm, '')
-  expect(text).toMatch(new RegExp(`(mesh|-) ${command}\\s`))
-  expect(text).toContain(`${needed}=`)
-  expect(await unknownFlags(command, text)).toEqual([])
-})
+test.each(['mesh.service', 'compose.yaml', 'kubernetes.yaml'])(
+  '%s runs identical peers, with flags that exist',
+  async (file) => {
+    const text = read(`examples/deploy/${file}`).replace(/^ *#.*/gm, '')
+    expect(text).toMatch(/(mesh|-) node\s/)
+    for (const needed of ['--join=', '--expect=3']) expect(text).toContain(needed)
+    expect(await unknownFlags('node', text)).toEqual([])
+  },
+)
 
 test('the commands in production.md exist, with their flags', async () => {
   const lines = [

@@ -39,7 +39,20 @@ const PARALLEL_STARTS = Math.max(2, Math.min(8, availableParallelism()))
 /** Options of a peer that a test may choose; the testnet chooses the rest. */
 export type TestPeerOptions = Pick<
   PeerOptions,
-  'name' | 'labels' | 'host' | 'keep' | 'settings' | 'mdns' | 'control' | 'listen' | 'announce' | 'encryption'
+  | 'name'
+  | 'labels'
+  | 'host'
+  | 'keep'
+  | 'settings'
+  | 'mdns'
+  | 'control'
+  | 'listen'
+  | 'announce'
+  | 'encryption'
+  | 'metrics'
+  | 'expect'
+  | 'join'
+  | 'secret'
 > & {
   /** Replaces the actors of the testnet: during an upgrade, peers have different ones. */
   readonly actors?: string
@@ -187,7 +200,9 @@ export class Testnet {
         ...own,
         ...this.#links?.options(index),
         // A peer with a disk needs neither, because it knows its mesh.
-        ...(fresh && this.#secret && { secret: this.#secret.text, join: this.#otherAddresses(index) }),
+        ...(fresh &&
+          !own.join &&
+          this.#secret && { secret: this.#secret.text, join: this.#otherAddresses(index) }),
       }
     }
     const snapshot = await peer.start(getOptions, this.#links?.command(index))

@@ -12,6 +12,8 @@ export interface Trial {
   readonly seconds: number
   /** For crowd: how many it makes. */
   readonly actors: number
+  /** For replacement: the size of all states together. */
+  readonly megabytes: number
   /** For chaos and scenarios: the first seed, runs at a time, clients per peer, and milliseconds between two operations of a client. */
   readonly first: number
   readonly parallel: number

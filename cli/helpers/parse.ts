@@ -123,3 +123,6 @@ export function parsePeer(text: string): number {
   if (!match) throw new UsageError(`"${text}" is not a peer of a testnet; write its number, for example 3`)
   return Number(match[1])
 }
+
+/** Each peer of a testnet is a process of some 150 MiB, with a link to each other one. */
+export const MAX_TESTNET_PEERS = 100

@@ -1,4 +1,4 @@
-# A peer with your actors. Build it in your app's folder (docs/production.md).
+# A peer with your actors. Build it in your app's folder (docs/operating/production.md).
 # The storage engine needs glibc and libatomic, so Alpine does not work.
 FROM node:24-bookworm-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends binutils busybox libatomic1

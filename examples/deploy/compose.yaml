@@ -1,5 +1,4 @@
-# Three peers on one machine (docs/operating/production.md). Found the mesh once, before the first "up":
-#   docker compose run --rm mesh-1 init --secret-file=/run/secrets/mesh
+# Three peers on one machine (docs/operating/production.md). They found their mesh together at the first "up".
 x-peer: &peer
   image: my-mesh
   command:
@@ -7,6 +6,7 @@ x-peer: &peer
     - --actors=actors.js
     - --listen=0.0.0.0:4001
     - --join=peers:4001
+    - --expect=3
     - --secret-file=/run/secrets/mesh
     - --metrics=0.0.0.0:9464
   networks:

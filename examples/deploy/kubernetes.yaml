@@ -1,4 +1,4 @@
-# Three peers (docs/operating/production.md). They only join: kubernetes-init.yaml founds the mesh.
+# Three peers (docs/operating/production.md). They found their mesh together at the first start.
 apiVersion: v1
 kind: Service
 metadata:
@@ -58,6 +58,7 @@ spec:
             - --actors=actors.js
             - --listen=0.0.0.0:4001
             - --join=mesh:4001
+            - --expect=3
             - --secret-file=/secret/mesh.secret
             - --metrics=0.0.0.0:9464
           ports:

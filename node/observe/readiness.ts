@@ -19,8 +19,8 @@ import type { Clock } from '../ports.ts'
 import { sleep } from '../timing.ts'
 import { type Obstacle, obstaclesOf } from './risks.ts'
 
-/** For each of the three steps of a check, so that it ends well within the five seconds of a usual probe. */
-const STEP_MS = 1000
+/** For all steps of a check together, so that it ends within the five seconds of a usual probe. */
+const CHECK_MS = 4000
 /** Under load, the last copy always lacks the newest blocks. It has this long to get them. */
 const LAG_MS = 200
 
@@ -88,16 +88,17 @@ export class Readiness {
   }
 
   async #obstacles(): Promise<readonly Obstacle[]> {
+    const deadline = this.#clock.now() + CHECK_MS
     try {
-      await this.#driver.catchUp(STEP_MS) // D1
+      await this.#driver.catchUp(CHECK_MS) // D1
     } catch {
       return [passing('no head answers. If that lasts, "mesh status" says what to do')]
     }
-    const first = await this.#survey()
+    const first = await this.#survey(deadline)
     const found = this.#judge(first, first)
-    if (!found.some(({ isPassing }) => isPassing)) return found
+    if (!found.some(({ isPassing }) => isPassing) || this.#clock.now() + LAG_MS >= deadline) return found
     await sleep(this.#clock, LAG_MS)
-    return this.#judge(first, await this.#survey())
+    return this.#judge(first, await this.#survey(deadline))
   }
 
   /** The peers that host or keep, and that the registry has not given up. */
@@ -108,9 +109,14 @@ export class Readiness {
     )
   }
 
-  async #survey(): Promise<Survey> {
+  async #survey(deadline: number): Promise<Survey> {
+    const leftMs = Math.max(0, deadline - this.#clock.now())
+    const lost = new Set(
+      this.#driver.members().flatMap(({ boot, liveness }) => (isLost(liveness) ? boot : [])),
+    )
     const answers = this.#working().map(async ({ peer, boot }) => {
-      const answer = await this.#driver.ask(peer, COPIES, undefined, STEP_MS).catch(() => undefined)
+      if (lost.has(boot)) return [] // waiting for it would use up the time
+      const answer = await this.#driver.ask(peer, COPIES, undefined, leftMs).catch(() => undefined)
       return answer?.boot === boot ? [[boot, new Map(answer.lengths)] as const] : []
     })
     return new Map((await Promise.all(answers)).flat())

@@ -100,7 +100,7 @@ export class ProxiedLinks extends TestnetLinks {
   }
 }
 
-const reservePorts = (count: number): Promise<readonly Server[]> =>
+export const reservePorts = (count: number): Promise<readonly Server[]> =>
   Promise.all(
     Array.from(
       { length: count },
