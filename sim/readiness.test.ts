@@ -30,7 +30,7 @@ test('readiness D1: a kill counts before anybody has noticed it, also where copi
   const { driver } = at.live[0]!
   const keepers = at.journals('a').flatMap((journal) => journal.keepers.map(({ peer }) => peer))
   at.mesh.freeze(ids.findLast((id) => !keepers.includes(id) && id !== driver.head())!)
-  expect(await whyNotReady()).toMatch(/does not answer|is lost/)
+  expect(await whyNotReady()).toEqual(expect.stringMatching(/does not answer|is lost/))
 })
 
 test('readiness D1: a peer that gets no news of the registry is not ready', async () => {
@@ -39,7 +39,7 @@ test('readiness D1: a peer that gets no news of the registry is not ready', asyn
   const stale = ids.find((id) => id !== driver.self)
   at.mesh.network.fate = (_from, to, { kind }) => (to === stale && kind === 'records' ? 'lost' : 0)
   await at.mesh.await(driver.command({ kind: 'noop' }))
-  expect(await whyNotReady(stale)).toMatch(/no head answers/)
+  expect(await whyNotReady(stale)).toEqual(expect.stringMatching(/no head answers/))
 })
 
 test.each(['a journal', 'the registry'])('readiness D2: one block of %s is missing', async (log) => {
@@ -51,8 +51,8 @@ test.each(['a journal', 'the registry'])('readiness D2: one block of %s is missi
       : 0
   await at.call(ids[0], 'a', 'add', 'second')
   await at.mesh.await(driver.command({ kind: 'noop' }))
-  expect(await whyNotReady()).toMatch(/peer-02 is behind/)
-  expect(await whyNotServing(ids[2])).toMatch(/peer-02 is behind/)
+  expect(await whyNotReady()).toEqual(expect.stringMatching(/peer-02 is behind/))
+  expect(await whyNotServing(ids[2])).toEqual(expect.stringMatching(/peer-02 is behind/))
   expect(risksOf(driver)).toEqual([])
   at.mesh.network.fate = undefined
   await ready()
@@ -65,7 +65,7 @@ test('readiness D3: two peers of three are not ready, but go on serving, or begi
   expect(await whyNotServing()).toBeUndefined()
   at.mesh.kill(ids[2])
   await at.mesh.clock.run(10_000)
-  expect(await whyNotReady(ids[1])).toMatch(/peer-02 is lost/)
+  expect(await whyNotReady(ids[1])).toEqual(expect.stringMatching(/peer-02 is lost/))
   expect(await whyNotServing(ids[1])).toBeUndefined()
 })
 
