@@ -3,6 +3,7 @@
 //   node bench/trials.ts head-and-host --times 20     kill the head and the host of an actor at the same moment
 //   node bench/trials.ts many-peers --peers 50        all see all, one head; then a tenth of them are killed under load
 //   node bench/trials.ts replacement --megabytes 500  three identical peers are all replaced twice, by kill -9 at /readyz
+//   node bench/trials.ts founding --times 20          identical peers start at once, some times during a cut: one mesh
 //   node bench/trials.ts whole-mesh                   kill every peer and start them again; then with one disk wiped
 //   node bench/trials.ts damaged-files --only facts   damage each kind of file of one keeper, while another is behind
 //   node bench/trials.ts idle --minutes 10            memory, processor time and messages of a mesh at rest
@@ -21,6 +22,7 @@ import { parseArgs } from 'node:util'
 import { chaosSeeds } from './trials/chaos-seeds.ts'
 import { crowd } from './trials/crowd.ts'
 import { damagedFiles } from './trials/damaged-files.ts'
+import { founding } from './trials/founding.ts'
 import { headAndHost } from './trials/head-and-host.ts'
 import { idle } from './trials/idle.ts'
 import { manyPeers } from './trials/many-peers.ts'
@@ -36,6 +38,7 @@ const TRIALS: Readonly<
   'head-and-host': { peers: 5, run: headAndHost },
   'many-peers': { peers: 20, run: manyPeers },
   replacement: { peers: 3, run: replacement },
+  founding: { peers: 3, run: founding },
   'whole-mesh': { peers: 5, run: wholeMesh },
   'damaged-files': { peers: 3, run: damagedFiles },
   idle: { peers: 5, run: idle },

@@ -4,7 +4,6 @@ import type { CommandSpec } from './helpers/command.ts'
 
 const COMMANDS: Readonly<Record<string, () => Promise<CommandSpec>>> = {
   node: async () => (await import('./node.ts')).nodeCommand,
-  init: async () => (await import('./init.ts')).initCommand,
   invite: async () => (await import('./invite.ts')).inviteCommand,
   invites: async () => (await import('./invites.ts')).invitesCommand,
   status: async () => (await import('./status.ts')).statusCommand,

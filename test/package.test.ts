@@ -118,7 +118,8 @@ test('a command loads libp2p and hypercore only when it runs a peer', async () =
     const { code, packages } = await loadedBy(MESH, command)
     expect([code, packages.filter(isHeavy)], command).toEqual([exitCode, []])
   }
-  expect((await loadedBy(MESH, 'init')).packages).toEqual(expect.arrayContaining(['hypercore', 'libp2p']))
+  const { packages } = await loadedBy(MESH, 'node', '--join', '127.0.0.1:1') // ends, because it has no secret
+  expect(packages).toEqual(expect.arrayContaining(['hypercore', 'libp2p']))
 })
 
 test('it declares the packages that it imports, and no others, each with an exact version', () => {

@@ -309,7 +309,7 @@ export class LibP2pNetwork implements Network {
 
   /** Who answers at the addresses of {@link connectTo}. */
   rollCall(): RollCall | undefined {
-    return this.#seeds?.rollCall()
+    return this.#seeds?.rollCall(this.addresses().map(parseAddress))
   }
 
   /** Why nobody was met at the addresses of {@link connectTo}, and what to check: UNREACHABLE or NOT_A_MESH_PEER. */

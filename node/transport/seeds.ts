@@ -65,12 +65,13 @@ export class Seeds {
     this.#schedule(0)
   }
 
-  /** Who is behind the addresses, apart from this peer, and where nobody answers. */
-  rollCall(): RollCall {
+  /** Who is behind the addresses, apart from this peer, and where nobody answers. Behind a router, a peer may not reach its `own`. */
+  rollCall(own: readonly Multiaddr[]): RollCall {
     const lastAt = (target: Multiaddr) => this.#places.get(target.toString())?.last
     const isSilent = (target: Multiaddr): boolean => {
       const last = lastAt(target)
-      return last?.kind === 'linked' ? !this.#init.isConnected(last.peer) : !(last && metItself(last))
+      if (last?.kind === 'linked') return !this.#init.isConnected(last.peer)
+      return !(last && metItself(last)) && !own.map(inWords).includes(inWords(target))
     }
     const silent = this.#targets.flatMap((targets) => {
       // A name may list each machine with IPv4 and IPv6, while its peer listens on only one of them.
