@@ -8,7 +8,7 @@ import type { NodeStatus } from '../node/api/node.ts'
 import type { ControlClient } from '../node/control/client.ts'
 import type { ControlError } from '../node/control/wire.ts'
 import { timeSync, watchDisk } from '../node/directory/disk-probe.ts'
-import { inSentences } from '../node/observe/link-sentences.ts'
+import { inSentences, relaysInSentences } from '../node/observe/link-sentences.ts'
 import { importNative } from '../node/platform/native.ts'
 import { glibcProblem, thisSystem } from '../node/platform/system.ts'
 import { printable } from '../node/printable.ts'
@@ -169,15 +169,21 @@ async function checkLinks(peer: ControlClient): Promise<readonly Check[]> {
         : check('warning', message),
     ]
   }
-  const { name, members, missingLinks } = status
+  const { name, members, missingLinks, relayedLinks } = status
+  const relays = relaysInSentences(relayedLinks).map(({ text, onlyRelay }) =>
+    check(onlyRelay ? 'warning' : 'ok', text),
+  )
   const texts = inSentences(missingLinks)
   const more = texts.length - MAX_LINES
   if (texts.length === 0)
     return [
       check('ok', members === 1 ? `${name} is alone in its mesh` : `all ${members} peers reach each other`),
+      ...relays,
     ]
   return [
     ...texts.slice(0, MAX_LINES),
     ...(more > 0 ? [`and ${more} more: "mesh status --json" has them`] : []),
-  ].map((text) => check('warning', text))
+  ]
+    .map((text) => check('warning', text))
+    .concat(relays)
 }

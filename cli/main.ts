@@ -20,7 +20,9 @@ const DEFAULT_DATA_DIR = './mesh-data'
 const EXIT_GRACE_MS = 1_000
 
 const realServices: Services = {
-  createNode,
+  // Any invite may name a WebSocket. Commands that start no peer do not load the transport.
+  createNode: async (options) =>
+    createNode({ ...options, transports: [(await import('@libp2p/websockets')).webSockets()] }),
   control: (dataDir) => new ControlClient(dataDir, sayWaiting),
 }
 

@@ -27,10 +27,13 @@ const roles = (member: MemberStatus): string =>
     .filter((role) => role !== false)
     .join(', ')
 
+const state = ({ expelled, liveness, relay }: MemberStatus): string =>
+  expelled ? 'expelled' : `${liveness}${relay ? ` via ${relay.name}` : ''}`
+
 const columns = (isVerbose: boolean): readonly Column<MemberStatus>[] => [
   { title: 'name', value: (member) => member.name },
   { title: 'peer', value: ({ peerId }) => (isVerbose ? peerId : shortId(peerId)) },
-  { title: 'state', value: (member) => (member.expelled ? 'expelled' : member.liveness) },
+  { title: 'state', value: state },
   { title: 'for', value: (member) => duration(member.sinceMs) },
   { title: 'role', value: roles },
   { title: 'actors', value: (member) => member.actors, align: 'right' },

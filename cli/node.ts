@@ -57,7 +57,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       .option('--actors <module>', 'a .js or .ts module; its exports that extend Actor can run here')
       .option(
         '--listen <host:port>',
-        'where to listen (default: 127.0.0.1, any free port); repeatable',
+        'where to listen (default: 127.0.0.1, any free port), or ws://host:port; repeatable',
         (text, before: readonly string[] | undefined) => collect(parseAddress(text, '--listen'), before),
       )
       .option(
@@ -67,10 +67,10 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
       )
       .option(
         '--allow <network>',
-        'accept connections only from there, such as 10.0.0.0/8; repeatable',
+        'connect only with addresses there, such as 10.0.0.0/8; repeatable',
         collect,
       )
-      .option('--deny <network>', 'accept no connections from there; repeatable', collect)
+      .option('--deny <network>', 'neither dial nor accept addresses there; repeatable', collect)
       .option(
         '--join <host:port>',
         'a peer of the mesh to join; repeatable; needs the secret too',

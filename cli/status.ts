@@ -30,6 +30,9 @@ export const statusCommand: CommandSpec = {
 function describe(status: NodeStatus, nameOf: NameOf): string {
   const head = status.head === null ? 'none yet' : status.isHead ? 'this peer' : nameOf(status.head.peerId)
   const missing = status.missingLinks.filter(({ lost }) => !lost).length
+  const links = Object.entries({ missing, relayed: status.relayedLinks.length }).flatMap(([kind, n]) =>
+    n > 0 ? `${n} ${kind}` : [],
+  )
   const { encryption } = status
   const lines = facts([
     ['peer', nameOf(status.peerId)],
@@ -49,7 +52,9 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
       `${count(status.registryKeepers, 'copy', 'copies')}${status.registrySafe ? '' : ', fewer than there could be'}`,
     ],
     ...(encryption ? ([['key', `id ${encryption.keyId}, ${encryption.stage}`]] as const) : []),
-    ...(missing > 0 ? ([['links', `${missing} missing: "mesh doctor" says which, and why`]] as const) : []),
+    ...(links.length > 0
+      ? ([['links', `${links.join(', ')}: "mesh doctor" says which, and why`]] as const)
+      : []),
     ['up', duration(status.uptimeMs)],
     ['memory', `${megabytes(status.memory.rss)}, heap ${megabytes(status.memory.heapUsed)}`],
     ['messages', `${status.messages.sent} sent, ${status.messages.received} received`],

@@ -24,6 +24,7 @@ import { KeptLogs, soundLength } from './logs/kept-logs.ts'
 import { Repairs } from './logs/repairs.ts'
 import { initialFact } from './membership/facts.ts'
 import { Membership } from './membership/membership.ts'
+import type { Reach } from './membership/reach.ts'
 import type { Member, MembershipInput, PeerDescription } from './membership/types.ts'
 import type { MeshMessage } from './messages.ts'
 import type { Parts } from './parts.ts'
@@ -169,6 +170,9 @@ export class MeshCore {
   members(): readonly Member[] {
     return this.#parts.membership.members()
   }
+  reach(): Reach {
+    return this.#parts.membership.reach()
+  }
   /** Connected peers that are refused, because they belong to another mesh, or to another rescue of this one. */
   get apart(): ReadonlyMap<PeerId, string> {
     return this.#apart.peers
@@ -239,7 +243,7 @@ export class MeshCore {
       case 'tick':
         return this.#tick()
       case 'connected':
-        return this.#connected(input.peer, input.boot)
+        return this.#connected(input.peer, input.boot, input.relay)
       case 'disconnected':
         if (env.connected.get(input.peer) === input.boot) {
           env.connected.delete(input.peer)
@@ -380,14 +384,14 @@ export class MeshCore {
     if (!this.#parts.pointers.current && this.#found) this.#leadership.found()
   }
 
-  #connected(peer: PeerId, boot: BootId): void {
+  #connected(peer: PeerId, boot: BootId, relay: PeerId | undefined): void {
     if (!this.#hears(peer)) return
     this.#env.connected.set(peer, boot)
     this.#env.relays.connected(peer)
     this.#apart.connected(peer)
     // This comes first, so that peers of different meshes find out before they exchange anything else.
     this.#parts.pointers.sendTo(peer)
-    this.#member({ type: 'connected', peer, boot })
+    this.#member({ type: 'connected', peer, boot, relay })
     this.#env.large.reconnected(peer)
     this.#parts.follower.reconnected(peer)
     this.#journals.reconnected(peer)

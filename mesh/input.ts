@@ -16,7 +16,12 @@ export type ProbeResult = 'refused' | 'accepted' | 'unknown'
 export type Input =
   | { readonly type: 'start' }
   | { readonly type: 'tick' }
-  | { readonly type: 'connected'; readonly peer: PeerId; readonly boot: BootId }
+  | {
+      readonly type: 'connected'
+      readonly peer: PeerId
+      readonly boot: BootId
+      readonly relay?: PeerId | undefined
+    }
   | { readonly type: 'disconnected'; readonly peer: PeerId; readonly boot: BootId; readonly refused: boolean }
   | { readonly type: 'message'; readonly from: PeerId; readonly boot: BootId; readonly message: MeshMessage }
   | { readonly type: 'gossip'; readonly from: PeerId; readonly facts: readonly Fact[] }

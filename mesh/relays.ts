@@ -4,8 +4,8 @@
 // the roles and the callers repeat unanswered messages, each time through another relay.
 //
 // L1 only messages whose meaning does not depend on a link are relayed (messages.ts). No relayed vote, promise or
-//    command shows that two peers can talk to each other, so appending, confirming and failure detection use direct
-//    links only.
+//    command shows that two peers can talk to each other, so appending, confirming and failure detection use
+//    links only. A circuit through a relay is such a link (docs/adr/0043).
 // L2 (guarantees R6) a relay names the boot at the other end of its own authenticated link. The receiver accepts the
 //    message only if it considers this the peer's present boot, so a restart ends what the earlier boot had relayed.
 // L3 one hop: `relayed` cannot be relayed itself, so a relay without a link to the receiver drops it, and says so.

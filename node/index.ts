@@ -139,6 +139,7 @@ export type {
   NodeSettings,
   NodeStatus,
   RecoverOutcome,
+  RelayedLink,
   RescueOutcome,
   ResourceStatus,
   Restored,

@@ -24,7 +24,9 @@ const isLoopback = (address: string): boolean =>
 
 /** If only this machine can be reached, suggests a data directory for the next peer, because each needs its own. */
 export function nextDataDir(members: readonly MemberStatus[], dataDir: string): string | undefined {
-  const addresses = members.find((member) => member.self)?.addresses ?? []
+  const addresses = members.flatMap((member) =>
+    member.self || member.liveness === 'alive' ? member.addresses : [],
+  )
   const local = addresses.length > 0 && addresses.every(isLoopback)
   return local ? `${dataDir}-${members.filter((member) => member.liveness !== 'left').length + 1}` : undefined
 }

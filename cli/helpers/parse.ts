@@ -35,8 +35,9 @@ export function parseResources(text: string): Readonly<Record<string, number>> {
   return Object.fromEntries(resources)
 }
 
-/** Accepts a multiaddress, or `host:port` (`[::1]:4001` for IPv6). The port of a peer to join cannot be 0. */
+/** Accepts a multiaddress, a WebSocket's URL, or `host:port` (`[::1]:4001`). The port of a peer to join cannot be 0. */
 export function parseAddress(text: string, flag: '--listen' | '--join'): string {
+  if (/^wss?:\/\//.test(text)) return text // createNode checks the rest.
   if (text.startsWith('/')) {
     if (/^\/(ip4|ip6|dns|dns4|dns6|dnsaddr)\/[^/]+\/tcp\/\d+(\/|$)/.test(text)) return text
     throw new UsageError(

@@ -96,15 +96,20 @@ export class Plan {
   }
 
   /**
-   * Leaves out keepers without a working link to the host. The host reaches itself, even if the head does not reach it.
+   * Leaves out keepers without a working link to the host, and marks those with a relayed one.
+   * The host reaches itself, even if the head does not reach it.
    * If only one keeper is left, all stay: it is better that writes wait than that they are on one disk only.
    */
   #reachedBy(
     host: PeerId,
-    candidates: readonly KeeperCandidate[],
+    all: readonly KeeperCandidate[],
     isLinked = (peer: PeerId): boolean => !this.#membership.reach().areApart(host, peer),
   ): readonly KeeperCandidate[] {
-    if (!this.#membership.reach().isAnybodyApart) return candidates
+    const reach = this.#membership.reach()
+    const candidates = all.map((each) =>
+      reach.relayBetween(host, each.peer) ? { ...each, relayed: true } : each,
+    )
+    if (!reach.isAnybodyApart) return candidates
     const isLive = ({ peer, live, store }: KeeperCandidate): boolean =>
       peer === host ? this.#hasStore(peer, store) : live && isLinked(peer)
     const reached = candidates.map((candidate) => ({ ...candidate, live: isLive(candidate) }))

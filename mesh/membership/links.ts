@@ -10,7 +10,7 @@ import type { MembershipEnv } from './env.ts'
 import { LinkQuality } from './link-quality.ts'
 import { DEAD_LINK_MS, MAX_UNREACHED, NEVER_REACHED_MS, SHAKY_MS, UNREACHED_MS } from './settings.ts'
 import type { Table } from './table.ts'
-import type { Fact } from './types.ts'
+import type { Fact, RelayedPeer } from './types.ts'
 
 export interface LinksOwner {
   /** Pings the peer if it is live. */
@@ -18,6 +18,7 @@ export interface LinksOwner {
   /** It is silent, but its process is there. */
   isThere(peer: PeerId): boolean
   unreached(peers: readonly PeerId[]): void
+  relayed(links: readonly RelayedPeer[]): void
 }
 
 export class Links {
@@ -28,6 +29,8 @@ export class Links {
   readonly #doubtful = new Map<PeerId, LinkQuality>()
   /** The last link to each peer, and when it was made. */
   readonly #linked = new Map<PeerId, { readonly boot: BootId; readonly at: number }>()
+  /** The relay of each open link that has one. */
+  readonly #relays = new Map<PeerId, PeerId>()
   /** When links ended that had worked until then. */
   readonly #resetAt = new Map<PeerId, number>()
   /** When each link was last found to be bad. */
@@ -43,7 +46,8 @@ export class Links {
     this.#owner = owner
   }
 
-  connected(peer: PeerId, boot: BootId): void {
+  connected(peer: PeerId, boot: BootId, relay?: PeerId): void {
+    this.#noteRelay(peer, relay)
     this.#table.connect(peer, boot)
     this.#linked.set(peer, { boot, at: this.#env.now })
     this.#doubtful.get(peer)?.renewed()
@@ -54,7 +58,15 @@ export class Links {
   disconnected(peer: PeerId, boot: BootId): void {
     if (this.answers({ peer, boot })) this.#resetAt.set(peer, this.#env.now)
     this.#table.disconnect(peer, boot)
+    if (!this.has(peer)) this.#noteRelay(peer, undefined)
     this.#doubtful.get(peer)?.renewed()
+  }
+
+  #noteRelay(to: PeerId, through: PeerId | undefined): void {
+    if (this.#relays.get(to) === through) return
+    if (through === undefined) this.#relays.delete(to)
+    else this.#relays.set(to, through)
+    this.#owner.relayed([...this.#relays].map(([peer, relay]) => ({ peer, relay })))
   }
 
   has(peer: PeerId): boolean {

@@ -96,6 +96,7 @@ export class Membership {
       },
       isThere: (peer) => this.#knocks.isThere(peer),
       unreached: (peers) => this.#own.unreached(peers),
+      relayed: (links) => this.#own.relayed(links),
     })
     this.#prober = new Prober(env, this.#view, this.#links)
   }
@@ -228,7 +229,7 @@ export class Membership {
       case 'message':
         return input.from === this.#self ? undefined : this.#message(input.from, input.message)
       case 'connected':
-        return input.peer === this.#self ? undefined : this.#connected(input.peer, input.boot)
+        return input.peer === this.#self ? undefined : this.#connected(input.peer, input.boot, input.relay)
       case 'disconnected':
         return input.peer === this.#self
           ? undefined
@@ -259,10 +260,10 @@ export class Membership {
 
   // ── connections and messages ──────────────────────────────────────────────────────────────────────
 
-  #connected(peer: PeerId, boot: BootId): void {
+  #connected(peer: PeerId, boot: BootId, relay: PeerId | undefined): void {
     const alone = this.#table.connected().length === 0
     this.#prober.relinked(peer, boot)
-    this.#links.connected(peer, boot)
+    this.#links.connected(peer, boot, relay)
     this.#exchange.forget(peer)
     // The view says what is thought of that peer too, so one that comes back from the dead learns it and refutes.
     this.#exchange.begin(peer)

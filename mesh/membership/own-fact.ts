@@ -1,11 +1,11 @@
 // What this peer says of itself. It publishes each change soon, but not more often than others can bear.
 
-import type { BootId, PeerId } from '../ids.ts'
+import { type BootId, compareIds, type PeerId } from '../ids.ts'
 import type { LogCopy } from '../log-types.ts'
 import type { MembershipEnv } from './env.ts'
 import { isSane, outrank, renew, sameDescription } from './facts.ts'
-import { SELF_PUBLISH_GAP_MS } from './settings.ts'
-import type { Fact, PeerDescription } from './types.ts'
+import { MAX_RELAYED, SELF_PUBLISH_GAP_MS } from './settings.ts'
+import type { Fact, PeerDescription, RelayedPeer } from './types.ts'
 import type { View } from './view.ts'
 
 export class OwnFact {
@@ -39,6 +39,15 @@ export class OwnFact {
     if (this.hasLeft) return
     const { unreached: reported = [], ...own } = renew(this.#view.self)
     if (peers.join() !== reported.join()) this.#change(peers.length > 0 ? { ...own, unreached: peers } : own)
+  }
+
+  /** Of many, it names those whose IDs follow its own. So the two ends of a link do not both leave it out. */
+  relayed(links: readonly RelayedPeer[]): void {
+    if (this.hasLeft) return
+    const { relayed: _, ...own } = renew(this.#view.self)
+    const isBefore = ({ peer }: RelayedPeer): number => Number(compareIds(peer, own.peer) < 0)
+    const sorted = links.toSorted((a, b) => isBefore(a) - isBefore(b) || compareIds(a.peer, b.peer))
+    this.#change(links.length > 0 ? { ...own, relayed: sorted.slice(0, MAX_RELAYED) } : own)
   }
 
   behind(copies: readonly LogCopy[]): void {

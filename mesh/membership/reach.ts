@@ -1,15 +1,18 @@
 // Who has no working link to whom, as the live peers themselves say. One word is enough: a link that carries one way only is
-// no link for the data.
+// no link for the data. The same goes for links that pass through a relay.
 
 import type { PeerId } from '../ids.ts'
-import type { Member } from './types.ts'
+import type { Member, RelayedPeer } from './types.ts'
 
 export class Reach {
   readonly #apart = new Map<PeerId, Set<PeerId>>()
+  /** What each live peer says of its relayed links. */
+  readonly #relayed = new Map<PeerId, readonly RelayedPeer[]>()
   readonly #live: readonly Member[]
 
   constructor(live: readonly Member[]) {
     this.#live = live
+    for (const { peer, relayed } of live) if (relayed !== undefined) this.#relayed.set(peer, relayed)
     const telling = live.filter(({ unreached }) => unreached !== undefined)
     if (telling.length === 0) return
     const peers = new Set(live.map(({ peer }) => peer))
@@ -32,6 +35,20 @@ export class Reach {
 
   areApart(one: PeerId, other: PeerId): boolean {
     return this.#apart.get(one)?.has(other) === true
+  }
+
+  /** The member that the link between the two passes through; undefined if it is direct or missing. */
+  relayBetween(one: PeerId, other: PeerId): PeerId | undefined {
+    const said = (by: PeerId, of: PeerId) => this.#relayed.get(by)?.find(({ peer }) => peer === of)?.relay
+    return said(one, other) ?? said(other, one)
+  }
+
+  /** All three are live, and nothing says that `relay` lacks a direct link to one of the others. */
+  mayRelay(relay: PeerId, one: PeerId, other: PeerId): boolean {
+    const isDirect = (end: PeerId): boolean =>
+      end !== relay && !this.areApart(relay, end) && this.relayBetween(relay, end) === undefined
+    const isLive = (each: PeerId): boolean => this.#live.some(({ peer }) => peer === each)
+    return [one, other].every(isDirect) && [other, relay, one].every(isLive)
   }
 
   /**

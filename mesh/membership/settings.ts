@@ -70,6 +70,8 @@ export const SHAKY_MS = 3000
  * with the other one in it.
  */
 export const MAX_UNREACHED = 8
+/** The same for relayed links, at 120 bytes each. Either end may name a link, so all are known among 33 peers. */
+export const MAX_RELAYED = 16
 
 /** About this many of the peers that hear of a suspicion probe the suspect at once, in any size of mesh. */
 export const PROMPT_PROBERS = 4

@@ -31,6 +31,12 @@ export interface PeerDescription {
 /** `busy`: silent like a dead peer, but its process is there. It keeps its actors, and has no other duties. */
 export type Liveness = 'alive' | 'suspect' | 'busy' | 'dead' | 'left'
 
+/** A peer whose link passes through another member. */
+export interface RelayedPeer {
+  readonly peer: PeerId
+  readonly relay: PeerId
+}
+
 /** One fact about one boot of a peer. facts F1 says which of two facts counts. */
 export interface Fact {
   readonly peer: PeerId
@@ -46,6 +52,8 @@ export interface Fact {
   readonly load: number
   /** Live peers to which it has no working link (only some, if there are many); left out if there are none. */
   readonly unreached?: readonly PeerId[]
+  /** Its relayed links (only some, if there are many); left out if there are none. */
+  readonly relayed?: readonly RelayedPeer[]
   /** Copies of its logs on live peers that have lacked blocks for some seconds; left out if there are none. */
   readonly behind?: readonly LogCopy[]
 }
@@ -54,7 +62,7 @@ export interface Fact {
 export interface Member extends Fact {
   /** Monotonic time at which this liveness was entered here. */
   readonly since: number
-  /** True while a direct connection to this very boot is open. */
+  /** True while a link to this very boot is open. */
   readonly connected: boolean
 }
 
@@ -91,7 +99,12 @@ export type MembershipInput =
   | { readonly type: 'tick' }
   | { readonly type: 'gossip'; readonly from: PeerId; readonly facts: readonly Fact[] }
   | { readonly type: 'message'; readonly from: PeerId; readonly message: MembershipMessage }
-  | { readonly type: 'connected'; readonly peer: PeerId; readonly boot: BootId }
+  | {
+      readonly type: 'connected'
+      readonly peer: PeerId
+      readonly boot: BootId
+      readonly relay?: PeerId | undefined
+    }
   /** `refused`: the connection closed, and the address then refused a new one, so the process is gone. */
   | { readonly type: 'disconnected'; readonly peer: PeerId; readonly boot: BootId; readonly refused: boolean }
   /** The port of that boot has accepted a knock. */

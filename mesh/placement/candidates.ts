@@ -17,13 +17,15 @@ export interface KeeperCandidate {
    * another keeper. So a choice, and the later question whether it needs a change, give the same answer.
    */
   readonly away?: boolean
+  /** Its link to the writer of the log passes through a relay. That is slower, and ends with the relay. */
+  readonly relayed?: boolean
   readonly leaving: boolean
   /** Number of journals that it keeps. */
   readonly load: number
 }
 
 /** Copies are spread over the values of this label. A peer without it may be anywhere. */
-const ZONE = 'zone'
+export const ZONE = 'zone'
 
 /** The IDs of a peer's encryption keys. */
 export interface KeyIds {
@@ -57,17 +59,20 @@ export const canKeepNow = (candidate: KeeperCandidate): boolean =>
 
 export const asKeeper = ({ peer, store }: Keeper): Keeper => ({ peer, store })
 
-/** Orders candidates for a key: the highest score first, ties by store. */
-export function byScore<T extends { readonly store: StoreId; readonly load: number }>(
+/** Orders candidates for a key: those with direct links first, then the highest score, ties by store. */
+export function byScore<T extends Pick<KeeperCandidate, 'store' | 'load' | 'relayed'>>(
   key: string,
   candidates: readonly T[],
 ): T[] {
   // One journal more halves the chance. So the load evens out, and among equals the hash decides.
   const scored = candidates.map((candidate) => ({
     candidate,
+    hops: candidate.relayed ? 2 : 1,
     score: rendezvousScore(key, candidate.store, 1 / (1 + Math.max(0, candidate.load))),
   }))
-  scored.sort((a, b) => b.score - a.score || compareIds(a.candidate.store, b.candidate.store))
+  scored.sort(
+    (a, b) => a.hops - b.hops || b.score - a.score || compareIds(a.candidate.store, b.candidate.store),
+  )
   return scored.map(({ candidate }) => candidate)
 }
 

@@ -35,6 +35,7 @@ const candidates = fc.uniqueArray(fc.constantFrom(...'abcdefghij'), { maxLength:
           away: fc.integer({ min: 0, max: 4 }).map((n) => n === 0),
           leaving: fc.integer({ min: 0, max: 9 }).map((n) => n === 0),
           load: fc.nat(20),
+          relayed: fc.integer({ min: 0, max: 2 }).map((n) => n === 0),
         })
         .map(({ zone, disk, ...rest }) =>
           candidate(peer, { ...rest, labels: zone === undefined ? { disk } : { disk, zone } }),
@@ -77,7 +78,7 @@ describe('chooseKeepers', () => {
           q.host?.peer === q.head && q.head && asked >= 3 && able.length >= 5 ? Math.max(asked, 5) : asked
         expect(chosen.length).toBe(Math.min(wanted, able.length))
         if (q.host !== undefined && ablePeers.includes(q.host.peer)) expect(chosen[0]).toEqual(q.host)
-        const withoutHead = ablePeers.filter((peer) => peer !== q.head)
+        const withoutHead = able.filter(({ peer, relayed }) => peer !== q.head && !relayed)
         if (q.head !== q.host?.peer && withoutHead.length >= chosen.length)
           expect(peersOf(chosen)).not.toContain(q.head)
       }),
@@ -250,4 +251,32 @@ test('an archive never gives up its last keeper, and takes a new disk for anothe
     archiveKeepers([candidate('a', change)], spec(3), [keeper('a')], 'seed')
   expect(after({ leaving: true })).toEqual([keeper('a')])
   expect(after({ store: storeId('new') })).toEqual([{ peer: 'a', store: 'new' }])
+})
+
+describe('P5 relayed links', () => {
+  const far = [...'uvwxyz'].map((peer) => candidate(peer, { relayed: true }))
+  const near = [...'abh'].map((peer) => candidate(peer))
+  const asked = {
+    candidates: [...far, ...near],
+    spec: spec(3),
+    host: keeper('a'),
+    head: peerId('h'),
+    seed: 's',
+  }
+
+  test('keepers with direct links come first, even the head', () => {
+    const keepers = chooseKeepers(asked)
+    expect(peersOf(keepers)).toEqual(['a', 'b', 'h'])
+    expect(keepersNeedChange({ ...asked, keepers })).toBe(false)
+  })
+
+  test('another zone is worth a relay', () => {
+    const office = candidate('o', { relayed: true, labels: { zone: 'office' } })
+    expect(peersOf(chooseKeepers({ ...asked, candidates: [...asked.candidates, office] }))).toContain('o')
+  })
+
+  test('a journal changes its keepers only if its writes wait for a relay without need', () => {
+    const reason = (peers: string) => keepersNeedChange({ ...asked, keepers: [...peers].map(keeper) })
+    expect([reason('auv'), reason('abu')]).toEqual([expect.stringContaining('waits for a relay'), false])
+  })
 })

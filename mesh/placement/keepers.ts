@@ -3,11 +3,20 @@
 //
 // P1 A set that was just chosen needs no change (no flapping): chooseKeepers and keepersNeedChange share `eligible`.
 // P2 No two keepers are of one peer: its death would count twice.
+// P5 Keepers with a direct link to the host come before those with a relayed one, unless that costs a zone.
 
 import type { PeerId } from '../ids.ts'
 import type { JournalClass, Keeper } from '../log-types.ts'
 import { majority, tolerance } from '../quorum.ts'
-import { asKeeper, byScore, canKeepNow, hasLabels, type KeeperCandidate, takeSpread } from './candidates.ts'
+import {
+  asKeeper,
+  byScore,
+  canKeepNow,
+  hasLabels,
+  type KeeperCandidate,
+  takeSpread,
+  ZONE,
+} from './candidates.ts'
 
 export type { KeeperCandidate } from './candidates.ts'
 export type { HostActor, HostCandidate } from './fit.ts'
@@ -75,11 +84,7 @@ export function chooseKeepers(question: KeeperQuestion & { readonly seed: string
     seed,
     able.filter((candidate) => candidate.peer !== host?.peer),
   )
-  const chosen = takeSpread(
-    own,
-    others.filter((candidate) => candidate.peer !== head),
-    wanted,
-  )
+  const chosen = takeSpread(own, others.filter(beforeHead(able, head)), wanted)
   return takeSpread(chosen, others, wanted).map(asKeeper)
 }
 
@@ -91,6 +96,21 @@ export function goesOnAlone(keepers: readonly Keeper[], ofRegistry: readonly Kee
   if (keepers.length !== 2 || ofRegistry.length !== 1) return undefined
   return keepers.find(({ store }) => store === ofRegistry[0]!.store)
 }
+
+/** Tells who is a better keeper than the head: everybody else, except by P5. */
+function beforeHead(able: readonly KeeperCandidate[], head: PeerId | undefined) {
+  const direct = able.filter(({ relayed }) => !relayed)
+  const isHeadDirect = direct.some(({ peer }) => peer === head)
+  const addsZone = (zone: string | undefined): boolean =>
+    zone !== undefined && !direct.some(({ labels }) => labels[ZONE] === zone)
+  return ({ peer, relayed, labels }: KeeperCandidate): boolean =>
+    peer !== head && (!relayed || !isHeadDirect || addsZone(labels[ZONE]))
+}
+
+/** Those with direct links are no majority. */
+const needRelay = (keepers: readonly Keeper[], candidates: readonly KeeperCandidate[]): boolean =>
+  keepers.filter((keeper) => candidates.some((each) => each.relayed && isSame(each, keeper))).length >
+  keepers.length - majority(keepers.length)
 
 /** Those that stay, and others in the place of those that leave or are lost. A lost one stays until it has a successor. */
 export function archiveKeepers(
@@ -139,7 +159,7 @@ export function keepersNeedChange(
   if (keepers.length < wanted && spares.length > 0) {
     return `${keepers.length} of ${wanted} keepers, and there are more peers now`
   }
-  if (headEndangers(keepers, host, head) && spares.some((candidate) => candidate.peer !== head)) {
+  if (headEndangers(keepers, host, head) && spares.some(beforeHead(able, head))) {
     return `host and head ${head} together hold a majority of the keepers`
   }
   const present = keepers.filter((keeper) =>
@@ -151,6 +171,8 @@ export function keepersNeedChange(
     tolerance(Math.min(wanted, peersIn(able))) > Math.max(0, tolerance(keepers.length, present.length))
   )
     return `${present.length} of ${keepers.length} keepers are left`
+  if (needRelay(keepers, candidates) && !needRelay(chooseKeepers({ ...question, seed: '' }), candidates))
+    return 'every write waits for a relay, and there are keepers with direct links' // P5
   return false
 }
 

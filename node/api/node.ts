@@ -45,12 +45,17 @@ export interface NodeOptions {
    */
   readonly announce?: readonly string[]
   /**
-   * IP addresses, or networks such as `10.0.0.0/8`, from which others may connect. Default: all. They still need the
-   * secret. It does not limit whom this peer dials.
+   * IP addresses, or networks such as `10.0.0.0/8`, that this peer dials and accepts connections from. Default: all.
+   * Peers there still need the secret.
    */
   readonly allow?: readonly string[]
-  /** IP addresses or networks from which nobody may connect, even if `allow` has them. */
+  /** IP addresses or networks that it neither dials nor accepts, even if `allow` has them. A member there is still reached through relays. */
   readonly deny?: readonly string[]
+  /**
+   * libp2p transports besides TCP, such as `[webSockets()]` of `@libp2p/websockets`. `listen`, `announce` and `join` may
+   * then have their addresses (docs/operating/networks.md).
+   */
+  readonly transports?: readonly ((components: never) => object)[]
   /**
    * Addresses of peers of the mesh. This peer tries them, and looks up their names again, as long as a peer is missing.
    * A peer with this option founds no mesh, unless it has `expect`.
@@ -155,6 +160,8 @@ export interface NodeStatus {
   readonly encryption?: EncryptionStatus
   /** Pairs of peers that do not reach each other, each once; empty if all is well. */
   readonly missingLinks: readonly MissingLink[]
+  /** Pairs of live peers that reach each other only through a third one. */
+  readonly relayedLinks: readonly RelayedLink[]
   /** A sentence for each live peer whose copies are behind or damaged; empty if all is well. */
   readonly unsoundCopies: readonly string[]
   /** What one more lost peer would stop or lose; empty if the mesh survives the loss of any one. */
@@ -194,6 +201,17 @@ export interface MissingLink {
   readonly cause?: string
   /** The suggested remedy, in sentences; left out if `cause` says it. */
   readonly help?: string
+  /** Their last link passed through this peer, which is missing too; left out otherwise. */
+  readonly relay?: PeerRef
+}
+
+/** A link that passes through a third member, because neither peer can dial the other. */
+export interface RelayedLink {
+  readonly from: PeerRef
+  readonly to: PeerRef
+  readonly relay: PeerRef
+  /** No other member could take the relay's place. */
+  readonly onlyRelay: boolean
 }
 
 /** A resource of a peer. `used` is the share of the actors there. */
@@ -213,6 +231,8 @@ export interface MemberStatus {
   readonly self: boolean
   readonly head: boolean
   readonly addresses: readonly string[]
+  /** The member through which this peer reaches it; left out unless their link is relayed. */
+  readonly relay?: PeerRef
   readonly labels: Readonly<Record<string, string>>
   /** The resources that it offers, by name. */
   readonly resources: Readonly<Record<string, ResourceStatus>>

@@ -13,6 +13,7 @@ import type { RescueResult } from '../../mesh/head/rescue-result.ts'
 import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Input } from '../../mesh/input.ts'
 import type { DamagedCopy, JournalClass, Pointer } from '../../mesh/log-types.ts'
+import { Reach } from '../../mesh/membership/reach.ts'
 import type { Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import { isHeard } from '../../mesh/registry/access.ts'
@@ -235,6 +236,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   members(): readonly Member[] {
     return this.#core?.members() ?? []
   }
+  reach(): Reach {
+    return this.#core?.reach() ?? new Reach([])
+  }
   head(): PeerId | undefined {
     return this.#core?.headPeer
   }
@@ -343,9 +347,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#rolledListeners.push(listener)
   }
 
-  connected(peer: PeerId, boot: BootId, features: readonly string[]): void {
+  connected(peer: PeerId, boot: BootId, features: readonly string[], relay?: PeerId): void {
     this.#linked.set(peer, { boot, features })
-    this.#input({ type: 'connected', peer, boot })
+    this.#input({ type: 'connected', peer, boot, ...(relay && { relay }) })
     this.#reportWay(peer, 'link')
   }
   disconnected(peer: PeerId, boot: BootId, refused: boolean): void {

@@ -8,6 +8,7 @@ import { type Attempt, TransportError, type TransportErrorCode } from '../transp
 import { LastingGaps } from './lasting-gaps.ts'
 import { inSentences } from './link-sentences.ts'
 import { missingLinks } from './missing-links.ts'
+import { relayedLinks, relayTroubles } from './relayed-links.ts'
 
 const [a, b, c, d, e] = ['a', 'b', 'c', 'd', 'e'].map(peerId) as [PeerId, PeerId, PeerId, PeerId, PeerId]
 
@@ -145,4 +146,17 @@ test('the log reports a lasting gap, and again only after the link has worked fo
   for (let second = 500; second < 570; second++) expect(told([], second)).toBe(0)
   expect(mended).toEqual([link])
   expect([570, 579, 580].map((second) => told([link], second))).toEqual([0, 0, 1])
+})
+
+test('a relay is the only one unless another live peer has direct links to both ends', () => {
+  const behind = (peer: PeerId, ...far: PeerId[]): Member => ({
+    ...member(peer),
+    relayed: far.map((to) => ({ peer: to, relay: c })),
+  })
+  const three = [behind(a, b), behind(b, a), member(c)]
+  const warnings = (...more: Member[]) => relayTroubles([...three, ...more], []).map(({ code }) => code)
+  expect(relayedLinks(three)).toMatchObject([{ relay: { name: 'peer-c' }, onlyRelay: true }])
+  expect(warnings(member(d))).toEqual([])
+  for (const useless of [behind(d, a), member(d, [b]), member(d, [], { liveness: 'dead' })])
+    expect(warnings(useless)).toEqual(['ONE_RELAY'])
 })

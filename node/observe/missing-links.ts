@@ -7,7 +7,7 @@ import type { Member } from '../../mesh/membership/types.ts'
 import type { MissingLink } from '../api/node.ts'
 import type { PeerRef } from '../api/status.ts'
 import { isOfOneMachine } from '../transport/addresses.ts'
-import { refusalText } from '../transport/errors.ts'
+import { EXCLUDED, NO_TRANSPORT, refusalText } from '../transport/errors.ts'
 import type { Attempt } from '../transport/index.ts'
 
 export interface SeenPeers {
@@ -28,7 +28,7 @@ const BAD_LINK = {
   help: 'Look for a firewall, VPN or Wi-Fi that drops packets in either direction, and for overloaded machines.',
 }
 
-type Why = Pick<MissingLink, 'cause' | 'help'>
+type Why = Pick<MissingLink, 'cause' | 'help' | 'relay'>
 
 export function missingLinks({ self, members, dials, refOf }: SeenPeers): readonly MissingLink[] {
   const known = new Map(members.map((member) => [member.peer, member]))
@@ -41,8 +41,13 @@ export function missingLinks({ self, members, dials, refOf }: SeenPeers): readon
     const dial = dials.get(to)
     if (dial === undefined) return { cause: 'being dialled' }
     if (dial.kind === 'linked') return BAD_LINK
+    if (dial.lostRelay !== undefined) {
+      const relay = ref(dial.lostRelay)
+      return { relay, cause: `its relay ${relay.name} is lost`, help: 'The link returns with the relay.' }
+    }
     const { code, message: cause } = dial.error
-    return code in refusalText ? { cause } : { cause, help: isLocal(to) ? OWN_MACHINE : OPEN_PORT }
+    const saysAll = code in refusalText || cause.endsWith(`: ${EXCLUDED}`) || cause.includes(NO_TRANSPORT)
+    return saysAll ? { cause } : { cause, help: isLocal(to) ? OWN_MACHINE : OPEN_PORT }
   }
   const whyOfOthers = (from: PeerId, to: PeerId): Why => {
     const ask = `"mesh doctor" on ${ref(from).name} says why.`

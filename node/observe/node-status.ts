@@ -32,6 +32,7 @@ import { encryptionStatus } from '../encryption-key.ts'
 import type { LibP2pNetwork } from '../transport/index.ts'
 import { isHomeless } from './mesh-troubles.ts'
 import { missingLinks } from './missing-links.ts'
+import { relayedLinks } from './relayed-links.ts'
 import { risksOf, unsoundCopiesOf } from './risks.ts'
 import type { Warnings } from './warnings.ts'
 
@@ -77,6 +78,7 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     admitted: driver.admitted,
     ...(encryption && { encryption }),
     missingLinks: missingLinksOf(parts),
+    relayedLinks: relayedLinks(driver.members()),
     unsoundCopies: unsoundCopiesOf(driver),
     risks: risksOf(driver),
     warnings: warnings.full,
@@ -100,6 +102,10 @@ export const missingLinksOf = ({
 export function memberStatuses(driver: MeshDriver): MemberStatus[] {
   const head = driver.head()
   const { now } = driver
+  const relayTo = (peer: PeerId): Pick<MemberStatus, 'relay'> => {
+    const relay = driver.reach().relayBetween(driver.self, peer)
+    return relay ? { relay: peerRef(driver, relay) } : {}
+  }
   const hosted = Map.groupBy(driver.registry?.actors.values() ?? [], ({ home }) => home)
   return driver.members().map(({ peer, boot, liveness, since, description }) => ({
     peerId: peer,
@@ -109,6 +115,7 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
     self: peer === driver.self,
     head: peer === head,
     addresses: description.addresses,
+    ...relayTo(peer),
     labels: description.labels,
     resources: resourcesOf(driver, boot, description.resources),
     types: description.types.filter((type) => !isReserved(type)),

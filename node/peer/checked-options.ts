@@ -30,6 +30,10 @@ const RULES: Readonly<Record<keyof NodeOptions, Rule>> = {
   announce: ADDRESSES,
   allow: NETWORKS,
   deny: NETWORKS,
+  transports: [
+    (value) => Array.isArray(value) && value.every((each) => typeof each === 'function'),
+    'a list of libp2p transports, such as [webSockets()]',
+  ],
   join: ADDRESSES,
   expect: [(value) => Number.isInteger(value) && (value as number) >= 1, 'a number of peers, such as 3'],
   joinTimeoutMs: [(value) => typeof value === 'number' && value >= 0, 'a number of milliseconds'],

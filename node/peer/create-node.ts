@@ -23,7 +23,8 @@ import { ActorView } from '../observe/actor-view.ts'
 import { diskUse, freeBytes, inTime, keptLogs } from '../observe/disk-use.ts'
 import { Figures } from '../observe/figures.ts'
 import { meshTroubles, NO_SECRET } from '../observe/mesh-troubles.ts'
-import { actorStatusOf, peerRef } from '../observe/node-status.ts'
+import { actorStatusOf, missingLinksOf, peerRef } from '../observe/node-status.ts'
+import { relayTroubles } from '../observe/relayed-links.ts'
 import { risksOf } from '../observe/risks.ts'
 import { Warnings } from '../observe/warnings.ts'
 import { realClock, realHeapUsed, realPause, realRandom } from '../real-world.ts'
@@ -138,6 +139,8 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
           announce: options.announce ?? [],
           allow: options.allow,
           deny: options.deny,
+          transports: options.transports,
+          mayRelay: (relay, to) => driver.reach().mayRelay(relay, self, to),
           trust: doorkeeper,
           meshId: () => driver.pointer?.meshId ?? joining.meshId,
           usedFeatures: () => directory.usedFeatures,
@@ -202,6 +205,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     const warnings = new Warnings({
       runtime,
       ofMesh: () => [
+        ...relayTroubles(driver.members(), missingLinksOf({ driver, network })),
         ...meshTroubles(driver, performance.now() - startedAt),
         ...(credentials.present ? [] : [NO_SECRET]),
       ],

@@ -35,7 +35,8 @@ export async function listenAgain(
   return network
 }
 
-const asksForAnyPort = (address: string): boolean => /(\/tcp\/|:)0$/.test(address)
+const ANY_PORT = /(?<=\/tcp\/|:)0(?=\/[a-z/]*$|$)/
+const asksForAnyPort = (address: string): boolean => ANY_PORT.test(address)
 
 const withPort = (address: string, port: number | undefined): string =>
-  port !== undefined && asksForAnyPort(address) ? address.replace(/0$/, String(port)) : address
+  port !== undefined && asksForAnyPort(address) ? address.replace(ANY_PORT, String(port)) : address

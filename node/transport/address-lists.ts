@@ -1,7 +1,10 @@
-// The lists `allow` and `deny`, which say from where others may connect.
+// The lists `allow` and `deny`, which say with which addresses this peer has connections, whoever dials.
 
-import { BlockList, isIPv6 } from 'node:net'
-import { TransportError } from './errors.ts'
+import { BlockList, isIP, isIPv6, type LookupFunction } from 'node:net'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { hostOf, isPlainTcp } from './addresses.ts'
+import { EXCLUDED, TransportError } from './errors.ts'
+import { addressesOf, lookUpWith } from './names.ts'
 
 /** Each entry is an IP address, or a network such as `10.0.0.0/8`. */
 export interface AddressLists {
@@ -13,11 +16,43 @@ export interface AddressLists {
 
 const familyOf = (host: string): 'ipv4' | 'ipv6' => (isIPv6(host) ? 'ipv6' : 'ipv4')
 
-/** Returns the test for an IP address. Throws BAD_ADDRESS for a wrong entry. */
-export function allowedBy({ allow, deny }: AddressLists): (host: string) => boolean {
-  const [allowed, denied] = [allow && listOf('allow', allow), deny && listOf('deny', deny)]
-  return (host) =>
-    allowed?.check(host, familyOf(host)) !== false && denied?.check(host, familyOf(host)) !== true
+/** A connection to every address goes to this machine. */
+const WILDCARDS: Readonly<Record<string, string>> = { '0.0.0.0': '127.0.0.1', '::': '::1' }
+
+const excluded = (): Error => new Error(EXCLUDED)
+
+export class AddressFilter {
+  readonly #allowed: BlockList | undefined
+  readonly #denied: BlockList | undefined
+
+  /** Throws BAD_ADDRESS for a wrong entry. */
+  constructor({ allow, deny }: AddressLists) {
+    this.#allowed = allow && listOf('allow', allow)
+    this.#denied = deny && listOf('deny', deny)
+  }
+
+  /** A name passes, because {@link lookUp} checks its addresses. */
+  readonly allows = (host: string): boolean => {
+    if (isIP(host) === 0) return true
+    const ip = WILDCARDS[host] ?? host
+    return this.#allowed?.check(ip, familyOf(ip)) !== false && this.#denied?.check(ip, familyOf(ip)) !== true
+  }
+
+  /** For `net.connect`: gives only the allowed addresses of a name. */
+  readonly lookUp: LookupFunction = lookUpWith(async (name) => {
+    const allowed = (await addressesOf(name)).filter(({ address }) => this.allows(address))
+    if (allowed.length === 0) throw excluded()
+    return allowed
+  })
+
+  /** Rejects if it is excluded. Other transports than TCP look names up themselves, and may take any of the addresses. */
+  async checkDial(target: Multiaddr): Promise<void> {
+    const host = hostOf(target)
+    if (host === undefined || (this.#allowed ?? this.#denied) === undefined) return
+    const hosts =
+      isPlainTcp(target) || isIP(host) ? [host] : (await addressesOf(host)).map(({ address }) => address)
+    if (!hosts.every(this.allows)) throw excluded()
+  }
 }
 
 function listOf(name: string, entries: readonly string[]): BlockList {

@@ -57,3 +57,7 @@ export const ANOTHER_PEER = 'another peer listens there'
 /** The message of any thrown value, on one line. */
 export const messageOf = (error: unknown): string =>
   (isError(error) ? error.message || error.name : String(error)).split('\n')[0] ?? ''
+
+export const EXCLUDED = '"allow" or "deny" of this peer excludes that address'
+export const NO_TRANSPORT =
+  'this peer has no transport for such an address; add one with the option "transports" of createNode, such as webSockets() of @libp2p/websockets'

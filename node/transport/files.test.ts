@@ -166,7 +166,9 @@ describe('addresses', () => {
     '127.0.0.1',
     '1.2.3.4:99999',
     '/ip4/1.2.3.4',
-    '/ip4/1.2.3.4/udp/5',
+    '/ip4/1.2.3.4',
+    'wss://example.com/mesh',
+    '/ip4/1.2.3.4/tcp/5/p2p-circuit',
     '/nonsense',
     'a b:1',
     '::1:80',
@@ -187,10 +189,10 @@ describe('addresses', () => {
   })
 
   it('on loopback prove nothing about a peer on another machine', () => {
-    expect(probeTargets(['/ip4/127.0.0.1/tcp/5', '/ip4/10.0.0.2/tcp/5'], '10.0.0.2')).toEqual([
+    expect(probeTargets(['/ip4/127.0.0.1/tcp/5', '/ip4/10.0.0.2/tcp/5'], false)).toEqual([
       { host: '10.0.0.2', port: 5 },
     ])
-    expect(probeTargets(['/ip4/127.0.0.1/tcp/5'], '127.0.0.1')).toEqual([{ host: '127.0.0.1', port: 5 }])
-    expect(probeTargets(['/ip4/127.0.0.1/tcp/5'], '10.0.0.2')).toEqual([])
+    expect(probeTargets(['/ip4/127.0.0.1/tcp/5'], true)).toEqual([{ host: '127.0.0.1', port: 5 }])
+    expect(probeTargets(['/ip4/127.0.0.1/tcp/5'], false)).toEqual([])
   })
 })

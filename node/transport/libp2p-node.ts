@@ -1,33 +1,27 @@
-// Configures libp2p: TCP, noise, yamux, gossip, and mDNS if requested. Its dialler, its redialler and its
-// connection monitor are not used, because they give up, or notice losses too late.
-
-import type { Server } from 'node:net'
 import {
   type Libp2p,
-  type Listener,
   type PeerInfo,
   type Startable,
   serviceCapabilities,
   type Transport,
-  type Upgrader,
 } from '@libp2p/interface'
 import { tcp } from '@libp2p/tcp'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { createLibp2p } from 'libp2p'
 import { isError } from '../../checkpoint/realms.ts'
-import { inWords } from './addresses.ts'
-import { messageOf, TransportError } from './errors.ts'
+import { AddressFilter } from './address-lists.ts'
+import { inWords, relayOf } from './addresses.ts'
+import { messageOf, NO_TRANSPORT, TransportError } from './errors.ts'
 import type { Gossip } from './gossip.ts'
 import type { Identity } from './identity.ts'
 import { NEGOTIATION_TIMEOUT_MS } from './limits.ts'
+import type { Circuits } from './links/circuits.ts'
 import type { Dial } from './links/dialling.ts'
 import { inOnePiece } from './links/fewer-writes.ts'
 import type { Gate } from './links/gate.ts'
-import { noteLocalAddress } from './links/local-addresses.ts'
+import { type Guards, guarded } from './links/guarded.ts'
 import { calmYamux } from './links/muxer.ts'
 import { cheaperNoise } from './links/noise.ts'
-import { distrust } from './links/strangers.ts'
-import { lookUp } from './names.ts'
 
 /** libp2p's own limits cannot tell members from strangers. The gate does that before (links/gate.ts). */
 const MANY_CONNECTIONS = {
@@ -41,6 +35,11 @@ export interface NodeInit {
   readonly listen: readonly Multiaddr[]
   readonly gossip: Gossip
   readonly gate: Gate
+  /** Default: every address may be dialled. */
+  readonly filter?: AddressFilter
+  readonly circuits?: Circuits
+  /** Besides TCP. */
+  readonly transports?: readonly ((components: never) => object)[]
   /** Undefined if mDNS is off. */
   readonly mdns?: { readonly serviceTag: string; found(peer: PeerInfo): void }
 }
@@ -55,13 +54,15 @@ export interface StartedNode {
   listening(): readonly (readonly Multiaddr[])[]
   /** Connects to one address at once. libp2p's own queue would combine all dials of the same peer. */
   readonly connect: Dial
+  /** Whether a transport understands the address. */
+  canDial(address: Multiaddr): boolean
   /** Gives the mDNS service another name, if there is one. */
   renameService(serviceTag: string): Promise<void>
 }
 
 /** The used parts of libp2p's transport manager. */
 interface Transports {
-  getListeners(): readonly { getAddrs(): Multiaddr[] }[]
+  dialTransportForMultiaddr(address: Multiaddr): Transport | undefined
   dial: Dial
 }
 
@@ -69,13 +70,21 @@ interface Transports {
 export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
   const discovery = init.mdns && (await mdnsDiscovery(init.mdns))
   let transports: Transports | undefined // made by createLibp2p
+  const { gate, circuits, filter = new AddressFilter({}), transports: added = [] } = init
+  const listeners = new Map<string, () => readonly Multiaddr[]>()
+  const guards: Guards = {
+    gate,
+    filter,
+    listens: (address, actual) => listeners.set(address.toString(), actual),
+  }
+  const factories = [tcp({ dialOpts: { lookup: filter.lookUp } as object }), ...added]
   const node = await createLibp2p({
     start: false,
     privateKey: init.identity,
     addresses: { listen: init.listen.map((address) => address.toString()) },
-    transports: [
-      (components) => behind(init.gate, tcp({ dialOpts: { lookup: lookUp } as object })(components)),
-    ],
+    transports: factories.map(
+      (create) => (components) => guarded(checked(create(components as never)), guards),
+    ),
     connectionEncrypters: [(components) => inOnePiece(cheaperNoise(components))],
     streamMuxers: [calmYamux],
     ...(discovery === undefined ? {} : { peerDiscovery: [discovery.create] }),
@@ -90,6 +99,7 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
       // the addresses of this peer.
       identify: () => ({ [serviceCapabilities]: ['@libp2p/identify'] }),
       gossip: init.gossip.service,
+      ...(circuits && { relay: circuits.relay, circuits: circuits.ends }),
       transports: ({ transportManager }: { transportManager: Transports }) => {
         transports = transportManager
         return {}
@@ -101,45 +111,34 @@ export const startLibp2p = async (init: NodeInit): Promise<StartedNode> => {
   } catch (error) {
     throw listenError(error, init.listen)
   }
+  // libp2p says nothing of such an address if it can listen on another one.
+  const unknown = init.listen.find((address) => !listeners.has(address.toString()))
+  if (unknown !== undefined) {
+    await node.stop()
+    throw noTransport(inWords(unknown))
+  }
   // libp2p would remember every identity that ever connected.
   node.addEventListener('peer:disconnect', ({ detail }) => void node.peerStore.delete(detail).catch(() => {}))
   return {
     node,
-    listening: () => transports?.getListeners().map((listener) => listener.getAddrs()) ?? [],
-    connect: (target, options) => transports!.dial(target, options),
+    listening: () => init.listen.map((address) => listeners.get(address.toString())?.() ?? []),
+    connect: (target, options) =>
+      (circuits && relayOf(target) ? circuits : transports!).dial(target, options),
+    canDial: (address) => transports!.dialTransportForMultiaddr(address) !== undefined,
     renameService: async (serviceTag) => discovery?.rename(serviceTag),
   }
 }
 
-/** Unlike libp2p's connection gater, this also sees dials of addresses without a peer ID. */
-const distrusting = (upgrader: Upgrader): Upgrader =>
-  Object.assign(Object.create(upgrader), {
-    upgradeInbound: (connection, options) =>
-      upgrader.upgradeInbound(distrust(noteLocalAddress(connection)), options),
-    upgradeOutbound: (connection, options) =>
-      upgrader.upgradeOutbound(distrust(noteLocalAddress(connection)), options),
-  } satisfies Partial<Upgrader>)
-
-/** Puts the limits for strangers between TCP and libp2p. The server of a listener is not part of its interface. */
-function behind(gate: Gate, transport: Transport): Transport {
-  const { createListener, dial } = transport
-  transport.dial = (target, options) =>
-    dial.call(transport, target, { ...options, upgrader: distrusting(options.upgrader) })
-  transport.createListener = (options) => {
-    const upgrader = distrusting(options.upgrader)
-    const listener = createListener.call(transport, { ...options, upgrader }) as Listener & {
-      readonly server: Server
-    }
-    const { close } = listener
-    gate.guard(listener.server)
-    listener.close = (...args) => {
-      gate.clear()
-      return close.apply(listener, args)
-    }
-    return listener
-  }
-  return transport
+function checked(made: object | undefined): Transport {
+  if (made !== undefined && 'dial' in made) return made as Transport
+  throw new TransportError(
+    'BAD_ADDRESS',
+    'an entry of "transports" makes no libp2p transport: write [webSockets()], with the parentheses',
+  )
 }
+
+const noTransport = (where: string): TransportError =>
+  new TransportError('BAD_ADDRESS', `cannot listen on ${where}: ${NO_TRANSPORT}`)
 
 /** libp2p reports all failed addresses in one text, which contains the codes of the operating system. */
 const listenError = (error: unknown, listen: readonly Multiaddr[]): unknown => {
@@ -166,6 +165,7 @@ const listenError = (error: unknown, listen: readonly Multiaddr[]): unknown => {
       { cause: error },
     )
   }
+  if (text.includes('UnsupportedListenAddressError')) return noTransport(list)
   if (isError(error) && error.name.startsWith('UnsupportedListenAddress')) {
     return new TransportError('BAD_ADDRESS', `cannot listen on ${list}: ${messageOf(error)}`, {
       cause: error,

@@ -51,6 +51,10 @@ export const PACKET_COST = 64
 export const CONNECTION_COST = 1024
 /** Bytes that a dialler may send before it has an answer. libp2p's greeting has 28. */
 export const GREETING_COST = 512
+/** The same for other transports, which begin with TLS, or with an HTTP request and the headers of proxies. */
+export const HTTP_GREETING_COST = 4 * 1024
+/** All bytes at a stranger's socket: STRANGER_BYTES, and as much again for TLS, HTTP and the frames of a WebSocket. */
+export const STRANGER_SOCKET_BYTES = 2 * STRANGER_BYTES
 /** A stranger's time from the first packet: for libp2p's handshakes, to open a stream, and for ours, 10 s each. */
 export const STRANGER_MS = 30_000
 
@@ -66,7 +70,7 @@ export interface BudgetLimits {
 export const ADDRESS_BUDGET: BudgetLimits = { waiting: 128, handshakes: 32, bytesPerSecond: 8 * 1024 }
 /** Twice as much, so that one address cannot take everything. */
 export const ALL_STRANGERS_BUDGET: BudgetLimits = { waiting: 256, handshakes: 64, bytesPerSecond: 16 * 1024 }
-/** Streams that the other side may open in the first STRANGER_MS. A member needs two, and one for each new boot. */
+/** Streams that the other side may open before it has proven the secret. A member needs two. */
 export const STRANGER_STREAMS = 16
 /** Frames that arrive between the peer's `open` and the end of our handshake: one read of the initial stream window. */
 export const MAX_HELD_BYTES = 2 * 1024 * 1024
@@ -130,6 +134,13 @@ export const REDIAL_PATIENT_CAP_MS = 5_000
 export const REDIAL_EAGER_MS = 600_000
 /** The peer with the higher ID lets the other one dial first, which avoids most double dials. */
 export const REDIAL_COURTESY_MS = 60
+/** Longest pause between direct dials of a peer with a relayed link. Behind a router, they fail for ever. */
+export const REDIAL_RELAYED_CAP_MS = 30_000
+
+/** Relays that one search asks, one after the other. Nearly always the first one can help. */
+export const RELAYS_AT_ONCE = 3
+/** Circuits over one link in each direction. There is one for each far peer, and yamux allows 1000 streams. */
+export const MAX_CIRCUITS = 900
 
 /** Facts in one gossip message, of about 300 bytes each. Stays far below gossipsub's own limit. */
 export const GOSSIP_FACTS = 200

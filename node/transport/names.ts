@@ -39,17 +39,20 @@ async function ask(host: string, name: Name): Promise<readonly LookupAddress[]> 
   }
 }
 
-/** The same for `net.connect`. */
-export const lookUp: LookupFunction = (host, { all, family }, done) => {
-  const wanted = family === 4 || family === 'IPv4' ? 4 : family === 6 || family === 'IPv6' ? 6 : undefined
-  addressesOf(host).then(
-    (found) => {
-      const fitting = found.filter((address) => wanted === undefined || address.family === wanted)
-      const [first] = fitting
-      if (first === undefined) done(Object.assign(new Error(`ENOTFOUND ${host}`), { code: 'ENOTFOUND' }), '')
-      else if (all === true) done(null, [...fitting])
-      else done(null, first.address, first.family)
-    },
-    (error: NodeJS.ErrnoException) => done(error, ''),
-  )
-}
+/** Makes such a function usable for `net.connect`. */
+export const lookUpWith =
+  (find: typeof addressesOf): LookupFunction =>
+  (host, { all, family }, done) => {
+    const wanted = family === 4 || family === 'IPv4' ? 4 : family === 6 || family === 'IPv6' ? 6 : undefined
+    find(host).then(
+      (found) => {
+        const fitting = found.filter((address) => wanted === undefined || address.family === wanted)
+        const [first] = fitting
+        if (first === undefined)
+          done(Object.assign(new Error(`ENOTFOUND ${host}`), { code: 'ENOTFOUND' }), '')
+        else if (all === true) done(null, [...fitting])
+        else done(null, first.address, first.family)
+      },
+      (error: NodeJS.ErrnoException) => done(error, ''),
+    )
+  }

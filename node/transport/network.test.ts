@@ -293,7 +293,7 @@ describe('what a peer announces', () => {
     ['0.0.0.0', 'every address of a machine'],
     ['0.0.0.0:4001', 'every address of a machine'],
     ['[::]:4001', 'every address of a machine'],
-    ['/ip4/10.0.0.1/udp/4001', 'TCP'],
+    ['/ip4/10.0.0.1', 'host and port'],
   ])('%s is refused before it listens', async (address, message) => {
     await expect(peers.start({ announce: [address] })).rejects.toMatchObject({
       code: 'BAD_ADDRESS',

@@ -1,6 +1,7 @@
 // The Network on libp2p. Connects the parts of the transport, and informs the listener. Each part has its own task:
 // link-table.ts decides which links exist, redial.ts whom to dial and when, links/losses.ts what a lost link means, and
-// meeting.ts how a connection becomes a link. gossip.ts has the topic.
+// meeting.ts how a connection becomes a link. relay-search.ts and circuits.ts connect through members.
+// gossip.ts has the topic.
 //
 // W1 Each `connected` is followed by exactly one `disconnected` before the next `connected` of that peer. One more with
 //    `refused` can follow while no newer link is open.
@@ -16,8 +17,11 @@ import type { ProbeResult } from '../../mesh/input.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { Network, NetworkListener, ServiceFrame } from '../ports.ts'
-import { type AddressLists, allowedBy } from './address-lists.ts'
+import { AddressFilter, type AddressLists } from './address-lists.ts'
 import {
+  acrossNetworks,
+  hostOf,
+  inWords,
   isLoopback,
   isOfOneMachine,
   parseAddress,
@@ -29,10 +33,10 @@ import {
 } from './addresses.ts'
 import { decodeFacts, decodePlain, encodeFacts } from './codec.ts'
 import { Discovery } from './discovery.ts'
-import { TransportError } from './errors.ts'
+import { NO_TRANSPORT, TransportError } from './errors.ts'
 import { Gossip } from './gossip.ts'
 import type { Identity } from './identity.ts'
-import { type StartedNode, startLibp2p } from './libp2p-node.ts'
+import { type NodeInit, type StartedNode, startLibp2p } from './libp2p-node.ts'
 import {
   DIAL_TIMEOUT_MS,
   GOSSIP_FACTS,
@@ -41,6 +45,7 @@ import {
   STOP_FLUSH_MS,
   TICK_MS,
 } from './limits.ts'
+import { Circuits } from './links/circuits.ts'
 import type { StreamEnd } from './links/framed-stream.ts'
 import { Gate } from './links/gate.ts'
 import type { Link } from './links/link.ts'
@@ -48,8 +53,10 @@ import { LinkTable } from './links/link-table.ts'
 import { LocalAddresses } from './links/local-addresses.ts'
 import { Losses } from './links/losses.ts'
 import { type Attempt, Meeting } from './links/meeting.ts'
+import { PeerPorts } from './links/peer-ports.ts'
 import { probe } from './links/probe.ts'
 import { Redialer } from './links/redial.ts'
+import { RelaySearch } from './links/relay-search.ts'
 import { deriveKeys, type MeshKeys } from './secret.ts'
 import { type RollCall, Seeds } from './seeds.ts'
 import type { Trust } from './trust.ts'
@@ -71,6 +78,10 @@ export interface NetworkOptions extends AddressLists {
    * with the port on which this peer listens.
    */
   readonly announce?: readonly string[]
+  /** libp2p transports besides TCP. */
+  readonly transports?: NodeInit['transports']
+  /** Whether it is worth asking that peer for a circuit to the other one. Default: always. */
+  mayRelay?(relay: PeerId, to: PeerId): boolean
   /** Who belongs to the mesh. Call `useSecret()` and `cutOutsiders()` after a change. */
   readonly trust: Trust
   /** Undefined until this peer knows its mesh. Peers of different meshes refuse each other once both know theirs. */
@@ -103,10 +114,15 @@ export class LibP2pNetwork implements Network {
   readonly #listener: NetworkListener
   readonly #node: Libp2p
   readonly #listening: StartedNode['listening']
+  readonly #canDial: StartedNode['canDial']
   readonly #renameService: StartedNode['renameService']
   #renaming: Promise<void> | undefined
   readonly #gossip: Gossip
   readonly #gate: Gate
+  readonly #filter: AddressFilter
+  readonly #circuits: Circuits
+  readonly #relaySearch: RelaySearch
+  readonly #peerPorts: PeerPorts
   readonly #links: LinkTable
   readonly #losses: Losses
   readonly #redialer: Redialer
@@ -115,7 +131,7 @@ export class LibP2pNetwork implements Network {
   readonly #discovery: Discovery
   readonly #localAddresses = new LocalAddresses()
   #seeds: Seeds | undefined
-  /** The addresses that peers have announced. Kept for peers that are linked or wanted. */
+  /** The addresses that peers have announced, or were dialled at. Kept for peers that are linked or wanted. */
   readonly #introduced = new Map<PeerId, readonly string[]>()
   readonly #ticker: NodeJS.Timeout
   #lastTick = performance.now()
@@ -136,17 +152,23 @@ export class LibP2pNetwork implements Network {
       },
       debug: (text, error) => options.logger?.debug({ error }, text),
     })
+    const circuits = new Circuits({
+      direct: (peer) => (network === undefined ? undefined : network.#links.direct(peer)?.connection),
+      isMember: (peer) => options.trust.standing(peer) === 'member',
+    })
+    const filter = new AddressFilter(options)
     const gate = new Gate({
-      isAllowed: allowedBy(options),
+      isAllowed: filter.allows,
       warn: (code, text) => {
         if (network !== undefined) network.#warnings.warn(code, ANY_STRANGER, text)
       },
     })
+    const parts = { gossip, gate, filter, circuits }
     const started = await startLibp2p({
       identity: options.identity,
       listen,
-      gossip,
-      gate,
+      transports: options.transports ?? [],
+      ...parts,
       ...(options.mdns === true
         ? {
             mdns: {
@@ -158,7 +180,7 @@ export class LibP2pNetwork implements Network {
           }
         : {}),
     })
-    network = new LibP2pNetwork(options, listener, started, gossip, gate)
+    network = new LibP2pNetwork(options, listener, started, parts)
     await network.#meeting.listen()
     return network
   }
@@ -166,9 +188,8 @@ export class LibP2pNetwork implements Network {
   private constructor(
     options: NetworkOptions,
     listener: NetworkListener,
-    { node, listening, connect, renameService }: StartedNode,
-    gossip: Gossip,
-    gate: Gate,
+    { node, listening, connect, canDial, renameService }: StartedNode,
+    { gossip, gate, filter, circuits }: Required<Pick<NodeInit, 'gossip' | 'gate' | 'filter' | 'circuits'>>,
   ) {
     this.#options = options
     this.#listener = listener
@@ -177,6 +198,10 @@ export class LibP2pNetwork implements Network {
     this.#renameService = renameService
     this.#gossip = gossip
     this.#gate = gate
+    this.#filter = filter
+    this.#circuits = circuits
+    this.#canDial = canDial
+    this.#peerPorts = new PeerPorts(connect)
     this.self = peerId(node.peerId.toString())
     this.#warnings = new WarningThrottle((code, text) => this.#notify((to) => to.warning(code, text)))
     this.#discovery = new Discovery((peer, addresses) => void this.#meeting.dial(peer, addresses))
@@ -185,7 +210,10 @@ export class LibP2pNetwork implements Network {
       opened: (link) => this.#opened(link),
       closed: (link, end, replacedBy) => this.#closed(link, end, replacedBy),
     })
-    this.#losses = new Losses((peer, boot) => this.#notify((to) => to.disconnected(peer, boot, true)))
+    this.#losses = new Losses(
+      (peer, boot) => this.#notify((to) => to.disconnected(peer, boot, true)),
+      (targets) => probe(targets, filter),
+    )
     this.#meeting = new Meeting({
       node,
       connect,
@@ -216,12 +244,13 @@ export class LibP2pNetwork implements Network {
     this.#redialer = new Redialer({
       self: this.self,
       isConnected: (peer) => this.#links.get(peer) !== undefined,
-      dial: async (peer, addresses, patience) => {
-        const all = [...addresses, ...(this.#introduced.get(peer) ?? [])]
-        const attempt = await this.#meeting.dial(peer, all, patience)
-        if (attempt.kind === 'failed') await this.#losses.check(peer)
-        return attempt
-      },
+      isDirect: (peer) => this.#links.direct(peer) !== undefined,
+      dial: (peer, addresses, patience) => this.#redial(peer, addresses, patience),
+    })
+    this.#relaySearch = new RelaySearch({
+      links: this.#links,
+      mayRelay: (relay, to) => this.#redialer.wants(to) && (options.mayRelay?.(relay, to) ?? true),
+      dial: (peer, relays) => this.#meeting.dialThrough(peer, relays),
     })
     this.#ticker = setInterval(() => this.#tick(), TICK_MS)
     this.#ticker.unref()
@@ -229,13 +258,26 @@ export class LibP2pNetwork implements Network {
   }
 
   addresses(): readonly string[] {
-    const port = this.ports().find((listening) => listening !== undefined) ?? 0
-    const announced = this.#options.announce?.map((text) => parseAnnounced(text, port)) ?? []
+    const first = this.#listening().flat().find(tcpTarget)
+    const port = (first && tcpTarget(first)?.port) ?? 0
+    const announced = this.#options.announce?.map((text) => parseAnnounced(text, port, first)) ?? []
     const all = announced.length > 0 ? announced : this.#listening().flat()
-    const elsewhere = all.filter((address) => !isLoopback(tcpTarget(address)?.host ?? ''))
+    const elsewhere = all.filter((address) => !isLoopback(hostOf(address) ?? ''))
     return (elsewhere.length > 0 ? elsewhere : all).map((address) =>
       peerOfAddress(address) === undefined ? `${address.toString()}/p2p/${this.self}` : address.toString(),
     )
+  }
+
+  /**
+   * Where a new peer may find the mesh, the best first. This peer may be behind a router, so the addresses that it has
+   * dialled itself come early, and peers that it reaches only through a relay are left out.
+   */
+  entrances(): readonly string[] {
+    const own = this.addresses()
+    const direct = this.#links.all().filter(({ relay }) => relay === undefined)
+    const dialled = direct.flatMap(dialledAt).filter((address) => !isOfOneMachine(address))
+    const announced = direct.flatMap(({ peer }) => this.#redialer.addressesOf(peer))
+    return acrossNetworks([...own.slice(0, 1), ...dialled, ...own, ...announced])
   }
 
   /** For each address to listen on: the port, or undefined if it does not listen there. */
@@ -267,8 +309,12 @@ export class LibP2pNetwork implements Network {
     if (this.#stopped !== undefined) return
     this.#redialer.want(peers)
     this.#losses.keepOnly((peer) => peers.has(peer))
-    for (const peer of this.#introduced.keys())
-      if (!peers.has(peer) && this.#links.get(peer) === undefined) this.#introduced.delete(peer)
+    for (const peer of this.#introduced.keys()) {
+      if (peers.has(peer) || this.#links.get(peer) !== undefined) continue
+      this.#introduced.delete(peer)
+      this.#peerPorts.forget(peer)
+      this.#relaySearch.forget(peer)
+    }
   }
 
   /** Peers with an open link. */
@@ -293,6 +339,11 @@ export class LibP2pNetwork implements Network {
     { timeoutMs = 0, inMesh = (): boolean => true } = {},
   ): Promise<PeerId> {
     const targets = addresses.map(parseAddress)
+    if (targets.length > 0 && !targets.some(this.#canDial))
+      throw new TransportError(
+        'BAD_ADDRESS',
+        `cannot dial ${targets.map(inWords).join(', ')}: ${NO_TRANSPORT}`,
+      )
     if (this.#stopped !== undefined) throw new TransportError('STOPPED', 'this peer is stopping')
     this.#seeds?.stop()
     const seeds = new Seeds({
@@ -318,18 +369,20 @@ export class LibP2pNetwork implements Network {
   }
 
   async probe(addresses: readonly string[], peer = this.self): Promise<ProbeResult> {
-    const link = this.#links.get(peer)
-    if (link !== undefined) return await probe(this.#probeTargets(link), DIAL_TIMEOUT_MS)
+    const known = this.#peerPorts.of(peer)
+    if (known !== undefined) return await probe(known, this.#filter, DIAL_TIMEOUT_MS)
+    // In a mesh with routers, an address that was never tried may mean another machine here.
+    if (!(await this.#peerPorts.areAllKnown(this.#links.all().map((link) => link.peer)))) return 'unknown'
     // If peers are reached at other addresses than loopback, the mesh is on several machines, and this peer may have
     // been on another one.
     const isOneMachine = this.#links.all().every(({ remote }) => remote.addresses.every(isOfOneMachine))
-    const targets = probeTargets(addresses, isOneMachine ? '127.0.0.1' : undefined)
+    const targets = probeTargets(addresses, isOneMachine)
     if (targets.length === 0) return 'unknown'
     const own = this.#listening().flat().map(tcpTarget)
     const others = targets.filter(
       ({ host, port }) => !own.some((target) => target?.host === host && target.port === port),
     )
-    return others.length === 0 ? 'refused' : await probe(others, DIAL_TIMEOUT_MS)
+    return others.length === 0 ? 'refused' : await probe(others, this.#filter, DIAL_TIMEOUT_MS)
   }
 
   relink(peer: PeerId, boot: BootId): void {
@@ -385,6 +438,7 @@ export class LibP2pNetwork implements Network {
     this.#redialer.stop()
     this.#seeds?.stop()
     this.#losses.clear()
+    this.#peerPorts.stop()
     const deadline = new Promise<void>((resolve) => setTimeout(resolve, STOP_DEADLINE_MS).unref())
     // Closing a socket with unread input resets it, and a reset destroys data on its way. So this asks each peer, after
     // all queued data, whether it has everything.
@@ -405,19 +459,43 @@ export class LibP2pNetwork implements Network {
     for (const connection of this.#node.getConnections()) abort(connection)
   }
 
+  async #redial(peer: PeerId, addresses: readonly string[], patience: number): Promise<Attempt> {
+    const all = [...addresses, ...(this.#introduced.get(peer) ?? [])]
+    const attempt = await this.#meeting.dial(peer, all, patience)
+    if (attempt.kind === 'linked') return attempt
+    await this.#losses.check(peer)
+    // A peer that is late for the first time is probably overloaded, and circuits would add to its load.
+    const isOutOfReach = attempt.error.code === 'UNREACHABLE' && (!attempt.late || patience > 1)
+    if (isOutOfReach) void this.#relaySearch.run(peer)
+    return { ...attempt, lostRelay: this.#relaySearch.lostRelayOf(peer) }
+  }
+
   #opened(link: Link): void {
     this.#losses.found(link.peer)
     this.#redialer.found(link.peer)
-    const host = tcpTarget(link.connection.remoteAddr)?.host
-    if (host !== undefined) this.#gate.metMemberAt(host)
-    this.#introduced.set(link.peer, withLoopback(link.remote.addresses, host, this.#listening().flat()))
+    this.#peerPorts.opened(link)
+    this.#relaySearch.opened(link)
+    if (link.relay === undefined) this.#openedDirectly(link)
+    else {
+      if (!this.#introduced.has(link.peer)) this.#introduced.set(link.peer, link.remote.addresses)
+      this.#redialer.lost(link.peer)
+    }
     this.#discovery.drop(link.peer)
     this.#gossip.admit(link.connection)
-    this.#options.logger?.debug({ boot: link.boot, name: link.remote.name }, 'link opened')
-    this.#notify((to) => to.connected(link.peer, link.boot, link.remote.features ?? []))
+    this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, relay: link.relay }, 'link opened')
+    this.#notify((to) => to.connected(link.peer, link.boot, link.remote.features ?? [], link.relay))
+  }
+
+  #openedDirectly(link: Link): void {
+    const host = hostOf(link.connection.remoteAddr)
+    if (host !== undefined) this.#gate.metMemberAt(host)
+    const announced = withLoopback(link.remote.addresses, host, this.#listening().flat())
+    this.#introduced.set(link.peer, [...announced, ...dialledAt(link)])
+    this.#circuits.reserve(link.connection)
   }
 
   #closed(link: Link, end: StreamEnd, replacedBy: Link | undefined): void {
+    this.#circuits.release(link.connection)
     const abandoned = replacedBy?.connection !== link.connection
     if (abandoned) this.#gossip.dismiss(link.connection)
     this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, end }, 'link closed')
@@ -436,14 +514,9 @@ export class LibP2pNetwork implements Network {
       this.#warnings.warn('STALLED', link.peer, `${this.#called(link)}: ${end.detail}; the stream was closed`)
     this.#redialer.lost(link.peer)
     this.#seeds?.hurry()
-    if (end.kind === 'remote') void this.#losses.begin(link.peer, link.boot, this.#probeTargets(link))
-  }
-
-  #probeTargets(link: Link): ReturnType<typeof probeTargets> {
-    const { remoteAddr, direction } = link.connection
-    const dialled = direction === 'outbound' ? [remoteAddr.toString()] : []
-    const announced = [...link.remote.addresses, ...this.#redialer.addressesOf(link.peer)]
-    return probeTargets([...dialled, ...announced], tcpTarget(remoteAddr)?.host)
+    if (link.relay !== undefined) void this.#relaySearch.run(link.peer)
+    if (end.kind === 'remote')
+      void this.#losses.begin(link.peer, link.boot, this.#peerPorts.of(link.peer) ?? [])
   }
 
   #gossiped(from: string, bytes: Uint8Array): void {
@@ -494,6 +567,9 @@ export class LibP2pNetwork implements Network {
 
 /** A peer that has only an invite uses names that nobody shares, until it has the secret. */
 const keysOf = ({ secrets, invite }: Trust): MeshKeys => deriveKeys(secrets[0] ?? invite!.secret)
+
+const dialledAt = ({ connection }: Link): readonly string[] =>
+  connection.direction === 'outbound' ? [connection.remoteAddr.toString()] : []
 
 const within = async <Value>(value: Promise<Value>, ms: number, late: () => Error): Promise<Value> => {
   const timeout = Promise.withResolvers<never>()

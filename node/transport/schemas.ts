@@ -26,8 +26,8 @@ import {
 import type { Ability } from '../../mesh/abilities.ts'
 import type { BootId, LogKey, StoreId } from '../../mesh/ids.ts'
 import type { Ballot, Candidacy, Keeper, LogCopy, Pointer, Successor } from '../../mesh/log-types.ts'
-import { MAX_UNREACHED } from '../../mesh/membership/settings.ts'
-import type { Fact, PeerDescription } from '../../mesh/membership/types.ts'
+import { MAX_RELAYED, MAX_UNREACHED } from '../../mesh/membership/settings.ts'
+import type { Fact, PeerDescription, RelayedPeer } from '../../mesh/membership/types.ts'
 import type { MeshMessage, RegistryCopy, RelayedMessage } from '../../mesh/messages.ts'
 import type {
   ActorWork,
@@ -115,6 +115,7 @@ const anyFact = object<Fact>({
   description,
   load: amount(),
   unreached: optional(list(peer, MAX_UNREACHED)),
+  relayed: optional(list(object<RelayedPeer>({ peer, relay: peer }), MAX_RELAYED)),
   behind: optional(list(object<LogCopy>({ log, peer }), 1_000)),
 })
 const fact: Reader<Fact> = (value) => {

@@ -11,7 +11,6 @@ import { secretOfInvite } from '../transport/secret.ts'
 import { checkDuration, commit, refsOf, type TrustParts } from './commands.ts'
 
 /** An invite should fit into a line or two, and a few addresses are enough to find the mesh. */
-const MAX_PEERS = 3
 const MAX_ADDRESSES = 8
 /** A new secret may be on its way to this peer. */
 const SECRET_MS = 3000
@@ -33,11 +32,7 @@ export async function makeInvite(parts: TrustParts, options: InviteOptions = {})
     throw new MeshUnavailableError(
       'this peer lacks the present secret of the mesh. "mesh rotate" makes a new one',
     )
-  const others = driver.members().filter(({ liveness, peer }) => liveness === 'alive' && peer !== driver.self)
-  const addresses = [
-    ...network.addresses(),
-    ...others.slice(0, MAX_PEERS).flatMap(({ description }) => description.addresses),
-  ].slice(0, MAX_ADDRESSES)
+  const addresses = network.entrances().slice(0, MAX_ADDRESSES)
   return encodeInvite({ meshId, id, secret: secretOfInvite(doorkeeper.present, id), addresses })
 }
 

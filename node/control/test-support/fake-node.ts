@@ -38,6 +38,7 @@ export const FAKE_STATUS: NodeStatus = {
   registrySafe: true,
   admitted: true,
   missingLinks: [],
+  relayedLinks: [],
   unsoundCopies: [],
   risks: [],
   warnings: ['two peers: no majority without both'],

@@ -10,6 +10,7 @@
 
 import type { Connection } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
+import { isPlainTcp } from '../addresses.ts'
 import { DIAL_TIMEOUT_MS, NEXT_ADDRESS_MS, SILENT_MS } from '../limits.ts'
 
 export interface DialOptions {
@@ -29,7 +30,7 @@ export class Dialler {
   readonly #ends = new Map<AbortController, Multiaddr>()
   readonly #isLinked: (target: Multiaddr) => boolean
 
-  /** `isLinked`: the address names a peer, and that peer has a link. */
+  /** `isLinked`: the address names a peer, and that peer has a link that is as good. */
   constructor(dial: Dial, isLinked: (target: Multiaddr) => boolean) {
     this.#dial = dial
     this.#isLinked = isLinked
@@ -74,7 +75,8 @@ export class Dialler {
 
   async #connect(target: Multiaddr, patience: number): Promise<Connection> {
     const end = new AbortController()
-    let isAccepted = false
+    // Other transports take several round trips before libp2p reports anything, so silence cannot be told from distance.
+    let isAccepted = !isPlainTcp(target)
     let isSilent = false
     const look = (): void => {
       isSilent = !isAccepted && this.#ends.has(end)

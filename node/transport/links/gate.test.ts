@@ -1,11 +1,11 @@
 // The gate, with streams in place of sockets and the clock in the test's hand. stranger.test.ts has real ones.
 
 import { EventEmitter } from 'node:events'
-import type { Server } from 'node:net'
+import type { Server, Socket } from 'node:net'
 import { PassThrough } from 'node:stream'
 import type { Connection, MultiaddrConnection } from '@libp2p/interface'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
-import { type AddressLists, allowedBy } from '../address-lists.ts'
+import { AddressFilter, type AddressLists } from '../address-lists.ts'
 import {
   ADDRESS_BUDGET,
   ALL_STRANGERS_BUDGET,
@@ -26,10 +26,12 @@ function start(lists: AddressLists = {}) {
   const accepted: PassThrough[] = []
   const server = Object.assign(new EventEmitter(), { listening: true })
   server.on('connection', (socket) => accepted.push(socket))
-  const gate = new Gate({ isAllowed: allowedBy(lists), warn: () => {} })
+  const gate = new Gate({ isAllowed: new AddressFilter(lists).allows, warn: () => {} })
   gate.guard(server as unknown as Server)
   async function connect(remoteAddress: string, count = 1, greeting = 'hello'): Promise<PassThrough[]> {
-    const sockets = Array.from({ length: count }, () => Object.assign(new PassThrough(), { remoteAddress }))
+    const sockets = Array.from({ length: count }, () =>
+      Object.assign(new PassThrough(), { remoteAddress, bytesRead: 0 }),
+    )
     for (const socket of sockets) {
       server.emit('connection', socket)
       if (greeting !== '') socket.write(greeting)
@@ -41,8 +43,8 @@ function start(lists: AddressLists = {}) {
 }
 
 function prove(socket: PassThrough): void {
-  const connection = { socket, timeline: {}, onData: () => {} }
-  distrust(connection as unknown as MultiaddrConnection)
+  const connection = { timeline: {}, onData: () => {} }
+  distrust(connection as unknown as MultiaddrConnection, socket as unknown as Socket)
   trust(connection as unknown as Connection)
 }
 
@@ -63,7 +65,8 @@ test.each([
 
 test.each(['', 'localhost', '10.0.0.1:4001', '10.0.0.0/', '10.0.0.0/33', '10.0.0.0/8/8'])(
   'the entry "%s" is refused',
-  (entry) => expect(() => allowedBy({ deny: [entry] })).toThrow(`deny has "${entry}": give an IP address`),
+  (entry) =>
+    expect(() => new AddressFilter({ deny: [entry] })).toThrow(`deny has "${entry}": give an IP address`),
 )
 
 test('T2 silent sockets are limited, push out only their own kind, and never reach libp2p', async () => {

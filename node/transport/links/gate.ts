@@ -8,9 +8,10 @@
 //    what it did not use, and everything if it proves the secret.
 // T4 Addresses at which members were met pay only from their own budget, so no flood from elsewhere keeps them out.
 // T5 A socket that has not proven the secret after STRANGER_MS is closed, whatever it does.
+// T6 So is one that has brought STRANGER_SOCKET_BYTES. A WebSocket would collect 100 MB before libp2p sees any of it.
 
 import type { Server, Socket } from 'node:net'
-import { unmapped } from '../addresses.ts'
+import { type TcpTarget, unmapped } from '../addresses.ts'
 import {
   ADDRESS_BUDGET,
   ALL_STRANGERS_BUDGET,
@@ -19,6 +20,7 @@ import {
   GREETING_COST,
   STRANGER_BYTES,
   STRANGER_MS,
+  STRANGER_SOCKET_BYTES,
 } from '../limits.ts'
 import { costOf, whenTrusted } from './strangers.ts'
 
@@ -67,9 +69,17 @@ interface Address {
   visitors: number
 }
 
+/** A server behind the gate. */
+interface Entrance {
+  readonly server: Server
+  readonly listeners: readonly ((socket: Socket) => void)[]
+  readonly greetingCost: number
+}
+
 /** A socket without a proof of the secret. */
 interface Visitor {
   readonly socket: Socket
+  readonly entrance: Entrance
   readonly address: Address
   readonly greeting: Buffer[]
   /** Gives the socket to libp2p. */
@@ -97,15 +107,28 @@ export class Gate {
   }
 
   /** From now on, the server's present listeners get only sockets that have passed. */
-  guard(server: Server): void {
+  guard(server: Server, greetingCost = GREETING_COST): void {
     const listeners = server.listeners('connection') as ((socket: Socket) => void)[]
     server.removeAllListeners('connection')
-    server.on('connection', (socket) =>
-      this.#arrive(socket, () => {
-        if (server.listening) for (const listener of listeners) listener(socket)
-        else socket.destroy()
-      }),
-    )
+    server.on('connection', (socket) => this.#arrive(socket, { server, listeners, greetingCost }))
+  }
+
+  /** Whether a connection from there may come in. Warns if not. */
+  allows(host: string): boolean {
+    if (this.#init.isAllowed(host)) return true
+    this.#init.warn('DENIED', `a connection from ${host} was closed, because "allow" or "deny" excludes it`)
+    return false
+  }
+
+  /** The stranger's socket with that other end, for transports that do not show their sockets. */
+  socketFrom(server: Server, remote: TcpTarget | undefined): Socket | undefined {
+    return [...this.#visitors].find(
+      ({ entrance, socket, address }) =>
+        entrance.server === server &&
+        remote !== undefined &&
+        socket.remotePort === remote.port &&
+        address.host === unmapped(remote.host),
+    )?.socket
   }
 
   /** A link to a member at this IP address is open, whoever dialled. */
@@ -118,17 +141,11 @@ export class Gate {
     for (const visitor of this.#visitors) this.#close(visitor)
   }
 
-  #arrive(socket: Socket, accept: () => void): void {
+  #arrive(socket: Socket, entrance: Entrance): void {
     socket.on('error', () => {}) // `close` follows
     if (socket.remoteAddress === undefined) return void socket.destroy()
     const host = unmapped(socket.remoteAddress)
-    if (!this.#init.isAllowed(host)) {
-      socket.destroy() // T1
-      return this.#init.warn(
-        'DENIED',
-        `a connection from ${host} was closed, because "allow" or "deny" excludes it`,
-      )
-    }
+    if (!this.allows(host)) return void socket.destroy() // T1
     const address = this.#addresses.get(host) ?? {
       host,
       budget: new Budget(ADDRESS_BUDGET),
@@ -142,8 +159,14 @@ export class Gate {
       clearTimeout(deadline)
       socket.off('data', receive).off('close', close)
     }
-    const visitor: Visitor = { socket, address, greeting: [], accept, unwatch, paidBy: [], cost: 0 }
-    socket.on('data', receive).on('close', close)
+    const accept = (): void => {
+      if (!entrance.server.listening) return void socket.destroy()
+      socket.off('data', receive)
+      for (const listener of entrance.listeners) listener(socket)
+      socket.on('data', receive) // An HTTP server reads past the listeners that came before it.
+    }
+    const visitor: Visitor = { socket, entrance, address, greeting: [], accept, unwatch, paidBy: [], cost: 0 }
+    socket.on('data', receive).on('close', close).resume()
     this.#addresses.set(host, address)
     this.#visitors.add(visitor)
     address.visitors++
@@ -166,11 +189,18 @@ export class Gate {
 
   #receive(visitor: Visitor, data: Buffer): void {
     visitor.cost += costOf(data)
-    if (visitor.paidBy.length > 0) return
-    if (visitor.cost > GREETING_COST) return this.#close(visitor) // T2
+    if (visitor.paidBy.length > 0) return this.#limitBytes(visitor)
+    if (visitor.cost > visitor.entrance.greetingCost) return this.#close(visitor) // T2
     visitor.greeting.push(data)
     if (this.#canPay(visitor.address)) this.#letIn(visitor)
     else this.#lookSoon()
+  }
+
+  /** T6. TLS reads without any event at the socket, so this is also checked from time to time. */
+  #limitBytes(visitor: Visitor): void {
+    if (visitor.socket.bytesRead <= STRANGER_SOCKET_BYTES) return this.#lookSoon()
+    visitor.cost = DEPOSIT
+    this.#close(visitor)
   }
 
   #budgetsOf({ host, budget }: Address): readonly Budget[] {
@@ -193,7 +223,8 @@ export class Gate {
     whenTrusted(socket, () => this.#settle(visitor, 0))
     socket.pause().unshift(Buffer.concat(greeting))
     visitor.accept()
-    socket.resume()
+    process.nextTick(() => socket.resume()) // Not earlier: TLS takes the greeting from the buffer in the next tick.
+    this.#lookSoon()
   }
 
   #endWait(visitor: Visitor): void {
@@ -228,6 +259,7 @@ export class Gate {
   /** Serves the address that has used least, and its newest socket: older ones are about to give up. */
   #look(): void {
     this.#timer = undefined
+    for (const visitor of this.#visitors) if (visitor.paidBy.length > 0) this.#limitBytes(visitor)
     const addresses = [...this.#addresses.values()].reverse().sort((a, b) => b.budget.left - a.budget.left)
     for (const address of addresses) {
       for (const visitor of address.waiting.filter(hasGreeted).reverse())

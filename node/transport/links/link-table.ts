@@ -7,6 +7,7 @@
 // N3 Decisions about one peer follow each other: from `decide` until its release, nobody else decides.
 // N4 A new boot of this peer has none of the earlier links. Their streams stay open until others replace them, because
 //    the other side would take the end of a stream for the end of its connection.
+// N5 A direct stream replaces a relayed link at once.
 
 import type { BootId, PeerId } from '../../../mesh/ids.ts'
 import type { Introduction } from '../handshake.ts'
@@ -35,12 +36,23 @@ export class LinkTable {
     return link?.stream.end === undefined ? link : undefined
   }
 
+  /** The link, unless it is relayed. */
+  direct(peer: PeerId): Link | undefined {
+    const link = this.get(peer)
+    return link?.relay === undefined ? link : undefined
+  }
+
+  /** The link that makes another one needless, which would be relayed or not (N5). */
+  asGoodAs(peer: PeerId, isRelayed: boolean): Link | undefined {
+    return isRelayed ? this.get(peer) : this.direct(peer)
+  }
+
   all(): readonly Link[] {
     return [...this.#links.values()]
   }
 
   /** On the lower ID: a function to call when the new stream is the link or has failed; undefined when it is a duplicate. */
-  async decide(peer: PeerId, remote: Introduction): Promise<(() => void) | undefined> {
+  async decide(peer: PeerId, remote: Introduction, isRelayed = false): Promise<(() => void) | undefined> {
     for (let other = this.#deciding.get(peer); other !== undefined; other = this.#deciding.get(peer))
       await other // N3
     const mine = Promise.withResolvers<void>()
@@ -49,7 +61,7 @@ export class LinkTable {
       if (this.#deciding.get(peer) === mine.promise) this.#deciding.delete(peer)
       mine.resolve()
     }
-    const link = this.get(peer)
+    const link = this.asGoodAs(peer, isRelayed)
     const same = link !== undefined && link.boot === remote.boot && link.localBoot === this.#events.boot()
     if (!same || !(await link.verify(VERIFY_TIMEOUT_MS))) return release // N1
     release()

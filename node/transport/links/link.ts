@@ -5,6 +5,7 @@ import type { Connection } from '@libp2p/interface'
 import type { BootId, PeerId } from '../../../mesh/ids.ts'
 import type { MeshMessage } from '../../../mesh/messages.ts'
 import type { ServiceFrame } from '../../ports.ts'
+import { relayOf } from '../addresses.ts'
 import { Lane } from '../chunks.ts'
 import {
   decodeMeshMessage,
@@ -42,6 +43,8 @@ export class Link {
   /** This peer's boot at the time when the link was opened. */
   readonly localBoot: BootId
   readonly connection: Connection
+  /** The member that the connection passes through; undefined if it is direct. */
+  readonly relay: PeerId | undefined
   readonly stream: FramedStream
   readonly #events: LinkEvents
   #verifying: ((alive: boolean) => void)[] = []
@@ -58,6 +61,7 @@ export class Link {
     this.remote = init.remote
     this.localBoot = init.localBoot
     this.connection = init.connection
+    this.relay = relayOf(init.connection.remoteAddr)
     this.stream = init.stream
     this.#events = init.events
     void this.stream.ended.then(() => this.#answer(false))

@@ -1,19 +1,17 @@
 // Finds connections from an address that this machine has lost, as a laptop does in another network. Nobody closes them:
 // they only fall silent, and the other peers would consider this one dead before it dials again.
 
+import type { Socket } from 'node:net'
 import { networkInterfaces } from 'node:os'
 import type { Connection, MultiaddrConnection } from '@libp2p/interface'
 import { unmapped } from '../addresses.ts'
-import type { TcpConnection } from './strangers.ts'
 
 /** By what libp2p's two objects for one connection have in common. */
 const localHosts = new WeakMap<object, string>()
 
 /** Called for each connection when it opens. */
-export function noteLocalAddress(connection: MultiaddrConnection): MultiaddrConnection {
-  const { localAddress = '' } = (connection as TcpConnection).socket
-  localHosts.set(connection.timeline, unmapped(localAddress).replace(/%.*/, ''))
-  return connection
+export function noteLocalAddress({ timeline }: MultiaddrConnection, socket: Socket | undefined): void {
+  localHosts.set(timeline, unmapped(socket?.localAddress ?? '').replace(/%.*/, ''))
 }
 
 export class LocalAddresses {

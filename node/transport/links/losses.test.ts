@@ -4,6 +4,7 @@ import { createServer } from 'node:net'
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest'
 import { bootId, peerId } from '../../../mesh/ids.ts'
 import type { ProbeResult } from '../../../mesh/input.ts'
+import { AddressFilter } from '../address-lists.ts'
 import { Discovery } from '../discovery.ts'
 import { TransportError } from '../errors.ts'
 import {
@@ -82,12 +83,13 @@ describe('probe', () => {
     const server = createServer()
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
     const open = { host: '127.0.0.1', port: (server.address() as { port: number }).port }
-    expect(await probe([open])).toBe('accepted')
-    expect(await probe([target, open])).toBe('accepted')
+    const anywhere = new AddressFilter({})
+    expect(await probe([open], anywhere)).toBe('accepted')
+    expect(await probe([target, open], anywhere)).toBe('accepted')
     await new Promise((resolve) => server.close(resolve))
-    expect(await probe([open])).toBe('refused')
-    expect(await probe([open, { host: 'no-such-host.invalid', port: 1 }])).toBe('unknown')
-    expect(await probe([])).toBe('unknown')
+    expect(await probe([open], anywhere)).toBe('refused')
+    expect(await probe([open, { host: 'no-such-host.invalid', port: 1 }], anywhere)).toBe('unknown')
+    expect(await probe([], anywhere)).toBe('unknown')
   })
 })
 
@@ -107,6 +109,7 @@ describe('redial', () => {
     const redialer = new Redialer({
       self: low,
       isConnected: () => connected,
+      isDirect: () => connected,
       dial: async (_peer, addresses) => {
         dials.push(addresses)
         return failed(false)
@@ -144,7 +147,7 @@ describe('redial', () => {
       await new Promise((resolve) => setTimeout(resolve, 1250))
       return failed(false)
     })
-    const redialer = new Redialer({ self: low, isConnected: () => false, dial })
+    const redialer = new Redialer({ self: low, isConnected: () => false, isDirect: () => false, dial })
     redialer.want(new Map([[high, ['a']]]))
     await vi.advanceTimersByTimeAsync(12_800)
     redialer.stop()
@@ -157,6 +160,7 @@ describe('redial', () => {
     const redialer = new Redialer({
       self: low,
       isConnected: () => outcomes.length === 0,
+      isDirect: () => outcomes.length === 0,
       dial: async (_peer, _addresses, patience) => {
         patiences.push(patience)
         return outcomes.shift() ?? linked

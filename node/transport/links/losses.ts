@@ -8,7 +8,6 @@ import type { BootId, PeerId } from '../../../mesh/ids.ts'
 import type { ProbeResult } from '../../../mesh/input.ts'
 import type { TcpTarget } from '../addresses.ts'
 import { PROBE_DELAYS_MS } from '../limits.ts'
-import { probe } from './probe.ts'
 
 interface Loss {
   readonly boot: BootId
@@ -22,7 +21,7 @@ export class Losses {
 
   constructor(
     report: (peer: PeerId, boot: BootId) => void,
-    ask: (targets: readonly TcpTarget[]) => Promise<ProbeResult> = probe,
+    ask: (targets: readonly TcpTarget[]) => Promise<ProbeResult>,
   ) {
     this.#report = report
     this.#probe = ask

@@ -7,11 +7,12 @@ import type { Connection, Libp2p, Stream } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { isError } from '../../../checkpoint/realms.ts'
 import { type BootId, compareIds, type PeerId, peerId } from '../../../mesh/ids.ts'
-import { dialable, inWords, peerOfAddress } from '../addresses.ts'
+import { circuitTo, dialable, inWords, peerOfAddress, relayOf } from '../addresses.ts'
 import {
   ANOTHER_PEER,
   messageOf,
   NO_ANSWER,
+  NO_TRANSPORT,
   type RefusalCode,
   refusalText,
   TransportError,
@@ -36,6 +37,8 @@ import { trust } from './strangers.ts'
 export const STREAM_PROTOCOL = '/actor-mesh/1'
 /** One stream per peer; a few more while two dials cross or a boot changes. */
 const MAX_STREAMS = 8
+/** A circuit crosses two links, so it gets twice the time. */
+const CIRCUIT_PATIENCE = 2
 
 export interface MeetingInit {
   readonly node: Libp2p
@@ -55,12 +58,18 @@ export interface MeetingInit {
 export type Attempt =
   | { readonly kind: 'linked'; readonly peer: PeerId }
   /** `late`: the peer did not answer in time, but might with more time. */
-  | { readonly kind: 'failed'; readonly error: TransportError; readonly late: boolean }
+  | {
+      readonly kind: 'failed'
+      readonly error: TransportError
+      readonly late: boolean
+      /** The peer's last link went through this relay, which is missing too. */
+      readonly lostRelay?: PeerId | undefined
+    }
 
 export class Meeting {
   readonly #init: MeetingInit
   readonly #dialler: Dialler
-  readonly #shaking = new Map<FramedStream, PeerId>()
+  readonly #shaking = new Map<FramedStream, Connection>()
   readonly #farewells = new Set<Promise<void>>()
   #stopped = false
 
@@ -83,11 +92,11 @@ export class Meeting {
   }
 
   /**
-   * Makes one attempt to link to a known peer. The result is `linked` if there is a link afterwards, or a handshake
+   * Makes one attempt at a direct link to a known peer. The result is `linked` if there is a link afterwards, or a handshake
    * with the peer is running. `patience` multiplies the time-outs.
    */
   async dial(peer: PeerId, addresses: readonly string[], patience = 1): Promise<Attempt> {
-    if (this.#busyWith(peer)) return { kind: 'linked', peer }
+    if (this.#busyWith(peer, false)) return { kind: 'linked', peer }
     const targets = dialable(peer, addresses)
     if (targets.length === 0) {
       const error = new TransportError('UNREACHABLE', 'no address of it is known')
@@ -98,9 +107,19 @@ export class Meeting {
     return attempt
   }
 
+  /** Makes one attempt at a link through one of these relays. */
+  async dialThrough(peer: PeerId, relays: readonly PeerId[]): Promise<void> {
+    if (this.#busyWith(peer, true)) return
+    const attempt = await this.attempt(
+      relays.map((relay) => circuitTo(peer, relay)),
+      CIRCUIT_PATIENCE,
+    )
+    if (attempt.kind === 'failed') this.#init.debug(`dial ${peer}: ${attempt.error.message}`)
+  }
+
   /** Ends running handshakes: all, or those with certain peers. */
   abortAll(end: StreamEnd, isMeant = (_peer: PeerId): boolean => true): void {
-    for (const [stream, peer] of [...this.#shaking]) if (isMeant(peer)) stream.close(end)
+    for (const [stream, connection] of [...this.#shaking]) if (isMeant(peerOf(connection))) stream.close(end)
   }
 
   /** Resolves when refused peers have read the reason, or took too long (M2). */
@@ -113,13 +132,21 @@ export class Meeting {
     this.#dialler.stop()
   }
 
-  #busyWith(peer: PeerId): boolean {
-    return this.#init.links.get(peer) !== undefined || [...this.#shaking.values()].includes(peer)
+  /** A link or a handshake makes another link needless, which would be `relayed` or not. */
+  #busyWith(peer: PeerId, relayed: boolean): boolean {
+    return (
+      this.#init.links.asGoodAs(peer, relayed) !== undefined ||
+      this.#shakingWith(peer).some(({ remoteAddr }) => relayed || !isCircuit(remoteAddr))
+    )
+  }
+
+  #shakingWith(peer: PeerId): readonly Connection[] {
+    return [...this.#shaking.values()].filter((connection) => peerOf(connection) === peer)
   }
 
   #linkTo(target: Multiaddr): Link | undefined {
     const named = peerOfAddress(target)
-    return named === undefined ? undefined : this.#init.links.get(peerId(named))
+    return named === undefined ? undefined : this.#init.links.asGoodAs(peerId(named), isCircuit(target))
   }
 
   /** Meets any peer at the first of these addresses that answers. */
@@ -133,8 +160,8 @@ export class Meeting {
       const [link] = targets.flatMap((target) => this.#linkTo(target) ?? [])
       return link ? { kind: 'linked', peer: link.peer } : failed(where, 'UNREACHABLE', dialFailure(error))
     }
-    const peer = peerId(connection.remotePeer.toString())
-    if (this.#init.links.get(peer) !== undefined) {
+    const peer = peerOf(connection)
+    if (this.#init.links.asGoodAs(peer, isCircuit(connection.remoteAddr)) !== undefined) {
       this.#leave(connection)
       return { kind: 'linked', peer }
     }
@@ -147,7 +174,7 @@ export class Meeting {
     timeoutMs: number,
     where = inWords(connection.remoteAddr),
   ): Promise<Attempt> {
-    const peer = peerId(connection.remotePeer.toString())
+    const peer = peerOf(connection)
     let stream: Stream
     try {
       stream = await connection.newStream(STREAM_PROTOCOL, {
@@ -188,10 +215,10 @@ export class Meeting {
     timeoutMs: number,
   ): Promise<Verdict> {
     const { links, self } = this.#init
-    const peer = peerId(connection.remotePeer.toString())
+    const peer = peerOf(connection)
     const framed = new FramedStream(stream)
     if (this.#stopped) framed.close({ kind: 'local', detail: 'this peer is stopping' })
-    this.#shaking.set(framed, peer)
+    this.#shaking.set(framed, connection)
     const localBoot = this.#init.boot()
     let release: (() => void) | undefined
     const side = {
@@ -205,7 +232,7 @@ export class Meeting {
       },
       usedFeatures: this.#init.usedFeatures,
       decide: async (remote: Introduction) => {
-        release = await links.decide(peer, remote)
+        release = await links.decide(peer, remote, isCircuit(connection.remoteAddr))
         return release !== undefined
       },
     }
@@ -258,9 +285,8 @@ export class Meeting {
 
   /** Closes a connection unless a link or another handshake uses it. */
   #leave(connection: Connection): void {
-    const peer = peerId(connection.remotePeer.toString())
-    if (this.#init.links.get(peer)?.connection === connection || [...this.#shaking.values()].includes(peer))
-      return
+    const peer = peerOf(connection)
+    if (this.#init.links.get(peer)?.connection === connection || this.#shakingWith(peer).length > 0) return
     connection
       .close({ signal: AbortSignal.timeout(CLOSE_TIMEOUT_MS) })
       .catch((error: Error) => connection.abort(error))
@@ -273,6 +299,9 @@ export class Meeting {
     connection.addEventListener('close', () => clearTimeout(timer), { once: true })
   }
 }
+
+const peerOf = ({ remotePeer }: Connection): PeerId => peerId(remotePeer.toString())
+const isCircuit = (address: Multiaddr): boolean => relayOf(address) !== undefined
 
 const failed = (where: string, code: TransportError['code'], why: string): Attempt => ({
   kind: 'failed',
@@ -290,14 +319,17 @@ const SOMETHING_ELSE = 'something else than actor-mesh listens there'
 const dialFailure = (error: unknown): string => {
   const errors = error instanceof AggregateError ? error.errors : [error]
   const texts = errors.map((one: unknown) => {
+    // A WebSocket fails with an event that names no cause.
+    if (one instanceof Event) return 'no WebSocket opens there; check the peer, its proxy and its certificate'
     const text = messageOf(one)
+    if (text.includes('No transport available')) return NO_TRANSPORT
     if (text.includes('ECONNREFUSED')) return 'connection refused'
     if (/EHOSTUNREACH|ENETUNREACH/.test(text)) return 'the network knows no way there'
     if (/remote identity key/.test(text)) return ANOTHER_PEER
     if (/newline|message length|handshake stage/.test(text)) return SOMETHING_ELSE
     if (/ECONNRESET|Unexpected EOF/.test(text)) return 'the connection was closed at once'
     if (/ENOTFOUND|EAI_AGAIN/.test(text)) return 'unknown host'
-    if (/abort|timeout|timed out/i.test(text)) return NO_ANSWER
+    if (/abort|timeout|timed out|could not connect to ws/i.test(text)) return NO_ANSWER
     if (/dial self/i.test(text)) return ITSELF
     return text
   })

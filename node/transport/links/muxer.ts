@@ -4,12 +4,12 @@
 // own. If the connection has closed meanwhile, that would end the process. Streams still learn of the end, by their
 // event `close`.
 //
-// A young connection may open only a few streams. yamux limits only the open ones, but a frame of 12 bytes can open and
+// A stranger may open only a few streams. yamux limits only the open ones, but a frame of 12 bytes can open and
 // reset a stream, which takes half a millisecond.
 
 import type { StreamMuxerFactory } from '@libp2p/interface'
 import { yamux } from '@libp2p/yamux'
-import { STRANGER_MS, STRANGER_STREAMS } from '../limits.ts'
+import { STRANGER_STREAMS } from '../limits.ts'
 
 /** All frames of yamux 8 leave through this method. It is not part of the interface, so its presence is checked. */
 interface Sending {
@@ -43,13 +43,20 @@ interface Opening {
   incomingStream?: (id: number) => void
 }
 
+const trusted = new WeakSet<object>()
+
+/** Ends the limit, because a member opens a stream for each circuit. The muxer is a private field of the connection. */
+export function allowStreams(connection: object): void {
+  const { muxer } = connection as { readonly muxer?: object }
+  if (muxer !== undefined) trusted.add(muxer)
+}
+
 function limitStreams(muxer: Opening): void {
   const { incomingStream } = muxer
   if (incomingStream === undefined) return
-  const youngUntil = performance.now() + STRANGER_MS
   let opened = 0
   muxer.incomingStream = (id) => {
-    if (++opened > STRANGER_STREAMS && performance.now() < youngUntil) throw new Error('too many streams')
+    if (++opened > STRANGER_STREAMS && !trusted.has(muxer)) throw new Error('too many streams')
     incomingStream.call(muxer, id)
   }
 }

@@ -4,12 +4,14 @@
 
 import net from 'node:net'
 import type { ProbeResult } from '../../../mesh/input.ts'
+import type { AddressFilter } from '../address-lists.ts'
 import type { TcpTarget } from '../addresses.ts'
 import { PROBE_TIMEOUT_MS } from '../limits.ts'
 
-const probeOne = (target: TcpTarget, timeoutMs: number): Promise<ProbeResult> =>
+const probeOne = (target: TcpTarget, timeoutMs: number, filter: AddressFilter): Promise<ProbeResult> =>
   new Promise((resolve) => {
-    const socket = net.connect({ host: target.host, port: target.port }).unref()
+    if (!filter.allows(target.host)) return resolve('unknown')
+    const socket = net.connect({ ...target, lookup: filter.lookUp }).unref()
     const finish = (result: ProbeResult): void => {
       clearTimeout(timer)
       socket.destroy()
@@ -25,10 +27,11 @@ const probeOne = (target: TcpTarget, timeoutMs: number): Promise<ProbeResult> =>
 
 export const probe = async (
   targets: readonly TcpTarget[],
+  filter: AddressFilter,
   timeoutMs: number = PROBE_TIMEOUT_MS,
 ): Promise<ProbeResult> => {
   if (targets.length === 0) return 'unknown'
-  const probes = targets.map((target) => probeOne(target, timeoutMs))
+  const probes = targets.map((target) => probeOne(target, timeoutMs, filter))
   const all = Promise.all(probes).then((results): ProbeResult => {
     if (results.includes('accepted')) return 'accepted'
     return results.every((result) => result === 'refused') ? 'refused' : 'unknown'

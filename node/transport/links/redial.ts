@@ -1,8 +1,9 @@
 // Dials wanted peers again and again: at once when they are wanted or lost, then with growing, random pauses, without
 // end. libp2p itself gives up after five attempts.
 //
-// D1 There is at most one dial per peer at a time, and none while the peer is connected.
+// D1 There is at most one dial per peer at a time, and none while the peer has a direct link.
 // D2 A peer that is no longer wanted is not dialled again.
+// D3 A peer with a relayed link is still dialled, less and less often.
 
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { compareIds, type PeerId } from '../../../mesh/ids.ts'
@@ -15,6 +16,7 @@ import {
   REDIAL_EAGER_MS,
   REDIAL_FIRST_MS,
   REDIAL_PATIENT_CAP_MS,
+  REDIAL_RELAYED_CAP_MS,
 } from '../limits.ts'
 import type { Attempt } from './meeting.ts'
 
@@ -24,6 +26,10 @@ export const pauseBefore = (attempt: number, sinceMs: number): number =>
     REDIAL_FIRST_MS * 2 ** Math.min(attempt, 16),
     sinceMs < REDIAL_EAGER_MS ? REDIAL_EAGER_CAP_MS : REDIAL_PATIENT_CAP_MS,
   )
+
+/** The same for a peer with a relayed link: the end of a cut is noticed within a quarter of its length (D3). */
+const relayedPause = (sinceMs: number): number =>
+  Math.min(Math.max(REDIAL_EAGER_CAP_MS, sinceMs / 4), REDIAL_RELAYED_CAP_MS)
 
 /** Factor for the time-outs of the next attempt, when this one was `late` or was not. */
 export const nextPatience = (patience: number, late: boolean): number =>
@@ -42,6 +48,7 @@ interface Target {
 export interface RedialerInit {
   readonly self: PeerId
   isConnected(peer: PeerId): boolean
+  isDirect(peer: PeerId): boolean
   /** Resolves when the dial has ended, with or without success. Must not reject. */
   dial(peer: PeerId, addresses: readonly string[], patience: number): Promise<Attempt>
 }
@@ -101,7 +108,7 @@ export class Redialer {
     }
   }
 
-  /** The link to the peer is lost: dials it as if it had just become wanted. */
+  /** The link to the peer is lost, or only relayed: dials it as if it had just become wanted. */
   lost(peer: PeerId): void {
     this.#restart(peer, compareIds(this.#init.self, peer) > 0 ? REDIAL_COURTESY_MS : 0)
   }
@@ -136,15 +143,16 @@ export class Redialer {
   }
 
   async #attempt(peer: PeerId, target: Target): Promise<void> {
-    if (target.dialling || this.#targets.get(peer) !== target || this.#init.isConnected(peer)) return // D1
+    if (target.dialling || this.#targets.get(peer) !== target || this.#init.isDirect(peer)) return // D1
     target.dialling = true
     const began = performance.now()
     const attempt = await this.#init.dial(peer, target.addresses, target.patience)
     target.dialling = false
     target.last = attempt
     target.patience = nextPatience(target.patience, attempt.kind === 'failed' && attempt.late)
-    if (this.#targets.get(peer) !== target || this.#init.isConnected(peer)) return
-    const pause = pauseBefore(target.attempt, performance.now() - target.since)
+    if (this.#targets.get(peer) !== target || this.#init.isDirect(peer)) return
+    const sinceMs = performance.now() - target.since
+    const pause = this.#init.isConnected(peer) ? relayedPause(sinceMs) : pauseBefore(target.attempt, sinceMs)
     target.attempt += 1
     // A dial into a cut has been a pause itself. A peer that was too busy to answer needs a real one.
     const waited = target.patience > 1 ? 0 : performance.now() - began

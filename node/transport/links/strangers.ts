@@ -8,13 +8,17 @@ import type { Socket } from 'node:net'
 import { setImmediate } from 'node:timers'
 import type { Connection, MultiaddrConnection } from '@libp2p/interface'
 import { PACKET_COST, STRANGER_BYTES, STRANGER_TURN_BYTES } from '../limits.ts'
+import { allowStreams } from './muxer.ts'
 
 const SLICE_BYTES = STRANGER_TURN_BYTES / 4
 
-/** A connection of libp2p's TCP transport. These members are not part of its interface. */
-export interface TcpConnection extends MultiaddrConnection {
-  readonly socket: Socket
-  onData(data: Uint8Array): void
+/** A connection of one of libp2p's transports. These members are not part of its interface. */
+export interface RawConnection extends MultiaddrConnection {
+  /** Only TCP has it. */
+  readonly socket?: Socket
+  readonly websocket?: EventTarget
+  sendClose?(): Promise<void> | undefined
+  onData(data: Pick<Uint8Array, 'subarray'>): void
 }
 
 /** The data of one connection that libp2p has not read yet. */
@@ -37,18 +41,22 @@ export const whenTrusted = (socket: Socket, trusted: () => void): void => void w
 export const costOf = (packet: Uint8Array): number => Math.max(PACKET_COST, packet.byteLength)
 
 /** The connection's peer has proven the secret. */
-export const trust = ({ timeline }: Connection): void => limited.get(timeline)?.()
+export function trust(connection: Connection): void {
+  allowStreams(connection)
+  limited.get(connection.timeline)?.()
+}
 
 /** Called for each connection before anything is read from it. */
-export function distrust(given: MultiaddrConnection): MultiaddrConnection {
-  const connection = given as TcpConnection
+export function distrust(given: MultiaddrConnection, socket?: Socket): MultiaddrConnection {
+  const connection = given as RawConnection
   const { onData } = connection
   const read = (slice: Uint8Array): void => {
     if (connection.status === 'open') onData.call(connection, slice)
   }
   const backlog: Backlog = { slices: [], read }
   let left = STRANGER_BYTES
-  connection.onData = (data) => {
+  connection.onData = (parts) => {
+    const data = parts.subarray()
     left -= costOf(data)
     if (left < 0) return connection.abort(new Error('too much from a peer that has not proven the secret')) // N1
     for (let at = 0; at < data.length; at += SLICE_BYTES)
@@ -60,7 +68,7 @@ export function distrust(given: MultiaddrConnection): MultiaddrConnection {
     limited.delete(connection.timeline)
     connection.onData = onData
     for (const slice of backlog.slices.splice(0)) read(slice)
-    watchers.get(connection.socket)?.()
+    if (socket !== undefined) watchers.get(socket)?.()
   })
   return connection
 }

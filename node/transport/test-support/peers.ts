@@ -11,7 +11,7 @@ import { type LibP2pNetwork, type NetworkOptions, startNetwork } from '../networ
 import type { Trust } from '../trust.ts'
 
 export type Heard =
-  | { readonly kind: 'connected'; readonly peer: PeerId; readonly boot: BootId }
+  | { readonly kind: 'connected'; readonly peer: PeerId; readonly boot: BootId; readonly relay?: PeerId }
   | { readonly kind: 'disconnected'; readonly peer: PeerId; readonly boot: BootId; readonly refused: boolean }
   | { readonly kind: 'message'; readonly from: PeerId; readonly message: MeshMessage }
   | { readonly kind: 'service'; readonly from: PeerId; readonly frame: ServiceFrame }
@@ -77,7 +77,8 @@ export class Peers {
         boot: () => own.peer?.boot ?? first,
       },
       {
-        connected: (peer, of) => heard.push({ kind: 'connected', peer, boot: of }),
+        connected: (peer, of, _features, relay) =>
+          heard.push({ kind: 'connected', peer, boot: of, ...(relay && { relay }) }),
         disconnected: (peer, of, refused) => heard.push({ kind: 'disconnected', peer, boot: of, refused }),
         message: (from, _boot, message) => heard.push({ kind: 'message', from, message }),
         service: (from, _boot, frame) => heard.push({ kind: 'service', from, frame }),

@@ -34,7 +34,7 @@ import { digestOfValue, nextValue } from '../../../node/actors/watch/values.ts'
 import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
 import { FIGURES } from '../../../node/observe/figures-schema.ts'
 import { COPIES } from '../../../node/observe/readiness.ts'
-import { dialable, isOfOneMachine, probeTargets } from '../../../node/transport/addresses.ts'
+import { acrossNetworks, dialable, isOfOneMachine, probeTargets } from '../../../node/transport/addresses.ts'
 import { ChunkReader, LANES, type Lane } from '../../../node/transport/chunks.ts'
 import {
   decodeFacts,
@@ -351,7 +351,10 @@ export const network: Targets = {
     check: (message) => message === undefined || same(decodeHandshake(encodeHandshake(message)), message),
   }),
   messages: passedOn(samples, decodeMeshMessage),
-  gossip: passedOn([[fact], [fact, { ...fact, liveness: 'suspect', unreached: [peer] }]], decodeFacts),
+  gossip: passedOn(
+    [[fact], [fact, { ...fact, liveness: 'suspect', unreached: [peer], relayed: [{ peer, relay: peer }] }]],
+    decodeFacts,
+  ),
   addresses: target({
     seeds: [
       'a.example:1',
@@ -364,7 +367,8 @@ export const network: Targets = {
       const text = bytes.toString()
       isOfOneMachine(text)
       dialable('12D3KooWD3eckifWpRn9wQpMG9R9hX3sD158z7EqHWmweQAJU5SA' as PeerId, [text])
-      return probeTargets([text], '127.0.0.1')
+      acrossNetworks([text])
+      return probeTargets([text], true)
     },
     // `net.connect` throws for any other port.
     check: (targets) => ok(targets.every(({ port }) => Number.isInteger(port) && port > 0 && port < 65_536)),

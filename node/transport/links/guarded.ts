@@ -1,0 +1,84 @@
+// Puts the address lists and the limits for strangers between libp2p and a transport: TCP, or one that the app added.
+
+import { Server, type Socket } from 'node:net'
+import type { MultiaddrConnection, Transport, Upgrader } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import type { AddressFilter } from '../address-lists.ts'
+import { hostOf, isPlainTcp, tcpTarget } from '../addresses.ts'
+import { GREETING_COST, HTTP_GREETING_COST } from '../limits.ts'
+import type { Gate } from './gate.ts'
+import { noteLocalAddress } from './local-addresses.ts'
+import { distrust, type RawConnection } from './strangers.ts'
+
+type FindSocket = (remote: Multiaddr) => Socket | undefined
+
+/** Unlike libp2p's connection gater, this also sees dials of addresses without a peer ID. */
+export function distrusting(upgrader: Upgrader, findSocket?: FindSocket): Upgrader {
+  const prepared = (given: MultiaddrConnection): MultiaddrConnection => {
+    const connection = given as RawConnection
+    const socket = connection.socket ?? findSocket?.(connection.remoteAddr)
+    tendWebSocket(connection, socket)
+    noteLocalAddress(connection, socket)
+    return distrust(connection, socket)
+  }
+  return Object.assign(Object.create(upgrader), {
+    upgradeInbound: (connection, options) => upgrader.upgradeInbound(prepared(connection), options),
+    upgradeOutbound: (connection, options) => upgrader.upgradeOutbound(prepared(connection), options),
+  } satisfies Partial<Upgrader>)
+}
+
+/** Does what @libp2p/websockets 10.1 leaves undone. */
+function tendWebSocket(connection: RawConnection, socket: Socket | undefined): void {
+  if (connection.websocket === undefined) return
+  // Without a listener, one malformed frame from anybody would end the process.
+  connection.websocket.addEventListener('error', () => connection.abort(new Error('the WebSocket failed')))
+  // It aborts with a code that no WebSocket may send. That fails, and leaves the socket open.
+  connection.addEventListener('close', () => {
+    if (connection.status !== 'aborted') return
+    if (socket !== undefined) socket.destroy()
+    else connection.sendClose?.()?.catch(() => {})
+  })
+}
+
+export interface Guards {
+  readonly gate: Gate
+  readonly filter: AddressFilter
+  /** A listener begins at that address. `actual` gives its addresses without wildcards. */
+  listens(address: Multiaddr, actual: () => readonly Multiaddr[]): void
+}
+
+export function guarded(transport: Transport, { gate, filter, listens }: Guards): Transport {
+  const { createListener, dial } = transport
+  transport.dial = async (target, options) => {
+    await filter.checkDial(target)
+    return await dial.call(transport, target, { ...options, upgrader: distrusting(options.upgrader) })
+  }
+  transport.createListener = (options) => {
+    let findSocket: FindSocket | undefined
+    const upgrader = distrusting(options.upgrader, (remote) => findSocket?.(remote))
+    const { upgradeInbound } = upgrader
+    // For transports without a TCP server, whose connections have not passed the gate.
+    upgrader.upgradeInbound = async (connection, how) => {
+      const host = hostOf(connection.remoteAddr)
+      if (host === undefined || gate.allows(host)) return await upgradeInbound(connection, how)
+      connection.abort(new Error('its address is excluded'))
+    }
+    const listener = createListener.call(transport, { ...options, upgrader })
+    const { listen, close } = listener
+    listener.listen = (address) => {
+      const { server } = listener as { readonly server?: unknown } // It is not part of the interface.
+      if (server instanceof Server) {
+        gate.guard(server, isPlainTcp(address) ? GREETING_COST : HTTP_GREETING_COST)
+        findSocket = (remote) => gate.socketFrom(server, tcpTarget(remote))
+      }
+      listens(address, () => listener.getAddrs())
+      return listen.call(listener, address)
+    }
+    listener.close = (...args) => {
+      gate.clear()
+      return close.apply(listener, args)
+    }
+    return listener
+  }
+  return transport
+}
