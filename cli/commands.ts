@@ -30,6 +30,7 @@ const COMMANDS: Readonly<Record<string, () => Promise<CommandSpec>>> = {
   recover: async () => (await import('./recover.ts')).recoverCommand,
   rescue: async () => (await import('./rescue.ts')).rescueCommand,
   leave: async () => (await import('./leave.ts')).leaveCommand,
+  role: async () => (await import('./role.ts')).roleCommand,
   expel: async () => (await import('./expel.ts')).expelCommand,
   rotate: async () => (await import('./rotate.ts')).rotateCommand,
   testnet: async () => (await import('./testnet.ts')).testnetCommand,

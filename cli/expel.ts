@@ -1,11 +1,11 @@
 // `mesh expel`: removes a peer from the mesh for good, and says what it still knows.
 
 import type { ExpelOutcome } from '../node/api/membership.ts'
-import { argument, type CommandSpec } from './helpers/command.ts'
+import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { wrap } from './helpers/output.ts'
-import { type GraceOptions, graceOption, namesOf, rotationText } from './rotate.ts'
+import { namesOf, rotationText } from './rotate.ts'
 
-interface Options extends GraceOptions {
+interface Options extends CommonOptions {
   readonly force: boolean
 }
 
@@ -13,17 +13,13 @@ export const expelCommand: CommandSpec = {
   usage: 'expel <peer>',
   summary: 'Remove a peer from the mesh for good.',
   details:
-    '<peer> is a name or an ID; the peer may be running, lost or gone. Every member cuts its link to it, its actors are recovered, and its copies are replaced. The mesh also gets a new secret, as by "mesh rotate". This cannot be undone: the machine can only join as a new peer.',
+    '<peer> is a name or an ID; the peer may be running, lost or gone. Every member cuts its link to it, its actors are recovered, and its copies are replaced. All invites end. If it was an admin, the mesh also gets a new secret, as by "mesh rotate". This cannot be undone: the machine can only join as a new peer.',
   options: (command) => {
-    graceOption(command).option(
-      '--force',
-      'do it even if some log then lacks a majority of its keepers',
-      false,
-    )
+    command.option('--force', 'do it even if some log then lacks a majority of its keepers', false)
   },
   async run(run) {
-    const { dataDir, grace, force } = run.options<Options>()
-    const request = { peer: argument(run, 0), force, graceMs: grace }
+    const { dataDir, force } = run.options<Options>()
+    const request = { peer: argument(run, 0), force }
     const outcome = await run.services.control(dataDir).send('POST /v1/expel', request)
     run.print(outcome, () => describe(outcome, dataDir))
     return undefined
@@ -31,18 +27,17 @@ export const expelCommand: CommandSpec = {
 }
 
 function describe(outcome: ExpelOutcome, dataDir: string): string {
-  const { peer, invited, isEncrypted, away, left } = outcome
+  const { peer, invited, isEncrypted, away } = outcome
   const states = isEncrypted
     ? 'encrypted states of actors. If it had the encryption key, it can read them: change that key'
     : 'states, arguments and results of actors, unencrypted. Change the passwords and tokens in them'
-  const absent = [...away, ...left]
   const remains = [
-    `Its disk has the names of all actors, the addresses of the peers, and ${states}.`,
-    ...(absent.length > 0
-      ? [`Until they have met another member, these peers still trust it: ${namesOf(absent)}.`]
+    `Its disk may have the names of all actors, the addresses of the peers, and ${states}.`,
+    ...(away.length > 0
+      ? [`Until they have met another member, these peers still trust it: ${namesOf(away)}.`]
       : []),
     ...(invited.length > 0 ? [`It invited these peers, which stay members: ${namesOf(invited)}.`] : []),
-    'Look at "mesh members": it may have let others in while it was a member.',
+    '"mesh members" lists every key that can still open a link. Take its address out of every --join.',
   ]
   return [
     wrap(

@@ -35,6 +35,7 @@ export const invitesCommand: CommandSpec = {
             [
               { title: 'id', value: ({ id }) => id },
               { title: 'status', value: ({ status }) => status },
+              { title: 'role', value: ({ role }) => role },
               { title: 'uses', value: ({ uses, usedBy }) => `${usedBy.length} of ${uses}` },
               {
                 title: 'expires in',

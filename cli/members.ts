@@ -1,6 +1,7 @@
 // `mesh members`: lists the peers, as this one sees them.
 
 import { shortId } from '../mesh/peer-names.ts'
+import { allows, type Role } from '../mesh/registry/roles.ts'
 import type { MemberStatus } from '../node/api/node.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { type Column, duration, shortAddress, table, usage } from './helpers/output.ts'
@@ -8,7 +9,8 @@ import { type Column, duration, shortAddress, table, usage } from './helpers/out
 export const membersCommand: CommandSpec = {
   usage: 'members',
   summary: 'List the peers as the running node sees them.',
-  details: 'Columns that do not fit are left out; --verbose shows them all, with whole IDs.',
+  details:
+    'Every key that can open a link is listed, with its role. Columns that do not fit are left out; --verbose shows them all, with whole IDs.',
   async run(run) {
     const { dataDir, verbose } = run.options()
     const members = await run.services.control(dataDir).send('GET /v1/members')
@@ -17,12 +19,17 @@ export const membersCommand: CommandSpec = {
   },
 }
 
+/** What the role forbids goes without saying. */
+const isChoice = ({ liveness, role = 'admin' }: MemberStatus, least: Role): boolean =>
+  liveness !== 'left' && allows(role, least)
+
 const roles = (member: MemberStatus): string =>
   [
+    member.role ?? false,
     member.self && 'this peer',
     member.head && 'head',
-    !member.host && 'hosts nothing',
-    !member.keep && 'keeps nothing',
+    isChoice(member, 'host') && !member.host && 'hosts nothing',
+    isChoice(member, 'keep') && !member.keep && 'keeps nothing',
   ]
     .filter((role) => role !== false)
     .join(', ')
@@ -34,7 +41,7 @@ const columns = (isVerbose: boolean): readonly Column<MemberStatus>[] => [
   { title: 'name', value: (member) => member.name },
   { title: 'peer', value: ({ peerId }) => (isVerbose ? peerId : shortId(peerId)) },
   { title: 'state', value: state },
-  { title: 'for', value: (member) => duration(member.sinceMs) },
+  { title: 'for', value: ({ sinceMs }) => (sinceMs > 0 ? duration(sinceMs) : '') },
   { title: 'role', value: roles },
   { title: 'actors', value: (member) => member.actors, align: 'right' },
   { title: 'types', value: (member) => member.types.join(' ') },
@@ -46,5 +53,6 @@ const columns = (isVerbose: boolean): readonly Column<MemberStatus>[] => [
         .join(' '),
   },
   { title: 'used', value: (member) => usage(member.resources) },
+  { title: 'invited by', value: ({ invitedBy }) => invitedBy?.name ?? '' },
   { title: 'addresses', value: (member) => member.addresses.map(shortAddress).join(' ') },
 ]

@@ -1,4 +1,4 @@
-// `mesh invite`, `invites`, `rotate` and `expel`, against real nodes.
+// `mesh invite`, `invites`, `role`, `rotate` and `expel`, against real nodes.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -23,13 +23,13 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
   const invite = async (on: string, ...argv: string[]): Promise<string> =>
     JSON.parse((await mesh(on, 'invite', '--json', ...argv)).out).invite
   await start('a')
-  await start('b', await invite('a'))
+  await start('b', await invite('a', '--role', 'admin'))
   const ofB = await invite('b', '--uses', '3', '--expires', '2h')
   await start('c', ofB)
   await start('d', ofB)
   const id = ofB.slice(6, 14)
   expect((await mesh('d', 'invites')).out).toMatch(
-    new RegExp(`\n${id} +open +2 of 3 +1 h 59 min +b +c, d\n$`),
+    new RegExp(`\n${id} +open +host +2 of 3 +1 h 59 min +b +c, d\n$`),
   )
   expect(JSON.parse((await mesh('d', 'invites', '--all', '--json')).out)).toHaveLength(2)
   expect(await mesh('a', 'invites', '--withdraw', id)).toMatchObject({ code: 0 })
@@ -37,15 +37,18 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
   for (const argv of [
     ['invites', '--withdraw', id],
     ['invite', '--expires', '30'],
+    ['invite', '--role', 'king'],
+    ['role', 'a', 'host'],
     ['expel', 'a'],
     ['expel', 'x'],
   ])
     expect(await mesh('a', ...argv), argv.join(' ')).toMatchObject({ code: 2, out: '' })
 
+  expect(await mesh('c', 'invite')).toMatchObject({ code: 5, err: expect.stringContaining('"admin"') })
   await nodes[3]!.leave()
-  expect((await mesh('a', 'rotate', '--grace', '1d')).out).toMatch(
-    /has a new secret.*can return without an invite until \S+: d\./s,
-  )
+  expect((await mesh('a', 'role', 'd', 'call')).out).toBe('d has the role call.\n')
+  expect((await mesh('a', 'members')).out).toMatch(/\nd .* left .* call /)
+  expect((await mesh('a', 'rotate')).out).toMatch(/has a new secret.*The admins are a, b\./s)
   const said = (await mesh('a', 'expel', 'b')).out.replaceAll(/\s+/g, ' ')
   for (const words of [
     'b is expelled',

@@ -90,7 +90,7 @@ export class Addresses {
     for (const entry of peers) add(entry.peer, entry.addresses)
     for (const [peer, addresses] of this.#onDisk) if (addresses !== '') add(peer, addresses.split(' '))
     // It may have left while this peer was away.
-    for (const { peer } of registry?.access.known ?? []) if (!registry?.peers.has(peer)) wanted.delete(peer)
+    for (const { peer, left } of registry?.access.members ?? []) if (left) wanted.delete(peer)
     for (const { peer, liveness, description } of members) {
       if (liveness === 'left') wanted.delete(peer)
       else if (description.addresses.length === 0) continue

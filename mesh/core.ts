@@ -7,6 +7,7 @@ import { Addresses } from './addresses.ts'
 import { Admission } from './admission.ts'
 import { Apart } from './apart.ts'
 import { Archives } from './archives.ts'
+import type { Door } from './door.ts'
 import type { Effect } from './effect.ts'
 import { type Codec, Env, type Random } from './env.ts'
 import { Founding } from './founding.ts'
@@ -29,11 +30,13 @@ import type { Member, MembershipInput, PeerDescription } from './membership/type
 import type { MeshMessage } from './messages.ts'
 import type { Parts } from './parts.ts'
 import { PointerStore } from './pointer.ts'
-import { isHeard } from './registry/access.ts'
+import { isExpelled, roleIn } from './registry/access.ts'
 import { Follower } from './registry/follower.ts'
 import { Issuer } from './registry/issuer.ts'
+import { type Role, withinRole } from './registry/roles.ts'
 import type { RegistryState } from './registry/types.ts'
 import type { CallRelays } from './relays.ts'
+import { believed, believedFacts } from './senders.ts'
 import type { MeshSettings } from './settings.ts'
 import { retireUnneededLogs } from './unneeded-logs.ts'
 
@@ -57,6 +60,7 @@ export interface CoreInit {
   readonly settings: MeshSettings
   readonly codec: Codec
   readonly random: Random
+  readonly door: Door
 }
 
 export class MeshCore {
@@ -73,11 +77,15 @@ export class MeshCore {
   readonly #addresses: Addresses
   readonly #admission: Admission
   readonly #apart: Apart
+  /** What the node offers, and the role within which this peer describes that. */
+  #offer: PeerDescription
+  #role: Role = 'admin'
   #tickedAt: number | undefined
 
   constructor(init: CoreInit) {
     const { self, boot, startedAt, description, facts, settings, random } = init
     this.#found = init.found
+    this.#offer = description
     const membership = new Membership({
       self: initialFact(self, boot, startedAt, description),
       settings: settings.membership,
@@ -100,7 +108,7 @@ export class MeshCore {
     this.#archives = new Archives(parts, repairs)
     this.#damage = new Damage(parts, repairs, {
       replace: (log) => (log === follower.log ? this.#leadership.renew() : this.#journals.roll(log)),
-      changed: () => this.#describe(membership.self.description),
+      changed: () => this.#describe(),
     })
     this.#keeper = new LogKeeper(env, pointers, logs, repairs, {
       promised: (log, ballot) => {
@@ -130,9 +138,9 @@ export class MeshCore {
         ...parts,
         abilities: init.abilities,
         fenced: () => this.#fence(),
-        trusted: () => this.#describe(membership.self.description),
+        trusted: () => this.#describe(),
         renewed: () => {
-          this.#describe(membership.self.description)
+          this.#describe()
           this.#fence()
         },
       },
@@ -156,6 +164,10 @@ export class MeshCore {
   }
   get admitted(): boolean {
     return this.#parts.follower.state?.boots.get(this.#env.boot)?.status === 'live'
+  }
+  /** The head had its majority a moment ago. */
+  get hearsHead(): boolean {
+    return this.#parts.follower.hearsHead
   }
   /** Monotonic time of the last sign of a head that has its majority. */
   get headHeardAt(): number {
@@ -253,7 +265,8 @@ export class MeshCore {
       case 'message':
         return this.#message(input.from, input.boot, input.message)
       case 'gossip':
-        return this.#apart.has(input.from) || !this.#hears(input.from) ? undefined : this.#member(input)
+        if (this.#apart.has(input.from)) return
+        return this.#member({ ...input, facts: believedFacts(this.#parts, input.from, input.facts) })
       case 'stored':
         return env.completed(input.op, input.result)
       case 'storeVoid':
@@ -278,7 +291,8 @@ export class MeshCore {
       case 'named':
         return this.#founding?.named(input.peers)
       case 'describe':
-        return this.#describe(input.description)
+        this.#offer = input.description
+        return this.#describe()
       case 'load':
         return this.#member(input)
       case 'leave':
@@ -292,9 +306,11 @@ export class MeshCore {
     }
   }
 
-  #message(from: PeerId, boot: BootId, message: MeshMessage): void {
+  #message(from: PeerId, boot: BootId, said: MeshMessage): void {
     const env = this.#env
-    if (!this.#hears(from)) return
+    const isOwn = from === env.self && !(this.registry && isExpelled(this.registry, from))
+    const message = isOwn ? said : believed(this.#parts, from, said)
+    if (message === undefined) return
     if (this.#apart.refuses(from, message)) {
       if (env.connected.delete(from)) this.#member({ type: 'disconnected', peer: from, boot, refused: false })
       return
@@ -350,7 +366,7 @@ export class MeshCore {
         return env.send(from, { kind: 'notRelayed', to })
       }
       case 'relayed':
-        if (!this.#hears(message.from, true) || !env.relays.accepts(message.from, message.boot, from)) return
+        if (!env.relays.accepts(message.from, message.boot, from)) return
         return this.#message(message.from, message.boot, message.message)
       case 'notRelayed':
         if (env.relays.failed(message.to, from)) env.emit({ type: 'detour', peer: message.to })
@@ -360,11 +376,14 @@ export class MeshCore {
     }
   }
 
-  #hears(peer: PeerId, isRelayed = false): boolean {
-    return isHeard(this.registry, peer, isRelayed)
+  #followRole(): void {
+    const role = this.registry && roleIn(this.registry, this.#env.self)
+    if (role === undefined || role === this.#role) return
+    this.#role = role
+    this.#describe()
   }
 
-  /** Expelled peers have left, whatever they say themselves (access X4). */
+  /** Expelled peers have left, whatever they say themselves (access X2). */
   #dismissExpelled(): void {
     const { env, membership } = this.#parts
     for (const { peer } of this.registry?.access.expelled ?? []) {
@@ -377,7 +396,7 @@ export class MeshCore {
   }
 
   #start(): void {
-    if (this.#env.copied === 'torn') this.#describe(this.#parts.membership.self.description)
+    if (this.#env.copied === 'torn') this.#describe()
     this.#admission.tryBoot()
     this.#parts.logs.tidy()
     this.#parts.follower.progressed()
@@ -385,7 +404,7 @@ export class MeshCore {
   }
 
   #connected(peer: PeerId, boot: BootId, relay: PeerId | undefined): void {
-    if (!this.#hears(peer)) return
+    if (this.#env.door.roleOf(peer) === undefined) return
     this.#env.connected.set(peer, boot)
     this.#env.relays.connected(peer)
     this.#apart.connected(peer)
@@ -413,11 +432,11 @@ export class MeshCore {
     }
   }
 
-  #describe({ damaged: _, torn: __, ...given }: PeerDescription): void {
+  #describe(): void {
     const damaged = this.#damage.copies.length > 0
     const torn = this.#env.copied === 'torn'
     const description = {
-      ...given,
+      ...withinRole(this.#offer, this.#role),
       store: this.#env.store,
       ...(damaged && { damaged }),
       ...(torn && { torn }),
@@ -472,6 +491,7 @@ export class MeshCore {
     if (stalled) this.#parts.follower.progressed()
     for (const boot of env.relays.avoided()) this.#parts.membership.asks(boot)
     this.#dismissExpelled()
+    this.#followRole()
     this.#member({ type: 'tick' })
     this.#founding?.tick()
     this.#parts.follower.tick()

@@ -6,7 +6,7 @@ import type { BootId, LogKey, PeerId } from './ids.ts'
 import type { FactsPatch, JournalClass } from './log-types.ts'
 import type { Fact } from './membership/types.ts'
 import type { MeshMessage } from './messages.ts'
-import type { CommandResult, MoveCommand } from './registry/types.ts'
+import type { Command, CommandResult, MoveCommand } from './registry/types.ts'
 
 export type StoreEffect =
   | { readonly type: 'createLog'; readonly op: number }
@@ -72,6 +72,7 @@ export type MeshEvent =
     }
   | { readonly kind: 'fenced'; readonly old: BootId; readonly boot: BootId }
   | { readonly kind: 'recovering'; readonly boot: BootId; readonly cause: string }
+  | { readonly kind: 'deed'; readonly by: PeerId; readonly command: Command }
   | { readonly kind: 'warning'; readonly code: string; readonly text: string }
 
 export type Effect =

@@ -2,11 +2,13 @@
 // at each step. A store operation takes a continuation for its result, which remembers what it was issued under and
 // checks that (guarantees R6).
 
+import type { Door } from './door.ts'
 import type { Effect, MeshEvent, StoreEffect, StoreResults } from './effect.ts'
 import type { BootId, LogKey, PeerId, StoreId } from './ids.ts'
 import { LargeMessages } from './large-messages.ts'
 import type { Copied, FactsPatch } from './log-types.ts'
 import type { MeshMessage } from './messages.ts'
+import { allows } from './registry/roles.ts'
 import { type PeerOpinions, Relays } from './relays.ts'
 import type { MeshSettings } from './settings.ts'
 
@@ -37,6 +39,7 @@ export class Env {
   readonly settings: MeshSettings
   readonly codec: Codec
   readonly random: Random
+  readonly door: Door
   /** Peers with an open stream, and the boot at its other end. */
   readonly connected = new Map<PeerId, BootId>()
   readonly relays: Relays
@@ -56,6 +59,7 @@ export class Env {
     settings: MeshSettings
     codec: Codec
     random: Random
+    door: Door
     opinions: PeerOpinions
   }) {
     this.self = init.self
@@ -66,12 +70,18 @@ export class Env {
     this.settings = init.settings
     this.codec = init.codec
     this.random = init.random
+    this.door = init.door
     this.relays = new Relays(this, init.opinions)
   }
 
   /** Marks every vote of a store that may have forgotten its promises. */
   get hearsay(): { readonly copied?: true } {
     return this.copied ? { copied: true } : {}
+  }
+
+  /** Its role lets it host. Only such peers become head, pass the registry on, and relay. */
+  isHost(peer: PeerId): boolean {
+    return allows(this.door.roleOf(peer), 'host')
   }
 
   emit(effect: Effect): void {

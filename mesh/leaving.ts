@@ -144,12 +144,14 @@ export class Leaving {
     return this.#parts.membership.members().some(isLost)
   }
 
-  /** All present peers that keep logs are leaving. */
-  #isEnd(state: RegistryState): boolean {
-    return this.#parts.membership.live().every(({ peer }) => {
-      const entry = state.peers.get(peer)
-      return entry !== undefined && (entry.leaving || !entry.canKeep)
-    })
+  /** All present peers that keep logs are leaving, or all whose role would let them be the head. */
+  #isEnd({ peers }: RegistryState): boolean {
+    const { env, membership } = this.#parts
+    const staying = membership.live().filter(({ peer }) => !peers.get(peer)?.leaving)
+    return (
+      staying.every(({ peer }) => peers.get(peer)?.canKeep === false) ||
+      !staying.some(({ peer }) => env.isHost(peer))
+    )
   }
 
   #isWaitedFor(state: RegistryState): boolean {

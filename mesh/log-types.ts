@@ -26,6 +26,8 @@ export interface Successor {
   readonly keepers: readonly Keeper[]
   /** The log it follows, cut at `length` blocks with tree hash `hash` (hex). Null only for log 0 and the first one after a rescue. */
   readonly parent: { readonly key: LogKey; readonly length: number; readonly hash: string } | null
+  /** Its writer's, over the fields above (senders Q3). Log 0 has none. */
+  readonly signature?: string
 }
 
 /** A registry log that was chosen, and its place among all logs of all meshes. */

@@ -13,7 +13,7 @@ interface Known {
   readonly registry:
     | {
         readonly peers: ReadonlyMap<PeerId, Named>
-        readonly access?: { readonly known: readonly Named[]; readonly expelled: readonly Named[] }
+        readonly access?: { readonly members: readonly Named[]; readonly expelled: readonly Named[] }
       }
     | undefined
   members(): readonly Member[]
@@ -34,7 +34,7 @@ export function namesOf(peers: Iterable<Named>): (peer: string) => string {
   const all = [...names.values()]
   return (peer) => {
     const name = names.get(peer)
-    if (name === undefined) return shortId(peer)
+    if (!name) return shortId(peer)
     return all.indexOf(name) === all.lastIndexOf(name) ? name : `${name}${shortId(peer)}`
   }
 }
@@ -46,8 +46,8 @@ const presentPeers = (known: Known): readonly Named[] => [
 
 /** Also those that have left or were expelled. A peer can be listed twice. */
 export function knownPeers(known: Known): readonly Named[] {
-  const { known: former = [], expelled = [] } = known.registry?.access ?? {}
-  return [...former, ...expelled, ...presentPeers(known)]
+  const { members = [], expelled = [] } = known.registry?.access ?? {}
+  return [...members, ...expelled, ...presentPeers(known)]
 }
 
 /** A peer has its name alone again once its namesakes are gone. */

@@ -15,6 +15,7 @@ function unlinked(apart: readonly (readonly [PeerId, PeerId])[], random = 0) {
     now: 0,
     settings: { relayAfterMs: 1000 },
     self,
+    isHost: () => true,
     connected: new Map<PeerId, BootId>(others.map((peer) => [peer, bootId(peer, '1')])),
     random: { number: () => random },
   }

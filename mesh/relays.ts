@@ -22,6 +22,7 @@ export interface RelayPort {
   readonly self: PeerId
   readonly connected: ReadonlyMap<PeerId, BootId>
   readonly random: { number(): number }
+  isHost(peer: PeerId): boolean
 }
 
 /** What this peer believes of others; the membership implements it. */
@@ -179,7 +180,7 @@ export class Relays {
     if (this.#opinions.isGone(peer)) return undefined
     return this.#choose(
       peer,
-      [...this.#port.connected.keys()].filter((relay) => relay !== peer),
+      [...this.#port.connected.keys()].filter((relay) => relay !== peer && this.#port.isHost(relay)),
     )
   }
 
@@ -201,7 +202,8 @@ export class Relays {
   /** Each once in a round. */
   #another(peer: PeerId, unlinked: Unlinked): PeerId | undefined {
     const { now, settings, connected } = this.#port
-    const untried = () => [...connected.keys()].filter((relay) => !unlinked.tried.has(relay))
+    const untried = () =>
+      [...connected.keys()].filter((relay) => !unlinked.tried.has(relay) && this.#port.isHost(relay))
     if (untried().length === 0 && now - unlinked.roundAt >= settings.relayAfterMs) {
       unlinked.tried.clear()
       unlinked.roundAt = now

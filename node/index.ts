@@ -16,6 +16,7 @@
 /** @internal Left out of the declarations. */
 import '#node-version'
 
+export type { Role } from '../mesh/registry/roles.ts'
 export type { Report } from '../mesh/registry/types.ts'
 export { defaultMeshSettings, type MeshSettings } from '../mesh/settings.ts'
 export type {
@@ -73,6 +74,7 @@ export {
   PortInUseError,
   PublicError,
   ReentrantCallError,
+  RoleTooLowError,
   SetAsideError,
   StateError,
   StepInterruptedError,
@@ -116,11 +118,12 @@ export type {
 } from './api/kv.ts'
 export type { Logger } from './api/logger.ts'
 export type {
+  Audit,
   ExpelOptions,
   ExpelOutcome,
   InviteOptions,
   InviteStatus,
-  RotateOptions,
+  RoleOutcome,
   RotateOutcome,
 } from './api/membership.ts'
 export type {

@@ -11,10 +11,12 @@ import {
   optional,
   record,
   text,
+  where,
 } from '../checkpoint/shapes.ts'
 import type { ActorKey, PeerId } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
 import type { Placement } from '../mesh/placement/occupancy.ts'
+import { ROLES } from '../mesh/registry/roles.ts'
 import type { ActorOptions, ShardMember } from '../mesh/registry/types.ts'
 import { MAX_AMOUNT } from '../mesh/resources.ts'
 import { MAX_TEXT } from './transport/limits.ts'
@@ -27,6 +29,11 @@ export const peer = text<PeerId>(MAX_ID, 1)
 export const actor = text<ActorKey>(MAX_TEXT)
 export const name = text(MAX_TEXT)
 export const yes = optional(oneOf(true))
+export const role = oneOf(...ROLES)
+export const publicKey = where<string>(
+  (value) => typeof value === 'string' && /^[\w-]{43}$/.test(value),
+  'a public key',
+)
 export const labels = record(name, name)
 export const resources = optional(record(name, amount(MAX_AMOUNT)))
 export const types = list(name, 10_000)

@@ -1,14 +1,13 @@
 // An expelled peer that goes on as if nothing had happened. The simulated network cuts no link, so the protocol alone
-// has to keep it out (access X2, X4).
+// has to keep it out (access X2).
 
 import { describe, expect, test } from 'vitest'
 import { type PeerId, peerOfBoot } from '../mesh/ids.ts'
 import { type Stage, stage } from './stage.ts'
 
 function expel(on: Stage, by: PeerId, peer: PeerId): void {
-  const secret = { id: 'next', n: 1 }
   on.driver(by)
-    .command({ kind: 'expel', peer, at: 0, secret, graceEndsAt: 0 })
+    .command({ kind: 'expel', peer, at: 0 })
     .catch(() => {})
 }
 
@@ -35,7 +34,7 @@ async function isWithout(on: Stage, peer: PeerId): Promise<void> {
   on.sound()
 }
 
-describe.each([1, 2, 3])('access X2 X4, seed %d', (seed) => {
+describe.each([1, 2, 3])('access X2, seed %d', (seed) => {
   test.each([
     ['a keeper of three', 3, false],
     ['the head of three', 3, true],
@@ -74,35 +73,4 @@ describe.each([1, 2, 3])('access X2 X4, seed %d', (seed) => {
     await on.mesh.until('the head has ended', () => !on.mesh.peers.has(head))
     await isWithout(on, peer!)
   })
-})
-
-test('access X4: a member that has not heard of the expulsion relays no command of an outsider into the mesh', async () => {
-  const on = await stage(4, 5)
-  const { head } = on
-  const [peer, unaware] = on.ids.toReversed()
-  const stranger = on.mesh.name(9)
-  const { network } = on.mesh
-  network.fate = (from, _to, { kind }) =>
-    from === stranger && (kind === 'cmd' || kind === 'relay') ? 'lost' : 0
-  await on.start(stranger)
-  await on.mesh.clock.run(2000)
-  network.fate = (from, to, { kind }) =>
-    (kind === 'records' && to === unaware) || (from === stranger && kind !== 'pong') ? 'lost' : 0
-  expel(on, head, peer!)
-  await on.mesh.until('it is expelled', () => on.registry.access.expelled.length === 1)
-  await on.mesh.clock.run(1000) // a new term begins, and commands sent meanwhile are dropped
-  const { boot } = on.driver(stranger)
-  const issued = {
-    boot,
-    n: 1,
-    floor: 1,
-    command: { kind: 'invite', id: 'in', uses: 1, at: 0, endsAt: 1 },
-  } as const
-  let isRelayed = false
-  on.seen.push((_from, to, message) => {
-    isRelayed ||= to === head && message.kind === 'relayed' && message.from === stranger
-  })
-  on.driver(unaware!).message(stranger, boot, { kind: 'relay', to: head, message: { kind: 'cmd', issued } })
-  await on.mesh.clock.run(500)
-  expect([isRelayed, on.registry.access.invites]).toEqual([true, []])
 })

@@ -99,10 +99,7 @@ test('the last peer is a single one once those that have left are expelled', asy
     at.mesh.kill(peer)
   }
   await allSay(at, /have left/)
-  for (const [n, peer] of ids.slice(1).entries()) {
-    const secret = { id: String(n), n }
-    await at.mesh.await(driver.command({ kind: 'expel', peer, at: 0, secret, graceEndsAt: 0 }))
-  }
+  for (const peer of ids.slice(1)) await at.mesh.await(driver.command({ kind: 'expel', peer, at: 0 }))
   expect(risksOf(driver)).toMatchObject([{ intended: true }])
 })
 

@@ -1,7 +1,7 @@
 // A peer that follows docs/internals/protocol.md and its chapters, and uses nothing of the project. It shows that
 // they suffice, with the types, to join a mesh, read its registry and call an actor.
 
-import { createHash, createHmac, randomBytes } from 'node:crypto'
+import { createHash, createHmac, createPrivateKey, randomBytes, sign } from 'node:crypto'
 import { noise } from '@libp2p/noise'
 import { tcp } from '@libp2p/tcp'
 import { yamux } from '@libp2p/yamux'
@@ -9,7 +9,12 @@ import { multiaddr } from '@multiformats/multiaddr'
 import { Encoder } from 'cbor-x'
 import { createLibp2p } from 'libp2p'
 
-type Invite = { readonly id: string; readonly secret: Uint8Array; readonly addresses: readonly string[] }
+type Invite = {
+  readonly id: string
+  readonly meshKey: string
+  readonly secret: Uint8Array
+  readonly addresses: readonly string[]
+}
 type Message = Readonly<Record<string, unknown>>
 
 /** wire.md, "Encoding": messages, and values inside of them. */
@@ -25,18 +30,14 @@ function readInvite(invite: string): Invite {
   const payload = bytes.subarray(0, -4)
   if (!createHash('sha256').update(payload).digest().subarray(0, 4).equals(bytes.subarray(-4)))
     throw new Error('a mistyped invite')
-  const { i: id, s: secret, a: addresses } = plain.decode(payload)
-  return { id, secret, addresses }
+  const { i: id, k: meshKey, s: secret, a: addresses } = plain.decode(payload)
+  return { id, meshKey, secret, addresses }
 }
 
-function mac(key: Uint8Array, ...parts: readonly string[]): string {
-  const hmac = createHmac('sha256', key)
-  for (const part of parts) {
-    const length = Buffer.alloc(4)
-    length.writeUInt32BE(Buffer.byteLength(part))
-    hmac.update(length).update(part)
-  }
-  return hmac.digest('hex')
+function proofOf(secret: Uint8Array, peer: string): string {
+  const key = Buffer.concat([Buffer.from('302e020100300506032b657004220420', 'hex'), secret])
+  const text = Buffer.from(`actor-mesh/1 admits ${peer}`)
+  return sign(null, text, createPrivateKey({ key, format: 'der', type: 'pkcs8' })).toString('base64url')
 }
 
 export class SecondPeer {
@@ -109,17 +110,16 @@ export class SecondPeer {
   }
 
   /** wire.md, "Handshake" */
-  async #shakeHands({ id, secret }: Invite, other: string): Promise<void> {
-    const key = createHmac('sha256', secret).update('actor-mesh/1 handshake').digest()
+  async #shakeHands({ id, meshKey, secret }: Invite, other: string): Promise<void> {
+    const mark = (from: string, to: string): string =>
+      createHmac('sha256', meshKey).update(`actor-mesh/1 mark ${from} ${to}`).digest('hex').slice(0, 32)
     const say = (message: Message): void => this.#frame(Lane.handshake, Buffer.from(JSON.stringify(message)))
-    const nonce = randomBytes(32).toString('hex')
-    say({ kind: 'hello', version: 2, nonce, invite: id })
-    const challenge = await this.next('challenge')
-    const proof = (role: string): string => mac(key, role, this.id, other, nonce, String(challenge['nonce']))
-    if (![challenge['proof'], challenge['more']].flat().includes(proof('listener')))
-      throw new Error('it does not know the secret')
+    say({ kind: 'hello', version: 3 })
+    const { marks } = (await this.next('challenge'))['papers'] as { marks: readonly string[] }
+    if (!marks.includes(mark(other, this.id))) throw new Error('it does not know the mesh')
+    const papers = { proofs: [proofOf(secret, this.id)], marks: [mark(this.id, other)], invite: id }
     const self = { boot: this.boot, name: 'second', addresses: [] }
-    say({ kind: 'proof', proof: proof('dialler'), self })
+    say({ kind: 'proof', papers, self })
     await this.next('welcome')
     if (this.id < other) say({ kind: 'open' })
     else await this.next('open')

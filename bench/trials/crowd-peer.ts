@@ -50,7 +50,7 @@ export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void>
 
 export const peerId = (): string => node.peerId
 
-export const invite = (): Promise<string> => node.invite({ uses: 100 })
+export const invite = (): Promise<string> => node.invite({ role: 'admin', uses: 100 })
 
 export function sample() {
   const { isHead, actorsTotal, memory } = node.status()

@@ -17,7 +17,7 @@ import { type FileHandle, open, realpath, rename, rm, stat } from 'node:fs/promi
 import { dirname } from 'node:path'
 import { crc32 } from 'node:zlib'
 import type { LogKey, Pointer, StoreFacts } from '../mesh-types.ts'
-import { bytes, count, list, number, object, text, tryRead, tuple, where } from '../shapes.ts'
+import { bytes, count, list, number, object, optional, text, tryRead, tuple, where } from '../shapes.ts'
 import { codeOf, reasonOf } from '../store/errors.ts'
 import { openFile, syncDirectory } from '../store/files.ts'
 import type { Cipher } from './cipher.ts'
@@ -42,7 +42,7 @@ export interface PeerHead {
   readonly at: number
   /** The content of the files in the data directory. */
   readonly identity: Uint8Array
-  readonly secret: Uint8Array
+  readonly secret?: Uint8Array | undefined
   /** ID of the mesh's encryption key, if it has one. */
   readonly keyId: string | undefined
   readonly pointer: Pointer
@@ -127,7 +127,7 @@ const FRAMES: Readonly<Record<string, (value: unknown) => unknown>> = {
   identity: object<Pick<PeerHead, 'at' | 'identity' | 'secret'>>({
     at: number,
     identity: bytes,
-    secret: bytes,
+    secret: optional(bytes),
   }),
   log: object<BackupPiece>({ log: text(), proofs: list(bytes) }),
   taggedBy: object({

@@ -38,6 +38,8 @@ export type CipherPlace =
   | ({ readonly what: 'part'; readonly part: number; readonly parts: number } & RecordHead)
   /** The arguments of the actor's first start. */
   | { readonly what: 'init'; readonly actor: ActorKey }
+  /** A state on its way from the actor, or to it. */
+  | { readonly what: 'sent'; readonly actor: ActorKey }
 
 class UndecipherableText extends Error {
   override name = 'UndecipherableText'
@@ -112,8 +114,8 @@ const versionOf = ({ what }: CipherPlace): number => (what === 'part' ? PART_VER
 const bytesOf = (place: CipherPlace): Uint8Array =>
   Buffer.from(
     JSON.stringify(
-      place.what === 'init'
-        ? ['init', place.actor]
+      place.what === 'init' || place.what === 'sent'
+        ? [place.what, place.actor]
         : [
             ...[place.what, place.actor, place.incarnation, place.epoch, place.sequence, place.kind],
             ...(place.what === 'part' ? [place.part, place.parts] : []),
@@ -124,4 +126,6 @@ const bytesOf = (place: CipherPlace): Uint8Array =>
 const textOf = (place: CipherPlace): string =>
   place.what === 'init'
     ? `the first arguments of ${place.actor}`
-    : `record ${place.sequence} of ${place.actor}, of its epoch ${place.epoch},`
+    : place.what === 'sent'
+      ? `the state that was sent for ${place.actor}`
+      : `record ${place.sequence} of ${place.actor}, of its epoch ${place.epoch},`

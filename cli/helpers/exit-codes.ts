@@ -48,6 +48,7 @@ const BY_ERROR_CODE: ReadonlyMap<string, ExitCode> = new Map(
     IDENTITY_UNREADABLE: EXIT.dataDirectory,
     SECRET_UNREADABLE: EXIT.dataDirectory,
     WRONG_SECRET: EXIT.refused,
+    ROLE_TOO_LOW: EXIT.refused,
     WRONG_KEY: EXIT.refused,
     OTHER_MESH: EXIT.refused,
     INCOMPATIBLE_VERSION: EXIT.refused,

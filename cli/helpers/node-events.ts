@@ -29,6 +29,7 @@ export function logEvents(node: Emitter, log: Logger): () => void {
     line('peer:joined'),
     line('peer:lost'),
     line('head:changed'),
+    line('audit'),
     line('fenced'),
     line('warning'),
     node.on('actor:recovered', (actor) => {

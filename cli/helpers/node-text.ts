@@ -1,6 +1,7 @@
 // The texts of `mesh node`: at the start, how to add a peer, and for events.
 
 import { shortId } from '../../mesh/peer-names.ts'
+import { allows } from '../../mesh/registry/roles.ts'
 import type { ActorRecovered, MemberStatus, MeshNode, NodeEvents, NodeOptions } from '../../node/api/node.ts'
 import { FENCED_TEXT } from '../../node/peer/node-events.ts'
 import { count, facts, shortAddress } from './output.ts'
@@ -48,6 +49,10 @@ export function startText({ node, types, env, isVerbose }: StartText): string {
   const addresses = node.members().find((member) => member.self)?.addresses ?? []
   const next = nextDataDir(node.members(), node.dataDir)
   const others = status.members - 1
+  const role = node.members().find((member) => member.self)?.role ?? 'admin'
+  const none = allows(role, 'host')
+    ? 'none; this peer only keeps copies. To run actors, add --actors ./actors.js'
+    : `none; this peer has the role ${role}`
   const about = facts(
     [
       ['peer', isVerbose ? node.peerId : shortId(node.peerId)],
@@ -58,15 +63,15 @@ export function startText({ node, types, env, isVerbose }: StartText): string {
       ...(addresses.length > 0 ? addresses : ['none']).map(
         (address, i) => [i === 0 ? 'address' : '', shortAddress(address)] as const,
       ),
-      [
-        'actors',
-        types.join(', ') || 'none; this peer only keeps copies. To run actors, add --actors ./actors.js',
-      ],
+      ['actors', types.join(', ') || none],
       ['data', node.dataDir],
     ],
     '  ',
   )
-  const add = `To add a peer, run "${invocation(env)} invite --data-dir ${quote(node.dataDir)}": it prints the command.\n`
+  const add =
+    role !== 'admin'
+      ? `To add a peer, run "${invocation(env)} invite" on an admin, such as the first peer.\n`
+      : `To add a peer, run "${invocation(env)} invite --data-dir ${quote(node.dataDir)}": it prints the command.\n`
   const reach = next
     ? 'This peer listens on this machine only. For peers elsewhere, start it with --listen 0.0.0.0:4001.\n'
     : ''
@@ -109,6 +114,7 @@ export const EVENT_TEXT: {
     self: string,
   ) => string
 } = {
+  audit: ({ text }) => text,
   'peer:joined': (peer) => `${peer.name} (${shortId(peer.peerId)}) joined`,
   'peer:lost': (peer) =>
     peer.liveness === 'left'

@@ -1,5 +1,6 @@
 // Parses and checks the values of the command line. Each parser throws a UsageError that shows the expected form.
 
+import { ROLES, type Role } from '../../mesh/registry/roles.ts'
 import { isAmount, MAX_AMOUNT } from '../../mesh/resources.ts'
 import { msOf } from '../../testnet/duration.ts'
 import { UsageError } from './errors.ts'
@@ -127,3 +128,8 @@ export function parsePeer(text: string): number {
 
 /** Each peer of a testnet is a process of some 150 MiB, with a link to each other one. */
 export const MAX_TESTNET_PEERS = 100
+export function parseRole(text: string): Role {
+  const role = ROLES.find((each) => each === text)
+  if (role === undefined) throw new UsageError(`"${text}" is no role. Give one of ${ROLES.join(', ')}`)
+  return role
+}

@@ -4,6 +4,7 @@
 
 import type { BootId } from '../ids.ts'
 import type { Parts } from '../parts.ts'
+import { isGone } from '../registry/access.ts'
 import type { Command, PeerEntry, RegistryState } from '../registry/types.ts'
 
 export class Absentees {
@@ -17,10 +18,7 @@ export class Absentees {
 
   *due(state: RegistryState): Iterable<Command & { kind: 'leaving' | 'left' }> {
     const { now, settings } = this.#parts.env
-    // The registry forgets the oldest dead boots.
-    const absent = [...state.peers.values()].filter(
-      ({ boot }) => (state.boots.get(boot)?.status ?? 'dead') === 'dead',
-    )
+    const absent = [...state.peers.values()].filter(({ boot }) => isGone(state, boot))
     this.#since = new Map(absent.map(({ boot }) => [boot, this.#since.get(boot) ?? now]))
     for (const entry of absent) {
       const { peer, boot, leaving } = entry

@@ -33,7 +33,7 @@ export class Election {
   tick(): void {
     const { env, membership, pointers, follower, head, candidate } = this.#parts
     const pointer = pointers.current
-    if (!pointer || candidate.active || !mayLead(membership.self.description)) return
+    if (!pointer || candidate.active || !mayLead(membership.self.description) || !env.isHost(env.self)) return
     if (head.sealed) return candidate.campaign('consent')
     if (head.writing) return
     // A peer that is cut off hears no head, and cannot be one.
@@ -68,6 +68,8 @@ export class Election {
     const { env, membership } = this.#parts
     return membership
       .live()
-      .filter(({ peer, description }) => mayLead(description) && compareIds(peer, env.self) < 0).length
+      .filter(
+        ({ peer, description }) => mayLead(description) && env.isHost(peer) && compareIds(peer, env.self) < 0,
+      ).length
   }
 }

@@ -14,6 +14,7 @@ import type { Keeper, Pointer } from '../log-types.ts'
 import { LogWriter } from '../logs/writer.ts'
 import type { LogMessage } from '../messages.ts'
 import type { Applied, Follower } from '../registry/follower.ts'
+import { refusalAtHead } from '../registry/permissions.ts'
 import type { Command, IssuedCommand } from '../registry/types.ts'
 import { SLOWEST_STEP } from '../settings.ts'
 
@@ -161,6 +162,15 @@ export class Head {
     this.#queue.push(issued)
   }
 
+  /** Checked only when it is appended, because a new head has no table before. */
+  #isAllowed(issued: IssuedCommand): boolean {
+    const refusal = refusalAtHead(this.#env, this.#follower.state!, issued)
+    if (refusal === undefined) return true
+    this.#queued.delete(`${issued.boot}#${issued.n}`)
+    if (refusal !== 'later') this.#answer(issued, refusal, this.#follower.applied - 1)
+    return false
+  }
+
   /** H4 */
   #confirm(term: Term, issued: IssuedCommand): void {
     term.writer.confirm(() => {
@@ -202,7 +212,10 @@ export class Head {
     const term = this.#term
     if (!term?.established || term.sealed || this.#queue.length === 0 || term.blocks.size > 0) return
     if (term.writer.appending > 0) return
-    const batch = this.#queue.splice(0, this.#env.settings.commandsPerBlock)
+    const batch = this.#queue
+      .splice(0, this.#env.settings.commandsPerBlock)
+      .filter((each) => this.#isAllowed(each))
+    if (batch.length === 0) return
     const decided = this.#owner.decide(batch.map(({ command }) => command))
     const commands = batch.map((issued, index) => ({ ...issued, command: decided[index] ?? issued.command }))
     const block = this.#env.codec.encode({ kind: 'commands', commands })

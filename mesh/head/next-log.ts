@@ -61,7 +61,8 @@ export class NextLog {
     if (this.#stopped || writer.length < this.#blocks || writer.missing().length > 0) return
     this.stop()
     const { term, keepers, parent, ready } = this.#init
-    ready({ term, writer: this.#env.boot, key: this.#key, keepers, parent }, this.#blocks)
+    const { door, boot } = this.#env
+    ready(door.signed({ term, writer: boot, key: this.#key, keepers, parent }), this.#blocks)
   }
 
   tick(): void {

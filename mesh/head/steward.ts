@@ -138,6 +138,8 @@ export class Steward {
   #decide(state: RegistryState, command: Command, homes: HomePlan): Command {
     const { plan } = this.#parts
     switch (command.kind) {
+      case 'redeem':
+        return { ...command, at: Math.floor(this.#parts.env.wall) }
       case 'open':
         return { ...command, keepers: plan.journalKeepers(state, command.boot, command.class, command.boot) }
       case 'create': {
@@ -492,6 +494,7 @@ export class Steward {
           entry?.boot === boot &&
           !entry.leaving &&
           mayLead(entry) &&
+          env.isHost(peer) &&
           env.connected.get(peer) === boot &&
           !reach.isCutOff(peer)
         )

@@ -2,6 +2,7 @@
 // what is on its disk.
 
 import { expect, test } from 'vitest'
+import { doorWithoutKeys } from '../door.ts'
 import { Env } from '../env.ts'
 import { bootId, type LogKey, logKey, peerId, storeId } from '../ids.ts'
 import type { LogFacts } from '../log-types.ts'
@@ -30,6 +31,7 @@ function started(logs: readonly LogFacts[], journalFloor: number) {
     settings: { ...defaultMeshSettings, retiredNames: 1 },
     codec: { encode: () => new Uint8Array(), decode: () => undefined },
     random: { id: () => '', number: () => 0 },
+    door: doorWithoutKeys(() => undefined),
     opinions: noOpinions,
   })
   const facts = {

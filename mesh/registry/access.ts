@@ -1,20 +1,24 @@
-// Who belongs to the mesh: invites, expelled peers, and which secret is the present one (docs/adr/0025). The registry has
-// no secret and no invite itself, only their IDs. node/trust/ turns this table into decisions about links.
+// Who belongs to the mesh, and in which role (docs/adr/0044). The registry has neither the secret nor an invite, only
+// their public keys. node/trust/ turns this table into decisions about links.
 //
-// X1 An invite admits as many peers as it has uses, and none after its end. A repeated attempt of a peer counts once.
+// X1 An invite admits as many peers as it has uses, in its role, and none after its end. A repeated attempt of a peer
+//    counts once. The present secret admits any number of admins.
 // X2 An expulsion is for ever. The peer's commands are refused, it is not admitted again, and its boots are recovered.
-// X3 An expulsion changes the secret, and a new secret ends all invites: the expelled peer knows the old secret, and
-//    can compute every invite from it.
-// X4 Nothing that an expelled peer sends is used. Once the secret was changed, relayed messages and frames count only
-//    if they come from a member: the relay may not have heard of the change yet.
+// X3 Whoever loses rights loses the means to get them back: all invites end, and for an admin the secret, too.
+// X4 A mesh has no secret until its first admin has named it, and one in a single process never has. Meanwhile every
+//    peer is an admin.
+// X5 While no admin runs, most of the running hosts can make one.
 
-import { type PeerId, peerOfBoot } from '../ids.ts'
+import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
+import { majority, tolerance } from '../quorum.ts'
+import { allows, type Role, withinRole } from './roles.ts'
 import type { RegistryTable } from './state.ts'
 import type {
   Access,
   Command,
   CommandResult,
-  KnownPeer,
+  InviteEntry,
+  MemberEntry,
   PeerEntry,
   RegistryState,
   RejectReason,
@@ -22,102 +26,195 @@ import type {
 
 /** Invites that are over are kept so that a late peer is told why, and so that people see who used them. */
 const MAX_ENDED_INVITES = 100
-/** Beyond this number, the oldest peers that have left are forgotten. They then join like new ones. */
-const MAX_KNOWN = 1000
+/** Beyond this number, the oldest members that are not in the table of peers are dropped. They then join like new ones. */
+const MAX_MEMBERS = 1000
+/** Of the members that came by the secret and have left, only so many stay listed. The others can use it again. */
+const MAX_LEFT_WITH_SECRET = 10
+/** The present secret, and earlier ones by which members that were away recognise the mesh. */
+export const MAX_SECRETS = 4
 
 const done: CommandResult = { ok: true }
 const reject = (why: RejectReason, detail: string): CommandResult => ({ ok: false, why, detail })
+const unknown = reject('not-allowed', 'that peer is no member. "mesh members" lists them')
 
-type Table = Pick<RegistryState, 'access' | 'peers'>
+type Table = Pick<RegistryState, 'access'>
+type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
-export const isExpelled = ({ access }: Pick<Table, 'access'>, peer: PeerId): boolean =>
-  access.expelled.some((each) => each.peer === peer)
+/** Every message asks for its sender's role. */
+const indexes = new WeakMap<Access, ReadonlyMap<PeerId, MemberEntry>>()
 
-/** Whether something that `peer` sent may be used (X4). */
-export function isHeard(state: Table | undefined, peer: PeerId, isRelayed: boolean): boolean {
-  if (state?.access.secret === undefined || state.peers.has(peer)) return true
-  return isRelayed ? state.access.known.some((each) => each.peer === peer) : !isExpelled(state, peer)
+export function memberOf({ access }: Table, peer: PeerId): MemberEntry | undefined {
+  if (!indexes.has(access)) indexes.set(access, new Map(access.members.map((each) => [each.peer, each])))
+  return indexes.get(access)!.get(peer)
 }
 
-export const isOpenInvite = ({ uses, usedBy, endsAt }: Access['invites'][number], now: number): boolean =>
+export const hasSecret = ({ access }: Table): boolean => access.secrets.length > 0
+
+export const isExpelled = ({ access }: Table, peer: PeerId): boolean =>
+  access.expelled.some((each) => each.peer === peer)
+
+export const roleIn = (state: Table, peer: PeerId): Role | undefined =>
+  memberOf(state, peer)?.role ?? (hasSecret(state) || isExpelled(state, peer) ? undefined : 'admin') // X4
+
+/** It was recovered. The registry forgets the oldest of such boots. */
+export const isGone = ({ boots }: RegistryState, boot: BootId): boolean =>
+  (boots.get(boot)?.status ?? 'dead') === 'dead'
+
+export const isOpenInvite = ({ uses, usedBy, endsAt }: InviteEntry, now: number): boolean =>
   usedBy.length < uses && now < endsAt
+
+/** The members with that role that have a live boot. */
+export const runningAs = ({ access, peers, boots }: RegistryState, role: Role): readonly MemberEntry[] =>
+  access.members.filter((member) => {
+    const boot = peers.get(member.peer)?.boot
+    return member.role === role && boot !== undefined && boots.get(boot)?.status === 'live'
+  })
+
+function change(table: RegistryTable, changes: Partial<Access>): CommandResult {
+  table.access = { ...table.access, ...changes, version: table.access.version + 1 }
+  return done
+}
+
+/** Adds a member, or replaces its entry. */
+export function enter(table: RegistryTable, entry: MemberEntry): CommandResult {
+  const members = [...table.access.members.filter(({ peer }) => peer !== entry.peer), entry]
+  const absent = members.filter((each) => each !== entry && !table.peers.has(each.peer))
+  const dropped = new Set([
+    ...absent.slice(0, Math.max(0, members.length - MAX_MEMBERS)),
+    ...members.filter(({ left, invitedBy }) => left && !invitedBy).slice(0, -MAX_LEFT_WITH_SECRET),
+  ])
+  return change(table, { members: members.filter((each) => !dropped.has(each)) })
+}
+
+/** The peer is being admitted. */
+export function arrive(
+  table: RegistryTable,
+  { peer, name }: Pick<PeerEntry, 'peer' | 'name'>,
+  role: Role,
+): void {
+  const { left, ...known }: Partial<MemberEntry> = memberOf(table, peer) ?? {}
+  if (left || known.name !== name) enter(table, { ...known, peer, name, role })
+  const { members } = table.access
+  if (role === 'admin' && members.some(({ votesFor }) => votesFor)) endVotes(table)
+}
+
+/**
+ * The peer has left the table of peers, and may return by its key. A machine that came by the secret and has vanished
+ * needs no key. It stays listed only if the mesh misses its copies, so that the status can name it.
+ */
+export function mayReturn(table: RegistryTable, { peer, boot, canKeep }: PeerEntry): void {
+  const member = memberOf(table, peer)
+  if (member === undefined) return
+  const isMissed = canKeep && tolerance([...table.peers.values()].filter((each) => each.canKeep).length) < 1
+  if (member.invitedBy || isMissed || !isGone(table, boot))
+    enter(table, { ...member, left: { kept: canKeep } })
+  else change(table, { members: table.access.members.filter((each) => each !== member) })
+}
 
 export function invite(
   table: RegistryTable,
   by: PeerId,
-  { id, uses, at, endsAt }: Command & { kind: 'invite' },
+  { id, key, role, uses, at, endsAt }: Of<'invite'>,
 ): CommandResult {
   const { invites } = table.access
   if (invites.some((each) => each.id === id)) return done
   const forgotten = new Set(invites.filter((each) => !isOpenInvite(each, at)).slice(0, -MAX_ENDED_INVITES))
   const kept = invites.filter((each) => !forgotten.has(each))
-  table.access = { ...table.access, invites: [...kept, { id, by, uses, usedBy: [], endsAt }] }
-  return done
+  return change(table, { invites: [...kept, { id, key, role, by, uses, usedBy: [], endsAt }] })
 }
 
-export function redeem(
-  table: RegistryTable,
-  { id, peer, name, at }: Command & { kind: 'redeem' },
-): CommandResult {
+/** A member can use it too, for a higher role. */
+export function redeem(table: RegistryTable, { key, peer, name, at }: Of<'redeem'>): CommandResult {
   if (isExpelled(table, peer)) return reject('expelled', 'this peer was expelled') // X2
-  const { invites } = table.access
-  const found = invites.find((each) => each.id === id)
+  const { invites, secrets } = table.access
+  const member = memberOf(table, peer)
+  if (key === secrets[0]) return member?.role === 'admin' ? done : enter(table, { peer, name, role: 'admin' })
+  const found = invites.find((each) => each.key === key)
   if (found === undefined) return reject('unknown-invite', 'the invite was withdrawn')
-  if (found.usedBy.includes(peer)) return done // X1
+  if (allows(member?.role, found.role)) return done // X1
   if (found.usedBy.length >= found.uses) return reject('invite-used', 'the invite is used up')
   if (at >= found.endsAt) return reject('invite-expired', 'the invite has expired')
   const used = { ...found, usedBy: [...found.usedBy, peer] }
-  table.access = { ...table.access, invites: invites.map((each) => (each === found ? used : each)) }
-  know(table, { peer, name, invitedBy: found.by })
-  return done
+  change(table, { invites: invites.map((each) => (each === found ? used : each)) })
+  return enter(table, { peer, name, role: found.role, invitedBy: found.by })
 }
 
-export function withdraw(table: RegistryTable, { id }: Command & { kind: 'withdraw' }): CommandResult {
-  table.access = { ...table.access, invites: table.access.invites.filter((each) => each.id !== id) }
-  return done
+export const withdraw = (table: RegistryTable, { id }: Of<'withdraw'>): CommandResult =>
+  change(table, { invites: table.access.invites.filter((each) => each.id !== id) })
+
+/** Whoever had the old secret may have made invites. */
+export function rotate(table: RegistryTable, key: string): CommandResult {
+  const { secrets } = table.access
+  if (secrets.includes(key)) return done
+  return change(table, { invites: [], secrets: [key, ...secrets].slice(0, MAX_SECRETS) })
 }
 
-/** The peer leaves the table of peers, and may return by its key. */
-export function mayReturn(table: RegistryTable, { peer, name, canKeep }: PeerEntry): void {
-  const invitedBy = table.access.known.find((each) => each.peer === peer)?.invitedBy
-  know(table, { peer, name, ...(invitedBy && { invitedBy }), ...(canKeep && { kept: true }) })
-}
-
-function know(table: RegistryTable, entry: KnownPeer): void {
-  const others = table.access.known.filter(({ peer }) => peer !== entry.peer)
-  const oldest = others.length < MAX_KNOWN ? undefined : others.find(({ peer }) => !table.peers.has(peer))
-  table.access = { ...table.access, known: [...others.filter((each) => each !== oldest), entry] }
-}
-
-export function rotate(
-  table: RegistryTable,
-  { secret, graceEndsAt }: Pick<Command & { kind: 'rotate' }, 'secret' | 'graceEndsAt'>,
-): CommandResult {
-  const { access, peers } = table
-  const limited = (each: KnownPeer): KnownPeer =>
-    peers.has(each.peer) ? each : { ...each, until: Math.min(each.until ?? graceEndsAt, graceEndsAt) }
-  table.access = {
-    ...access,
-    invites: [], // X3
-    known: access.known.map(limited),
-    secret: { id: secret.id, n: Math.max(secret.n, (access.secret?.n ?? 0) + 1) },
-  }
-  return done
-}
-
-export function expel(table: RegistryTable, command: Command & { kind: 'expel' }): CommandResult {
-  const { peer, at } = command
-  const { access } = table
+export function expel(table: RegistryTable, by: PeerId, { peer, at, key }: Of<'expel'>): CommandResult {
   if (isExpelled(table, peer)) return done
-  const name = (table.peers.get(peer) ?? access.known.find((each) => each.peer === peer))?.name ?? ''
+  const member = memberOf(table, peer)
+  if (member === undefined) return unknown
+  const result = takeRights(table, by, member, key)
+  if (!result.ok) return result
   table.peers.delete(peer)
-  for (const entry of table.boots.values())
-    if (entry.status === 'live' && peerOfBoot(entry.boot) === peer)
-      table.boots.set(entry.boot, { ...entry, status: 'superseded' }) // X2
-  table.access = {
-    ...access,
-    known: access.known.filter((each) => each.peer !== peer),
-    expelled: [...access.expelled, { peer, name, at }],
-  }
-  return rotate(table, command) // X3
+  endBoots(table, peer) // X2
+  const { members, expelled } = table.access
+  return change(table, {
+    members: members.filter((each) => each.peer !== peer),
+    expelled: [...expelled, { peer, name: member.name, at }],
+  })
 }
+
+export function setRole(table: RegistryTable, by: PeerId, { peer, role, key }: Of<'role'>): CommandResult {
+  const member = memberOf(table, peer)
+  if (member === undefined) return unknown
+  if (allows(role, member.role)) return enter(table, { ...member, role })
+  const result = takeRights(table, by, member, key)
+  if (!result.ok) return result
+  const entry = table.peers.get(peer)
+  if (entry) table.peers.set(peer, withinRole(entry, role))
+  if (!allows(role, 'host')) endBoots(table, peer) // Nobody takes its records any more, so it cannot hand over.
+  return enter(table, { ...member, role })
+}
+
+/** X3 */
+function takeRights(
+  table: RegistryTable,
+  by: PeerId,
+  { peer, role }: MemberEntry,
+  key: string | undefined,
+): CommandResult {
+  if (peer === by) return reject('not-allowed', 'only another admin can take rights from this peer')
+  if (role !== 'admin' || !hasSecret(table)) return change(table, { invites: [] })
+  if (key === undefined || table.access.secrets.includes(key))
+    return reject(
+      'not-allowed',
+      'that peer is an admin by now, so the secret has to change. Run the command again',
+    )
+  return rotate(table, key)
+}
+
+function endBoots({ boots }: RegistryTable, peer: PeerId): void {
+  for (const entry of boots.values())
+    if (entry.status === 'live' && peerOfBoot(entry.boot) === peer)
+      boots.set(entry.boot, { ...entry, status: 'superseded' })
+}
+
+/** X5 */
+export function nominate(table: RegistryTable, by: PeerId, { peer }: Of<'nominate'>): CommandResult {
+  const [admin] = runningAs(table, 'admin')
+  if (admin) return reject('not-allowed', `only an admin changes roles. Run the command on ${admin.name}`)
+  const [voter, chosen] = [memberOf(table, by), memberOf(table, peer)]
+  if (voter === undefined || chosen === undefined) return unknown
+  enter(table, { ...voter, votesFor: peer })
+  if (missingVotes(table, peer) > 0) return done
+  enter(table, { ...chosen, role: 'admin' })
+  return endVotes(table)
+}
+
+export function missingVotes(state: RegistryState, peer: PeerId): number {
+  const hosts = runningAs(state, 'host')
+  return majority(hosts.length) - hosts.filter(({ votesFor }) => votesFor === peer).length
+}
+
+const endVotes = (table: RegistryTable): CommandResult =>
+  change(table, { members: table.access.members.map(({ votesFor: _, ...member }) => member) })

@@ -3,7 +3,6 @@ import { type ActorKey, actorKey, bootId, logKey, peerId, storeId } from '../ids
 import type { JournalClass } from '../log-types.ts'
 import type { Placement } from '../placement/occupancy.ts'
 import type { Resources } from '../resources.ts'
-import { isHeard } from './access.ts'
 import { applyIssued, neededJournals } from './apply.ts'
 import { isHalted } from './endings.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry, type RegistryTable } from './state.ts'
@@ -70,22 +69,6 @@ class Table {
       options,
       init: none,
       home: home === null ? null : this.boot(home),
-    })
-  }
-  invite(id: string, uses: number, endsAt = 100): CommandResult {
-    return this.apply('a', { kind: 'invite', id, uses, at: 0, endsAt })
-  }
-  redeem(id: string, peer: string, at = 1): string {
-    const result = this.apply('a', { kind: 'redeem', id, peer: peerId(peer), name: peer, at })
-    return result.ok ? 'ok' : result.why
-  }
-  expel(peer: string, graceEndsAt = 50): CommandResult {
-    return this.apply('a', {
-      kind: 'expel',
-      peer: peerId(peer),
-      at: 1,
-      secret: { id: peer, n: 1 },
-      graceEndsAt,
     })
   }
   recover(boot: string, journals: Record<string, number>, home?: string): CommandResult {
@@ -536,87 +519,6 @@ describe('A6 a home has room', () => {
     })
     expect(homes(table)).toEqual([null, table.boot('b')])
     expect(table.table.reports[0]?.actors).toMatchObject([{ actor: first, outcome: 'waiting' }])
-  })
-})
-
-describe('access', () => {
-  function ofPeers(...peers: string[]): Table {
-    const t = new Table()
-    for (const peer of peers) t.admit(peer)
-    return t
-  }
-
-  test('access X1 an invite admits as many peers as it has uses, each once, until it ends', () => {
-    const t = ofPeers('a')
-    t.invite('two', 2)
-    t.invite('late', 1)
-    t.invite('gone', 1)
-    t.apply('a', { kind: 'withdraw', id: 'gone' })
-    expect(['b', 'b', 'c', 'd', 'c'].map((peer) => t.redeem('two', peer))).toEqual([
-      'ok',
-      'ok',
-      'ok',
-      'invite-used',
-      'ok',
-    ])
-    t.invite('two', 2) // repeated under a new boot
-    expect(t.redeem('two', 'd')).toBe('invite-used')
-    expect(t.redeem('late', 'd', 100)).toBe('invite-expired')
-    expect(t.redeem('gone', 'd')).toBe('unknown-invite')
-    expect(t.table.access.known.map(({ peer, invitedBy }) => [peer, invitedBy])).toEqual([
-      ['b', 'a'],
-      ['c', 'a'],
-    ])
-  })
-
-  test('access X2 an expelled peer is not admitted again, and its commands are refused', () => {
-    const t = ofPeers('a', 'b')
-    t.expel('b')
-    expect([t.table.peers.has(peerId('b')), t.table.boots.get(t.boot('b'))?.status]).toEqual([
-      false,
-      'superseded',
-    ])
-    expect(t.admit('b2', 'b', ['b'])).toMatchObject({ why: 'expelled' })
-    expect(t.apply('b', { kind: 'invite', id: 'x', uses: 1, at: 0, endsAt: 9 })).toMatchObject({
-      why: 'expelled',
-    })
-    t.invite('new', 1)
-    expect(t.redeem('new', 'b')).toBe('expelled')
-  })
-
-  test('access X3 an expulsion changes the secret, ends the invites, and gives peers that have left a time to return', () => {
-    const t = ofPeers('a', 'b', 'c', 'd')
-    t.invite('open', 1)
-    t.leaving('d')
-    t.left('d')
-    t.expel('b', 50)
-    expect(t.redeem('open', 'e')).toBe('unknown-invite')
-    t.expel('c', 70)
-    expect(t.table.access).toMatchObject({ secret: { id: 'c', n: 2 }, known: [{ peer: 'd', until: 50 }] })
-    expect(decodeRegistry(encodeRegistry(t.table)).access).toEqual(t.table.access)
-  })
-
-  test('access X4 an expelled peer is not heard, and through a relay only members are', () => {
-    const t = ofPeers('a', 'b')
-    const heard = (isRelayed: boolean) =>
-      ['a', 'b', 'i', 's'].filter((peer) => isHeard(t.table, peerId(peer), isRelayed))
-    expect(heard(true)).toEqual(['a', 'b', 'i', 's'])
-    t.expel('b')
-    t.invite('new', 1)
-    t.redeem('new', 'i')
-    expect([heard(false), heard(true)]).toEqual([
-      ['a', 'i', 's'],
-      ['a', 'i'],
-    ])
-  })
-
-  test('ended invites and peers that have left do not pile up', () => {
-    const t = ofPeers('a')
-    for (let n = 0; n < 1100; n++) {
-      t.invite(`${n}`, 1)
-      t.redeem(`${n}`, `peer ${n}`)
-    }
-    expect([t.table.access.invites.length, t.table.access.known.length]).toEqual([101, 1000])
   })
 })
 

@@ -30,14 +30,27 @@ import {
   type StoreId,
   typeOfActor,
 } from '../ids.ts'
-import { expel, invite, isExpelled, mayReturn, redeem, rotate, withdraw } from './access.ts'
+import {
+  arrive,
+  expel,
+  invite,
+  mayReturn,
+  nominate,
+  redeem,
+  roleIn,
+  rotate,
+  setRole,
+  withdraw,
+} from './access.ts'
 import { archive, rekeep, stored, woken } from './archived.ts'
 import { sameClass } from './class.ts'
 import { deleteActor, end, failed, kill, restart, restartedByKill, started, stop } from './endings.ts'
 import { movedIn, needsHome } from './homes.ts'
 import { dropKey, rekey, useKey, whyKeysAreWrong } from './keys.ts'
 import { meantSoFar, nextEpoch, nextLife } from './life-numbers.ts'
+import { refusalOf } from './permissions.ts'
 import { giveUp, settleRecovery } from './recover.ts'
+import { withinRole } from './roles.ts'
 import { attach, buried, counted, detach, dissolve, fitsShard, makeShard, takeOut } from './shards.ts'
 import type { RegistryTable } from './state.ts'
 import { tried, trying } from './trials.ts'
@@ -59,12 +72,11 @@ export function applyIssued(table: RegistryTable, { boot, n, floor, command }: I
   // The floor of its commands is gone with it, so this command may have been applied before.
   if (table.boots.get(boot)?.status === 'dead')
     return reject('boot-dead', 'the mesh replaced this boot, and ignores its commands')
-  if (isExpelled(table, peerOfBoot(boot))) return reject('expelled', 'this peer was expelled') // access X2
   const issued = table.issued.get(boot) ?? { floor: 0, results: new Map() }
   const before = issued.results.get(n)
   if (before) return before
   if (n < issued.floor) return reject('expired', `command ${n} was answered long ago`)
-  const result = applyCommand(table, boot, command)
+  const result = refusalOf(table, peerOfBoot(boot), command) ?? applyCommand(table, boot, command)
   issued.floor = Math.max(issued.floor, floor)
   for (const old of issued.results.keys()) if (old < issued.floor) issued.results.delete(old)
   issued.results.set(n, result)
@@ -107,9 +119,13 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
     case 'withdraw':
       return withdraw(table, command)
     case 'rotate':
-      return rotate(table, command)
+      return rotate(table, command.key)
     case 'expel':
-      return expel(table, command)
+      return expel(table, peerOfBoot(issuer), command)
+    case 'role':
+      return setRole(table, peerOfBoot(issuer), command)
+    case 'nominate':
+      return nominate(table, peerOfBoot(issuer), command)
     case 'open':
       return open(table, command)
     case 'close':
@@ -188,8 +204,11 @@ function use(table: RegistryTable, { feature }: Command & { kind: 'use' }): Comm
 
 function admit(
   table: RegistryTable,
-  { entry, previous, stopped }: Command & { kind: 'admit' },
+  { entry: offered, previous, stopped }: Command & { kind: 'admit' },
 ): CommandResult {
+  const role = roleIn(table, offered.peer)
+  if (role === undefined) return reject('not-allowed', 'that peer is no member')
+  const entry = withinRole(offered, role)
   const known = table.peers.get(entry.peer)
   const foreign = reject(
     'store-foreign',
@@ -210,6 +229,7 @@ function admit(
     if (old?.status === 'live') table.boots.set(known.boot, { ...old, status: 'superseded' })
   }
   if (stopped !== undefined) stopping(table, stopped)
+  arrive(table, entry, role)
   table.keyId ??= entry.keyId
   const leavingStill = known?.boot === entry.boot && known.leaving
   table.peers.set(entry.peer, { ...entry, leaving: leavingStill })
@@ -217,9 +237,11 @@ function admit(
   return done
 }
 
-/** Another peer has exactly this store. */
+/** Another peer has exactly this store, or had it when it became a keeper. */
 const isElsewhere = (table: RegistryTable, { peer, store }: Pick<PeerEntry, 'peer' | 'store'>): boolean =>
-  [...table.peers.values()].some((other) => other.store === store && other.peer !== peer)
+  [...table.peers.values(), ...[...table.journals.values()].flatMap(({ keepers }) => keepers)].some(
+    (other) => other.store === store && other.peer !== peer,
+  )
 
 /** The boot that was last admitted with that store, even if its peer has had another store since. */
 function newestOn(table: RegistryTable, store: StoreId, known: PeerEntry | undefined): BootId | undefined {

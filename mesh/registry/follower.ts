@@ -17,6 +17,7 @@ import { peerOfBoot } from '../ids.ts'
 import { areLarge } from '../large-messages.ts'
 import type { Pointer } from '../log-types.ts'
 import type { RegistryMessage } from '../messages.ts'
+import { hasSecret } from './access.ts'
 import { applyIssued } from './apply.ts'
 import { BlockReader } from './blocks.ts'
 import { decodeRegistry, encodeRegistry, type RegistryTable } from './state.ts'
@@ -29,6 +30,8 @@ export interface Applied {
 
 /** Nobody has to react to these commands, of which there can be many. */
 const UNNOTICED: ReadonlySet<Command['kind']> = new Set(['trying', 'tried', 'counted'])
+
+const ENDINGS: ReadonlySet<Command['kind']> = new Set(['delete', 'stop', 'kill', 'acceptLoss'])
 
 export class Follower {
   readonly #env: Env
@@ -167,9 +170,20 @@ export class Follower {
     }
     const table = this.#table
     if (!table) return []
-    const applied = read.commands.map((issued) => ({ issued, result: applyIssued(table, issued) }))
+    const applied = read.commands.map((issued) => ({ issued, result: this.#applyIssued(table, issued) }))
     if (!read.commands.every(({ command }) => UNNOTICED.has(command.kind))) this.#changed()
     return applied
+  }
+
+  /** Reports who has changed the members or ended an actor. What came before this boot's admission is history. */
+  #applyIssued(table: RegistryTable, issued: IssuedCommand): CommandResult {
+    const { boot, command } = issued
+    const { access } = table
+    const isNews = table.boots.has(this.#env.boot) && hasSecret(table)
+    const result = applyIssued(table, issued)
+    const isDeed = ENDINGS.has(command.kind) || table.access !== access
+    if (isNews && result.ok && isDeed) this.#env.event({ kind: 'deed', by: peerOfBoot(boot), command })
+    return result
   }
 
   /**
@@ -219,6 +233,7 @@ export class Follower {
 
   /** After a cut, a peer learns the latest decisions from the first peer that it meets. */
   reconnected(peer: PeerId): void {
+    if (!this.#env.isHost(peer)) return
     if (this.#pointer && !this.hearsHead) this.#met = { peer, at: this.#env.now }
     if (this.#isUnheard) this.#askFrom(peer)
   }
@@ -237,7 +252,7 @@ export class Follower {
     const behind = this.#blocks.length < this.#knownCommit || this.#blocks.length === 0 || unheard
     if (!behind || !this.#overdue) return
     if (!unheard && this.#env.random.number() < 0.7) return this.#askFrom(writer)
-    const others = [...this.#env.connected.keys()]
+    const others = [...this.#env.connected.keys()].filter((peer) => this.#env.isHost(peer))
     const other = others[Math.floor(this.#env.random.number() * others.length)]
     if (other) this.#askFrom(other)
   }

@@ -3,10 +3,12 @@
 // every peer is admitted again.
 
 import { firstOf, generationOf } from '../generation.ts'
-import type { BootId } from '../ids.ts'
+import { type BootId, peerOfBoot } from '../ids.ts'
+import { enter, roleIn } from './access.ts'
 import { raiseNext } from './life-numbers.ts'
 import { giveUp } from './recover.ts'
 import { addReport } from './reports.ts'
+import { allows } from './roles.ts'
 import type { RegistryTable } from './state.ts'
 
 /** More than one name goes through while a copy of the registry falls behind. */
@@ -37,5 +39,8 @@ export function rescueRegistry(table: RegistryTable, { generation, boot, at, cau
     // The disks may have been admitted under newer boots than this copy knows.
     table.boots.set(entry.boot, { ...(isOver ? entry : giveUp(entry)), store: null })
   }
+  // The rescuer may have become a host after the end of this copy.
+  const peer = peerOfBoot(boot)
+  if (!allows(roleIn(table, peer), 'host')) enter(table, { peer, name: '', role: 'host' })
   addReport(table, { kind: 'rescue', at, boot, cause }, [])
 }

@@ -46,7 +46,7 @@ export interface RegistryTable extends RegistryState {
   issued: Map<BootId, Issued>
 }
 
-export const NO_ACCESS: Access = { invites: [], known: [], expelled: [] }
+export const NO_ACCESS: Access = { version: 0, members: [], invites: [], expelled: [], secrets: [] }
 
 export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shards): RegistryTable {
   return {

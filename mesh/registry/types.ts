@@ -6,6 +6,7 @@ import type { ActorKey, BootId, LogKey, PeerId, StoreId } from '../ids.ts'
 import type { JournalClass, Keeper } from '../log-types.ts'
 import type { Occupancy, Placement } from '../placement/occupancy.ts'
 import type { Resources } from '../resources.ts'
+import type { Role } from './roles.ts'
 
 export interface PeerEntry {
   readonly peer: PeerId
@@ -294,6 +295,9 @@ export interface KeyChange {
 
 export interface InviteEntry {
   readonly id: string
+  /** Its public key. */
+  readonly key: string
+  readonly role: Role
   /** The peer that made it. */
   readonly by: PeerId
   readonly uses: number
@@ -302,30 +306,28 @@ export interface InviteEntry {
   readonly endsAt: number
 }
 
-/** A peer that was invited or has left. It is a member by its key, even while it is not in the table of peers. */
-export interface KnownPeer {
+/** A key that can open links, whether it is in the table of peers or not. */
+export interface MemberEntry {
   readonly peer: PeerId
   readonly name: string
+  readonly role: Role
+  /** Left out if it came by the secret. */
   readonly invitedBy?: PeerId
-  /** It could keep copies when it left, so the others miss it. */
-  readonly kept?: true
-  /** The secret was changed in its absence, so it has to be back by this time, in wall-clock milliseconds. */
-  readonly until?: number
-}
-
-/** Names a secret of the mesh. A later secret has a higher `n`. */
-export interface SecretId {
-  readonly id: string
-  readonly n: number
+  /** `kept`: it could keep copies when it left, so the others miss it. */
+  readonly left?: { readonly kept: boolean }
+  /** The member that this host wants as an admin (access X5). */
+  readonly votesFor?: PeerId
 }
 
 /** Who belongs to the mesh: access.ts. A new object after each change. */
 export interface Access {
+  /** Counts the changes. */
+  readonly version: number
+  readonly members: readonly MemberEntry[]
   readonly invites: readonly InviteEntry[]
-  readonly known: readonly KnownPeer[]
   readonly expelled: readonly { readonly peer: PeerId; readonly name: string; readonly at: number }[]
-  /** Left out while the mesh has its first secret. */
-  readonly secret?: SecretId
+  /** The public keys of the present secret, and of a few earlier ones. */
+  readonly secrets: readonly string[]
 }
 
 export interface RegistryState {
@@ -380,28 +382,28 @@ export type Command =
   | {
       readonly kind: 'invite'
       readonly id: string
+      readonly key: string
+      readonly role: Role
       readonly uses: number
       readonly at: number
       readonly endsAt: number
     }
-  /** Issued by the member to which `peer` has proven the invite. */
+  /** `peer` has the secret or the invite with that public key. The head checks `proof`, and sets `at`. */
   | {
       readonly kind: 'redeem'
-      readonly id: string
+      readonly key: string
+      readonly proof: string
       readonly peer: PeerId
       readonly name: string
       readonly at: number
     }
   | { readonly kind: 'withdraw'; readonly id: string }
-  /** The issuer has a new secret. Peers that have left may return until `graceEndsAt`. */
-  | { readonly kind: 'rotate'; readonly secret: SecretId; readonly graceEndsAt: number }
-  | {
-      readonly kind: 'expel'
-      readonly peer: PeerId
-      readonly at: number
-      readonly secret: SecretId
-      readonly graceEndsAt: number
-    }
+  /** `key`, here and below, is the public key of a new secret, which the issuer has. */
+  | { readonly kind: 'rotate'; readonly key: string }
+  | { readonly kind: 'expel'; readonly peer: PeerId; readonly at: number; readonly key?: string }
+  | { readonly kind: 'role'; readonly peer: PeerId; readonly role: Role; readonly key?: string }
+  /** A host wants that member as an admin, because none runs. */
+  | { readonly kind: 'nominate'; readonly peer: PeerId }
   /** The head chooses the keepers when it appends the command; issuers leave them empty. */
   | {
       readonly kind: 'open'
@@ -609,6 +611,7 @@ export type RejectReason =
   | 'no-keepers'
   | 'needs-upgrade'
   | 'expelled'
+  | 'not-allowed'
   | 'unknown-invite'
   | 'invite-used'
   | 'invite-expired'

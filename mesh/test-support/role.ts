@@ -1,6 +1,7 @@
 // Runs one role of the core alone in a test. Its store completes operations at once, and the messages that it sends are
 // kept for the test.
 
+import { doorWithoutKeys } from '../door.ts'
 import type { StoreEffect, StoreResults } from '../effect.ts'
 import { type Codec, Env } from '../env.ts'
 import { bootId, type LogKey, logKey, type PeerId, peerId, type StoreId, storeId } from '../ids.ts'
@@ -48,6 +49,7 @@ export class Bench {
       settings: defaultMeshSettings,
       codec: referenceCodec(),
       random: { id: () => '0'.repeat(32), number: () => 0.5 },
+      door: doorWithoutKeys(() => undefined),
       opinions: noOpinions,
     })
     for (const other of others) this.env.connected.set(peer(other), boot(other))

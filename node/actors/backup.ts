@@ -21,7 +21,8 @@ import { decodeRegistry } from '../../mesh/registry/state.ts'
 import type { ActorEntry, RegistryState } from '../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { BackupOutcome } from '../api/node.ts'
-import { toSend } from './activation/system-calls.ts'
+import { checkHost } from '../driver/rights.ts'
+import { toSend, wrapped } from './activation/system-calls.ts'
 import { setTo } from './agenda/alarms.ts'
 import type { Client } from './call/client.ts'
 import type { Target } from './call/target.ts'
@@ -62,6 +63,7 @@ export class Backups {
   }
 
   async write(file: string): Promise<BackupOutcome> {
+    checkHost(this.#init.mesh, 'a backup')
     try {
       return await this.#write(file)
     } finally {
@@ -98,7 +100,8 @@ export class Backups {
 
   /** Gives the actor its state from the moment of the backup. If it was deleted since, it also gets its alarms. */
   async restoreActor(file: string, type: string, name: string): Promise<void> {
-    const { mesh, client, directory, makeRef } = this.#init
+    const { mesh, client, directory, makeRef, cipher } = this.#init
+    checkHost(mesh, 'restoring an actor')
     const target = this.#init.target(type, name)
     const options = {}
     const { entry, agenda, ...stored } = await this.#stateIn(file, target.key)
@@ -115,10 +118,10 @@ export class Backups {
     const first = { ...toSend(stored), alarms: isOver || now.incarnation !== entry.incarnation ? alarms : [] }
     if (isOver)
       await makeWith(
-        { mesh, client: client(), directory, makeRef },
+        { mesh, client: client(), directory, makeRef, cipher },
         { target, entry, of: `${target.key} in a backup`, first, isRestored: true, options },
       )
-    else await client().call(target, RESTORE, [first], options, 'system')
+    else await client().call(target, RESTORE, [wrapped(target.key, first, cipher)], options, 'system')
   }
 
   async #stateIn(file: string, actor: ActorKey): Promise<Replayed & { readonly entry: ActorEntry }> {

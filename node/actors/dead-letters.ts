@@ -18,6 +18,7 @@ import { outside } from '../api/running-call.ts'
 import { snapshot } from '../api/snapshot.ts'
 import type { ActorName } from '../api/status.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
+import { checkHost, isHost } from '../driver/rights.ts'
 import type { Clock } from '../ports.ts'
 import { type RuntimeEvents, type RuntimeLogger, reportSend } from '../runtime-events.ts'
 import { Debounce, NO_LIMIT_MS } from '../timing.ts'
@@ -252,6 +253,7 @@ export class DeadLetters {
 
   async list(query: DeadLetterQuery = {}, timeoutMs?: number): Promise<readonly DeadLetter[]> {
     const { mesh, call, makeRef } = this.#init
+    checkHost(mesh, 'reading dead letters')
     checkNames(query, { actor: true, limit: true }, 'query')
     if (query.limit !== undefined && !(query.limit >= 1))
       throw new BadInputError(`limit is ${query.limit}: give a number of at least 1`)
@@ -311,7 +313,7 @@ export class DeadLetters {
   /** Each boot offers its methods once, for letters that lack them. */
   registryChanged(): void {
     const { mesh, call } = this.#init
-    if (this.#offered === mesh.boot || !mesh.admitted) return
+    if (this.#offered === mesh.boot || !mesh.admitted || !isHost(mesh)) return
     if (mesh.registry?.actors.get(DEAD_LETTERS)?.notice === undefined) return
     this.#offered = mesh.boot
     outside(() => call('retryWith', [mesh.boot])).catch(() => {

@@ -7,6 +7,7 @@ import { isReplaced } from '../../mesh/registry/life-numbers.ts'
 import type { ActorEntry, Command } from '../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
+import { checkHost } from '../driver/rights.ts'
 import { currentScope } from './call/scope.ts'
 import type { Directory } from './directory.ts'
 
@@ -73,6 +74,7 @@ export class Ending {
     timeoutMs: number,
   ): Promise<void> {
     const { mesh, until, directory } = this.#init
+    checkHost(mesh, 'ending or restarting an actor')
     await mesh.catchUp(timeoutMs)
     // Nothing runs in a shard without a home. And a member that waits for its birth would lose its arguments.
     const group = mesh.registry?.actors.groupOf(key)

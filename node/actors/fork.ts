@@ -1,6 +1,7 @@
 // Makes a new actor with the state of another one. The actor is created first, which reserves the name. It answers
 // nothing until its state comes with a call that takes effect once. So nobody ever sees it with another first state.
 
+import type { Keyring } from '../../checkpoint/records/keyring.ts'
 import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import type { CallOptions } from '../api/call-options.ts'
@@ -9,7 +10,14 @@ import type { ForkOptions } from '../api/history.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { sleep } from '../timing.ts'
-import { decodeInit, encodeCopy, type SentState, toSend } from './activation/system-calls.ts'
+import {
+  decodeInit,
+  encodeCopy,
+  type SentState,
+  toSend,
+  unwrapped,
+  wrapped,
+} from './activation/system-calls.ts'
 import type { Client } from './call/client.ts'
 import { currentScope } from './call/scope.ts'
 import type { Target } from './call/target.ts'
@@ -30,6 +38,7 @@ export interface ForkParts {
   readonly history: HistoryReader
   readonly makeRef: MakeRef
   readonly directory: Directory
+  readonly cipher: Keyring | undefined
 }
 
 export interface Fork {
@@ -64,8 +73,12 @@ export async function fork(
   const until = clock.now() + (options.timeoutMs ?? STATE_MS)
   const first =
     record === undefined
-      ? ((await client.call(origin, STATE, [], options, 'system')) as SentState)
+      ? unwrapped(origin.key, await client.call(origin, STATE, [], options, 'system'), parts.cipher)
       : await stateAt(parts, entry, record, until)
+  if (first === undefined)
+    throw new BadInputError(
+      `${origin.key} is encrypted, and this peer lacks the key. Fork it on a peer that has it`,
+    )
   const of = record === undefined ? origin.key : `${origin.key} at record ${record}`
   await makeWith(parts, { target, entry, of, first, options })
 }
@@ -84,7 +97,7 @@ export interface Copy {
 
 /** Makes an actor that begins with that state. Rejects with BAD_INPUT if the name is taken. */
 export async function makeWith(
-  { mesh, client, directory, makeRef }: Pick<ForkParts, 'mesh' | 'client' | 'directory' | 'makeRef'>,
+  { mesh, client, directory, makeRef, cipher }: Omit<ForkParts, 'clock' | 'history'>,
   { target, entry, of, first, isRestored, options }: Copy,
 ): Promise<void> {
   const init = encodeCopy({
@@ -97,7 +110,7 @@ export async function makeWith(
   const why = await directory.create(target.key, { options: own, init, shardOptions, isCopy: true })
   if (why !== '') throw new BadInputError(`${takenText(target)} (${why})`)
   await mesh.catchUp()
-  await client.call(target, BECOME, [first, of], options, 'system')
+  await client.call(target, BECOME, [wrapped(target.key, first, cipher), of], options, 'system')
 }
 
 /** Retries, because an unreadable record may become readable when a lost host is recovered. */

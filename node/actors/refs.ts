@@ -6,6 +6,7 @@ import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { LogKey } from '../../mesh/ids.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
+import { checkHost } from '../driver/rights.ts'
 import type { Clock } from '../ports.ts'
 import type { Client } from './call/client.ts'
 import type { Invoke } from './call/ref.ts'
@@ -58,23 +59,26 @@ export class Refs {
 
   membersOf(target: Target): Pick<Invoke, 'history' | 'restore' | 'fork'> {
     const { history } = this
-    const { mesh, clock, makeRef, directory, client, checkOpen } = this.#init
+    const { mesh, clock, makeRef, directory, client, checkOpen, cipher } = this.#init
     return {
       history: async (options) => {
         checkOpen()
+        checkHost(mesh, 'reading a history')
         return history.list(await directory.entryOf(target.key), options, target.info?.history)
       },
       restore: async ({ record }, options) => {
         checkOpen()
+        checkHost(mesh, 'restoring an actor')
         // Sent at once for a known actor, so that the calls of one caller keep their order.
         if (!mesh.registry?.actors.groupOf(target.key)) await directory.entryOf(target.key)
         return (await client().call(target, RESTORE, [record], options, 'system')) as number
       },
       fork: async (name, from = {}, options = {}) => {
         checkOpen()
+        checkHost(mesh, 'forking an actor')
         const entry = await directory.entryOf(target.key)
         await fork(
-          { mesh, clock, client: client(), history, makeRef, directory },
+          { mesh, clock, client: client(), history, makeRef, directory, cipher },
           { origin: target, entry, name, from, options },
         )
       },

@@ -19,6 +19,7 @@ import { outside } from '../api/running-call.ts'
 import type { ActorStatus } from '../api/status.ts'
 import type { Watch } from '../api/watch.ts'
 import { Fenced, type MeshHandle } from '../driver/mesh-handle.ts'
+import { checkHost } from '../driver/rights.ts'
 import type { Clock } from '../ports.ts'
 import { ending, type RuntimeEvents, type RuntimeLogger, silent } from '../runtime-events.ts'
 import type { RuntimeLimits } from '../runtime-limits.ts'
@@ -380,6 +381,7 @@ export class Runtime {
     name: string,
     { init = [], options: own = {} }: CreateOptions = {},
   ): Promise<void> {
+    checkHost(this.#mesh, 'creating an actor without a call')
     const { key, info, init: bytes } = this.#appTarget(type, name, init)
     if (info === undefined)
       throw new UnknownTypeError(

@@ -286,6 +286,14 @@ export class WrongSecretError extends MeshError {
   }
 }
 
+/** The role of this peer does not allow that. */
+export class RoleTooLowError extends MeshError {
+  override name = 'RoleTooLowError'
+  constructor(message: string) {
+    super('ROLE_TOO_LOW', message, { executed: 'no' })
+  }
+}
+
 /** The mesh, or this data directory, has another encryption key. */
 export class WrongKeyError extends MeshError {
   override name = 'WrongKeyError'

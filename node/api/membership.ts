@@ -1,16 +1,19 @@
-// The public types of invites, expulsions and new secrets (docs/adr/0025).
+// The public types of invites, roles, expulsions and new secrets (docs/operating/trust.md).
 
+import type { Role } from '../../mesh/registry/roles.ts'
 import type { PeerRef } from './status.ts'
 
 /** Options of `node.invite`. */
 export interface InviteOptions {
+  /** What peers that join with it may do. Default `host`: everything except deciding who belongs. */
+  readonly role?: Role
   /** How many peers can join with it, from 1 to 10,000. Default 1. */
   readonly uses?: number
   /** Milliseconds until it expires. Default: a day. */
   readonly expiresInMs?: number
 }
 
-export const DEFAULT_INVITE: Required<InviteOptions> = { uses: 1, expiresInMs: 24 * 3600_000 }
+export const DEFAULT_INVITE: Required<InviteOptions> = { role: 'host', uses: 1, expiresInMs: 24 * 3600_000 }
 /** The registry lists every peer that has used an invite. */
 export const MAX_INVITE_USES = 10_000
 
@@ -18,6 +21,7 @@ export const MAX_INVITE_USES = 10_000
 export interface InviteStatus {
   /** The eight characters after `mesh2-` in the invite. */
   readonly id: string
+  readonly role: Role
   /** `used`: as many peers have joined as it allows. */
   readonly status: 'open' | 'used' | 'expired'
   /** The peer that made it. */
@@ -28,29 +32,50 @@ export interface InviteStatus {
   readonly expiresAt: number
 }
 
-/** Options of `node.rotateSecret`. */
-export interface RotateOptions {
-  /** For how many milliseconds peers that have left can still return without an invite. Default: a week. */
-  readonly graceMs?: number
+/** The result of a change of the secret, or of a member's rights. */
+export interface RotateOutcome {
+  /** The mesh has a new secret. Its only copy is `mesh.secret` in this peer's data directory. */
+  readonly hasNewSecret: boolean
+  /** The number of open invites that have ended. */
+  readonly withdrawn: number
+  /** Members that are not running. They hear of the change when they are back. */
+  readonly away: readonly PeerRef[]
+  /** All who administer the mesh now. */
+  readonly admins: readonly PeerRef[]
 }
 
-/** The result of a change of the secret. */
-export interface RotateOutcome {
-  /** Members that have not fetched the new secret from this peer. They get it when they are back, however late. */
-  readonly away: readonly PeerRef[]
-  /** Peers that have left. Each gets the new secret if it returns before `until`, in wall-clock milliseconds. */
-  readonly left: readonly (PeerRef & { readonly until: number })[]
-  /** The number of open invites that have ended with the old secret. */
-  readonly withdrawn: number
+/** The result of `node.setRole`. */
+export interface RoleOutcome extends RotateOutcome {
+  readonly peer: PeerRef
+  /** While no admin runs: how many more hosts have to ask for the same. 0: the peer has the role. */
+  readonly missingVotes: number
+}
+
+/** Somebody has changed who belongs to the mesh, or has ended an actor. */
+export interface Audit {
+  readonly action:
+    | 'invite'
+    | 'withdraw'
+    | 'join'
+    | 'role'
+    | 'expel'
+    | 'rotate'
+    | 'delete'
+    | 'stop'
+    | 'kill'
+    | 'accept-loss'
+  readonly by: PeerRef
+  /** A sentence, such as `laptop expelled shop-3`. */
+  readonly text: string
 }
 
 /** Options of `node.expel`. */
-export interface ExpelOptions extends RotateOptions {
+export interface ExpelOptions {
   /** Expels the peer even if some log then lacks a majority of its keepers. Default false. */
   readonly force?: boolean
 }
 
-/** The result of an expulsion. Peers in `away` and `left` still trust the expelled peer until they are back. */
+/** The result of an expulsion. Peers in `away` still trust the expelled peer until they are back. */
 export interface ExpelOutcome extends RotateOutcome {
   readonly peer: PeerRef
   /** Members that joined with one of its invites. They stay members. */

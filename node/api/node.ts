@@ -1,6 +1,7 @@
 // The public types of a node: its options, methods and events. Only types are here, so that the command line and the
 // control socket can use the API without depending on how a node is built.
 
+import type { Role } from '../../mesh/registry/roles.ts'
 import type { Report } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ActorClass, ActorClasses, ActorRef, AnyActor, AnyRef } from './actor.ts'
@@ -13,11 +14,12 @@ import type { ActorExplained, ActorState, StateOptions } from './inspection.ts'
 import type { KeyValueStore } from './kv.ts'
 import type { Logger } from './logger.ts'
 import type {
+  Audit,
   ExpelOptions,
   ExpelOutcome,
   InviteOptions,
   InviteStatus,
-  RotateOptions,
+  RoleOutcome,
   RotateOutcome,
 } from './membership.ts'
 import type { ActorName, GroupStatus, PeerRef, Risk } from './status.ts'
@@ -226,6 +228,10 @@ export interface MemberStatus {
   readonly name: string
   /** `busy`: it does not answer, but its process is there. It keeps its actors for `settings.busyTimeoutMs`. */
   readonly liveness: 'alive' | 'suspect' | 'busy' | 'dead' | 'left'
+  /** Left out if its key cannot open a link. A member that has not started yet is `left`. */
+  readonly role?: Role
+  /** Left out if it came by the secret. */
+  readonly invitedBy?: PeerRef
   /** Left out unless it was expelled. Its liveness is `left` then. */
   readonly expelled?: true
   readonly self: boolean
@@ -244,7 +250,7 @@ export interface MemberStatus {
   readonly keep: boolean
   /** ID of its encryption key; left out if it has none. */
   readonly keyId?: string
-  /** For how many milliseconds it has had this liveness. */
+  /** For how many milliseconds it has had this liveness; 0 if that is unknown. */
   readonly sinceMs: number
 }
 
@@ -343,6 +349,8 @@ export interface NodeEvents {
    * and its running calls continue. `error` is the thrown value, or a copy if the actor runs in a worker.
    */
   readonly 'actor:error': ActorHere & { readonly error: unknown }
+  /** On every running peer. The logger gets it too, as `info`. */
+  readonly audit: Audit
   readonly 'head:changed': { readonly head: PeerRef | null; readonly term: number }
   /** The others considered this peer lost: it dropped its actors and continues as if newly started. */
   readonly fenced: { readonly boot: string }
@@ -472,7 +480,7 @@ export interface MeshNode {
   dropDeadLetters(ids: readonly number[]): Promise<void>
   /**
    * Makes a string with which one peer can join within a day, unless `options` say otherwise. Treat it like a password.
-   * Rejects with MESH_UNAVAILABLE if the mesh has no head.
+   * Rejects with ROLE_TOO_LOW unless this peer is an admin, and with MESH_UNAVAILABLE if the mesh has no head.
    */
   invite(options?: InviteOptions): Promise<string>
   /** The open invites of the mesh and the last that have ended, oldest first, according to this peer's copy of the registry. */
@@ -480,12 +488,18 @@ export interface MeshNode {
   /** Ends an invite, given by its ID or as a whole. Peers that have used it stay. Rejects with BAD_INPUT if there is none. */
   withdrawInvite(invite: string): Promise<void>
   /**
-   * Gives the mesh a new secret while it runs. The old one and all invites then admit nobody. Members stay, and get the
-   * new secret from each other. Rejects like {@link invite}.
+   * Gives the mesh a new secret while it runs. The old one and all invites then admit nobody. Members stay. Only this
+   * peer has the new secret. Rejects like {@link invite}.
    */
-  rotateSecret(options?: RotateOptions): Promise<RotateOutcome>
+  rotateSecret(): Promise<RotateOutcome>
   /**
-   * Removes another peer for good, by its name or ID, and changes the secret. Its links are cut, its actors are
+   * Gives a member another role, by its name or ID. A lower one ends all invites, and for an admin it changes the secret.
+   * While no admin runs, most of the running hosts can make one, each by this call. Rejects like {@link expel}.
+   */
+  setRole(peer: string, role: Role): Promise<RoleOutcome>
+  /**
+   * Removes another peer for good, by its name or ID. All invites end, and for an admin the secret changes.
+   * Its links are cut, its actors are
    * recovered, and its copies are replaced. Rejects like {@link invite}, with BAD_INPUT if there is no such peer, and with
    * MESH_UNAVAILABLE if some log would lack a majority of its keepers.
    */

@@ -20,6 +20,7 @@ import {
 import type { KvEntry } from '../api/kv.ts'
 import type { MeshNode } from '../api/node.ts'
 import { handOver } from '../hand-over.ts'
+import { role } from '../registry-shapes.ts'
 import { toReadable } from './readable.ts'
 
 /** The members of a node that the socket offers. */
@@ -41,6 +42,7 @@ export type ControlledNode = Pick<
   | 'invites'
   | 'withdrawInvite'
   | 'rotateSecret'
+  | 'setRole'
   | 'expel'
   | 'call'
   | 'actor'
@@ -104,7 +106,6 @@ const positive = where<number>((value) => typeof value === 'number' && value > 0
 const actor = { type: filled, name: filled }
 /** An absolute path on the node's machine. */
 const file = filled
-const graceMs = optional(number)
 const ids = list(positive)
 const key = text()
 
@@ -123,14 +124,17 @@ export const ROUTES = {
 
   'GET /v1/invites': operation({}, ANSWER_MS, (node) => node.invites()),
   'POST /v1/invite': operation(
-    { uses: optional(number), expiresInMs: optional(number) },
+    { role: optional(role), uses: optional(number), expiresInMs: optional(number) },
     ORDER_MS,
     async (node, options, actors) => ({ invite: await node.invite(options), ...(actors && { actors }) }),
   ),
   'POST /v1/withdraw': operation({ id: filled }, ORDER_MS, (node, { id }) => node.withdrawInvite(id)),
-  'POST /v1/rotate': operation({ graceMs }, ORDER_MS, (node, options) => node.rotateSecret(options)),
+  'POST /v1/rotate': operation({}, ORDER_MS, (node) => node.rotateSecret()),
+  'POST /v1/role': operation({ peer: filled, role }, GIVE_UP_MS, (node, asked) =>
+    node.setRole(asked.peer, asked.role),
+  ),
   'POST /v1/expel': operation(
-    { peer: filled, graceMs, force: optional(flag) },
+    { peer: filled, force: optional(flag) },
     GIVE_UP_MS,
     (node, { peer, ...options }) => node.expel(peer, options),
   ),

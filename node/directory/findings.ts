@@ -40,7 +40,7 @@ export async function findingsIn(path: string): Promise<readonly Finding[]> {
   const access = tryRead(storedAccess, await readCheckedFile(join(path, 'access.json'), anything))
   const how = inFile ? 'damaged' : 'missing'
   if (access && copyToUse(inFile, access)) heals(`${secret} is ${how}`)
-  else if (inFile ? inFile === DAMAGED : wasMember) stops(lostSecret(secret, how))
+  else if (inFile === DAMAGED) stops(lostSecret(secret))
 
   if (wasMember && (await isStoreGone(path))) {
     if (hasOthers) heals(`the store in ${path} is gone, but other members have copies`)

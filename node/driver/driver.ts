@@ -6,6 +6,7 @@ import { decode, encode } from '../../checkpoint/records/codec.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { Abilities } from '../../mesh/abilities.ts'
 import { type CoreInit, MeshCore } from '../../mesh/core.ts'
+import { type Door, doorWithoutKeys } from '../../mesh/door.ts'
 import type { Effect, MeshEvent } from '../../mesh/effect.ts'
 import { whyTooOld } from '../../mesh/features.ts'
 import type { WaitingRecovery } from '../../mesh/head/recovery.ts'
@@ -16,8 +17,8 @@ import type { DamagedCopy, JournalClass, Pointer } from '../../mesh/log-types.ts
 import { Reach } from '../../mesh/membership/reach.ts'
 import type { Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
-import { isHeard } from '../../mesh/registry/access.ts'
 import { classKey } from '../../mesh/registry/class.ts'
+import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import { DataDirectoryError, MeshUnavailableError, WrongKeyError } from '../api/errors.ts'
 import type { Clock, Network, NetworkListener, ServiceFrame } from '../ports.ts'
@@ -34,6 +35,7 @@ import {
 } from './mesh-handle.ts'
 import { PendingAnswers } from './pending-answers.ts'
 import { Questions } from './questions.ts'
+import { isHost } from './rights.ts'
 import { Scrubber } from './scrubber.ts'
 import { runInStore } from './store-effects.ts'
 
@@ -41,6 +43,8 @@ export interface DriverOptions
   extends Pick<CoreInit, 'self' | 'random' | 'settings' | 'found' | 'expect' | 'moved'> {
   readonly store: LogStore
   readonly clock: Clock
+  /** Left out for peers in one process. */
+  readonly door?: Door
   readonly onEvent: (event: MeshEvent) => void
   /** The store failed, or turned out to be a copy. This peer must stop, and its messages do not count any more. */
   readonly onFatal: (error: Error) => void
@@ -79,6 +83,7 @@ type Journal = OpenJournal & { rolled: boolean }
 export class MeshDriver implements MeshHandle, NetworkListener {
   readonly self: PeerId
   readonly #options: DriverOptions
+  readonly #door: Door
   #core: MeshCore | undefined
   #network: Network | undefined
   readonly #early: Input[] = []
@@ -116,6 +121,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   constructor(options: DriverOptions) {
     this.#options = options
     this.self = options.self
+    this.#door = options.door ?? doorWithoutKeys(() => this.registry)
     this.#boot = bootId(options.self, options.random.id())
     this.#questions = new Questions(this, options.clock)
     this.#catchUps = new CatchUps(options.clock, () =>
@@ -145,6 +151,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       expect,
       moved,
       settings,
+      door: this.#door,
       codec: { encode, decode },
       random,
     })
@@ -224,6 +231,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   get registrySafe(): boolean {
     return this.#core?.registrySafe === true
   }
+  get hearsHead(): boolean {
+    return this.#core?.hearsHead === true
+  }
   get isHead(): boolean {
     return this.#core?.isHead === true
   }
@@ -238,6 +248,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   reach(): Reach {
     return this.#core?.reach() ?? new Reach([])
+  }
+  roleOf(peer: PeerId): Role | undefined {
+    return this.#door.roleOf(peer)
   }
   head(): PeerId | undefined {
     return this.#core?.headPeer
@@ -367,8 +380,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   service(from: PeerId, boot: BootId, frame: ServiceFrame): void {
     this.#received++
-    if (this.#stopped || !isHeard(this.registry, from, false)) return // access X4
-    if (frame.from === undefined || isHeard(this.registry, peerOfBoot(frame.from), true))
+    if (this.#stopped || this.roleOf(from) === undefined) return
+    // senders Q5
+    if (frame.from === undefined || (isHost(this, from) && this.roleOf(peerOfBoot(frame.from)) !== undefined))
       this.#frames.received(from, boot, frame)
   }
   unsent(frame: ServiceFrame): void {

@@ -5,6 +5,7 @@ import type { Reader } from '../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
 import type { JournalClass, Pointer } from '../../mesh/log-types.ts'
 import type { Member } from '../../mesh/membership/types.ts'
+import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ServiceFrame } from '../ports.ts'
@@ -27,13 +28,16 @@ export interface Question<Body, Answer> {
   readonly kind: string
   readonly body: Reader<Body>
   readonly answer: Reader<Answer>
+  /** The least role that may ask. */
+  readonly role: Role
 }
 
 export const question = <Body, Answer>(
   kind: string,
   body: Reader<Body>,
   answer: Reader<Answer>,
-): Question<Body, Answer> => ({ kind, body, answer })
+  role: Role = 'host',
+): Question<Body, Answer> => ({ kind, body, answer, role })
 
 /** One open journal of this boot. */
 export interface OpenJournal {
@@ -73,6 +77,8 @@ export interface MeshHandle {
   readonly admitted: boolean
   readonly settings: MeshSettings
   members(): readonly Member[]
+  /** As far as this peer knows; undefined for a peer that does not belong. */
+  roleOf(peer: PeerId): Role | undefined
   head(): PeerId | undefined
   /** Why the actor has no home, in words; empty if it has one, or is about to get one. */
   whyNoHome(actor: ActorKey): string

@@ -31,7 +31,7 @@ function twoPeers() {
     }
     const onService = (service: string, listener: ServiceListener) =>
       void listeners.set(`${self} ${service}`, listener)
-    return new Questions({ self, boot, sendService, onService }, clock)
+    return new Questions({ self, boot, sendService, onService, roleOf: () => 'host' }, clock)
   })
   return { asker: asker!, other: other!, timers, listeners, sent }
 }

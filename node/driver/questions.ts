@@ -4,6 +4,7 @@
 import { isError } from '../../checkpoint/realms.ts'
 import { anything, object, optional, text, tryRead } from '../../checkpoint/shapes.ts'
 import type { PeerId } from '../../mesh/ids.ts'
+import { allows } from '../../mesh/registry/roles.ts'
 import type { Clock } from '../ports.ts'
 import { type MeshHandle, type Question, SilentPeer } from './mesh-handle.ts'
 import { RequestIds } from './request-ids.ts'
@@ -27,7 +28,7 @@ interface Told {
 const asked = object<Asked>({ id: text(), kind: text(), body: optional(anything) })
 const told = object<Told>({ id: text(), answer: optional(anything), why: optional(text()) })
 
-type Frames = Pick<MeshHandle, 'self' | 'boot' | 'sendService' | 'onService'>
+type Frames = Pick<MeshHandle, 'self' | 'boot' | 'roleOf' | 'sendService' | 'onService'>
 
 interface Open {
   readonly peer: PeerId
@@ -38,7 +39,7 @@ export class Questions implements Pick<MeshHandle, 'answer' | 'ask'> {
   readonly #mesh: Frames
   readonly #clock: Clock
   readonly #ids: RequestIds
-  readonly #handlers = new Map<string, (body: unknown) => unknown>()
+  readonly #handlers = new Map<string, (body: unknown, from: PeerId) => unknown>()
   readonly #open = new Map<string, Open>()
 
   constructor(mesh: Frames, clock: Clock) {
@@ -48,7 +49,9 @@ export class Questions implements Pick<MeshHandle, 'answer' | 'ask'> {
     mesh.onService(ASK_SERVICE, (from, _boot, frame) => {
       const question = tryRead(asked, frame)
       if (question !== undefined)
-        void this.#reply(question).then((body) => mesh.sendService(from, { service: TELL_SERVICE, body }))
+        void this.#reply(question, from).then((body) =>
+          mesh.sendService(from, { service: TELL_SERVICE, body }),
+        )
     })
     mesh.onService(TELL_SERVICE, (from, _boot, frame) => {
       const answer = tryRead(told, frame)
@@ -60,7 +63,11 @@ export class Questions implements Pick<MeshHandle, 'answer' | 'ask'> {
     question: Question<Body, Answer>,
     handler: (body: Body) => Answer | Promise<Answer>,
   ): void {
-    this.#handlers.set(question.kind, (body) => handler(question.body(body)))
+    this.#handlers.set(question.kind, (body, from) => {
+      if (!allows(this.#mesh.roleOf(from), question.role))
+        throw new Error(`tells that only to peers with the role "${question.role}"`)
+      return handler(question.body(body))
+    })
   }
 
   async ask<Body, Answer>(
@@ -74,7 +81,7 @@ export class Questions implements Pick<MeshHandle, 'answer' | 'ask'> {
     const { promise, resolve: end } = Promise.withResolvers<Told | Error>()
     const timer = this.#clock.setTimer(timeoutMs, () => end(new SilentPeer(true)))
     this.#open.set(id, { peer, end })
-    if (peer === this.#mesh.self) void this.#reply(frame).then(end)
+    if (peer === this.#mesh.self) void this.#reply(frame, peer).then(end)
     else if (!this.#mesh.sendService(peer, { service: ASK_SERVICE, body: frame })) end(new SilentPeer(false))
     const outcome = await promise
     timer.cancel()
@@ -99,11 +106,11 @@ export class Questions implements Pick<MeshHandle, 'answer' | 'ask'> {
     if (open?.peer === from) open.end(answer)
   }
 
-  async #reply({ id, kind, body }: Asked): Promise<Told> {
+  async #reply({ id, kind, body }: Asked, from: PeerId): Promise<Told> {
     const handler = this.#handlers.get(kind)
     if (handler === undefined) return { id, why: 'runs a version that does not know the question' }
     try {
-      return { id, answer: await handler(body) }
+      return { id, answer: await handler(body, from) }
     } catch (error) {
       return { id, why: isError(error) ? error.message : String(error) }
     }

@@ -20,6 +20,7 @@ import type { ActorStatus } from '../api/status.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { question } from '../driver/mesh-handle.ts'
 import { live } from '../driver/presence.ts'
+import { checkHost } from '../driver/rights.ts'
 import type { Clock } from '../ports.ts'
 import { within } from '../timing.ts'
 import { agendaText, timelines } from './agenda-text.ts'
@@ -91,6 +92,7 @@ export class ActorView {
 
   async state(type: string, name: string, { record }: StateOptions = {}): Promise<ActorState> {
     const { driver, runtime } = this.#init
+    checkHost(driver, 'reading a state')
     const actor = actorKey(type, name)
     const host = record === undefined ? await this.#newestAt(actor) : undefined
     const {
@@ -117,6 +119,7 @@ export class ActorView {
 
   async explain(type: string, name: string): Promise<ActorExplained> {
     const { driver } = this.#init
+    checkHost(driver, 'looking into an actor')
     const actor = actorKey(type, name)
     const entry = await this.#init.runtime.directory.entryOf(actor).catch((error: unknown) => {
       // What keeps everybody from knowing whether it exists is what has to be explained.

@@ -45,7 +45,7 @@ const figures = object<Omit<MeasuredPeer, 'missing'>>({
   }),
 })
 
-export const FIGURES = question('figures', anything, figures)
+export const FIGURES = question('figures', anything, figures, 'call')
 
 /** Somebody is looking at a screen, and a healthy peer answers from memory. */
 export const ANSWER_MS = 2000

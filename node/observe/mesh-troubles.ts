@@ -24,15 +24,6 @@ const REACHING_MS = 5000
 /** A missing peer is often just being started. */
 const ALONE_MS = 10_000
 
-/** The peer that made a new secret may have ended before it could pass it on. */
-export const NO_SECRET: Trouble = {
-  key: 'secret',
-  code: 'NO_SECRET',
-  text: 'this peer lacks the present secret of the mesh, so no new peer can join through it. If no member has it, "mesh rotate" makes a new one',
-  over: 'this peer has the present secret',
-  afterMs: ALONE_MS,
-}
-
 /** What is wrong with the mesh, as this peer sees it. */
 export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Trouble[] {
   const nameOf = knownNames(driver)

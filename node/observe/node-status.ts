@@ -12,7 +12,7 @@ import {
 } from '../../mesh/ids.ts'
 import type { Keeper } from '../../mesh/log-types.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
-import { isExpelled } from '../../mesh/registry/access.ts'
+import { isExpelled, memberOf } from '../../mesh/registry/access.ts'
 import { livingIn, sizeOf } from '../../mesh/registry/actor-table.ts'
 import { wholeKeepers } from '../../mesh/registry/archived.ts'
 import { sameClass } from '../../mesh/registry/class.ts'
@@ -107,24 +107,57 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
     return relay ? { relay: peerRef(driver, relay) } : {}
   }
   const hosted = Map.groupBy(driver.registry?.actors.values() ?? [], ({ home }) => home)
-  return driver.members().map(({ peer, boot, liveness, since, description }) => ({
-    peerId: peer,
-    name: description.name,
-    liveness,
-    ...(driver.registry && isExpelled(driver.registry, peer) && { expelled: true }),
-    self: peer === driver.self,
-    head: peer === head,
-    addresses: description.addresses,
-    ...relayTo(peer),
-    labels: description.labels,
-    resources: resourcesOf(driver, boot, description.resources),
-    types: description.types.filter((type) => !isReserved(type)),
-    actors: livingIn(hosted.get(boot) ?? []),
-    host: description.canHost,
-    keep: description.canKeep,
-    ...(description.keyId !== undefined && { keyId: description.keyId }),
-    sinceMs: Math.max(0, Math.round(now - since)),
-  }))
+  const { registry } = driver
+  const nameOf = knownNames(driver)
+  const rightsOf = (peer: PeerId): Pick<MemberStatus, 'role' | 'invitedBy'> => {
+    const [role, by] = [driver.roleOf(peer), registry && memberOf(registry, peer)?.invitedBy]
+    return { ...(role && { role }), ...(by && { invitedBy: { peerId: by, name: nameOf(by) } }) }
+  }
+  const seen = driver.members().map(
+    ({ peer, boot, liveness, since, description }): MemberStatus => ({
+      peerId: peer,
+      name: description.name,
+      liveness,
+      ...(driver.registry && isExpelled(driver.registry, peer) && { expelled: true }),
+      ...rightsOf(peer),
+      self: peer === driver.self,
+      head: peer === head,
+      addresses: description.addresses,
+      ...relayTo(peer),
+      labels: description.labels,
+      resources: resourcesOf(driver, boot, description.resources),
+      types: description.types.filter((type) => !isReserved(type)),
+      actors: livingIn(hosted.get(boot) ?? []),
+      host: description.canHost,
+      keep: description.canKeep,
+      ...(description.keyId !== undefined && { keyId: description.keyId }),
+      sinceMs: Math.max(0, Math.round(now - since)),
+    }),
+  )
+  // Every key that can open a link is listed, whether gossip knows it or not.
+  const isSeen = new Set(seen.map(({ peerId }) => peerId))
+  const unseen = (registry?.access.members ?? [])
+    .filter(({ peer }) => !isSeen.has(peer))
+    .map(({ peer, name }): MemberStatus => {
+      const entry = registry?.peers.get(peer)
+      return {
+        peerId: peer,
+        name,
+        liveness: entry ? 'dead' : 'left',
+        ...rightsOf(peer),
+        self: false,
+        head: peer === head,
+        addresses: entry?.addresses ?? [],
+        labels: entry?.labels ?? {},
+        resources: {},
+        types: [],
+        actors: livingIn((entry && hosted.get(entry.boot)) ?? []),
+        host: entry?.canHost === true,
+        keep: entry?.canKeep === true,
+        sinceMs: 0,
+      }
+    })
+  return [...seen, ...unseen]
 }
 
 function resourcesOf(

@@ -33,6 +33,7 @@ export const COPIES = question(
   'copies',
   anything,
   object<Copies>({ boot: text(), lengths: list(tuple(text(), count)) }),
+  'call',
 )
 
 /** The copies of each boot that has answered. */

@@ -170,8 +170,8 @@ function inSentences(findings: readonly Finding[], { nameOf }: Seen): readonly R
   return risks.sort((a, b) => compareIds(a.text, b.text))
 }
 
-const leftKeepers = ({ access, peers }: RegistryState): readonly PeerId[] =>
-  access.known.flatMap(({ peer, kept }) => (kept && !peers.has(peer) ? peer : []))
+const leftKeepers = ({ access }: RegistryState): readonly PeerId[] =>
+  access.members.flatMap(({ peer, left }) => (left?.kept ? peer : []))
 
 /** Whose state may be in the journal. Empty if nobody's is. */
 function contentOf(journal: JournalEntry, { actors }: RegistryState): readonly string[] {

@@ -147,19 +147,6 @@ test('a wrong secret is refused within seconds, and both sides are told', async 
   expect(a.status().members).toBe(1)
 })
 
-test('a mesh gets another secret while all its peers are stopped, which makes old invites useless', async () => {
-  const a = await start()
-  const invite = await a.invite()
-  const b = await start({ invite })
-  await a.actor(Counter, 'a').increment()
-  await Promise.all([a.close(), b.close()])
-  const secret = randomBytes(32).toString('hex')
-  for (const { dataDir } of [a, b]) writeFileSync(join(dataDir, 'mesh.secret'), secret)
-  const [back] = await Promise.all([a, b].map(({ dataDir }) => start({ dataDir })))
-  expect(await back!.actor(Counter, 'a').increment()).toBe(2)
-  expect((await fails({ invite })).code).toBe('WRONG_SECRET')
-})
-
 test('the announced address is in the invites, and a restarted peer keeps its port', async () => {
   const dataDir = tempDir()
   const a = await start({ dataDir, announce: ['box.example:14001'] })
@@ -176,7 +163,7 @@ test('the announced address is in the invites, and a restarted peer keeps its po
 
 test('when the addresses of a machine change, the other peers learn the new ones', async () => {
   const a = await start()
-  const b = await start({ invite: await a.invite() })
+  const b = await start({ invite: await a.invite({ role: 'admin' }) })
   await seesAll([a, b])
   const real = LibP2pNetwork.prototype.addresses
   const moved = [`/ip4/192.0.2.7/tcp/4001/p2p/${a.peerId}`]

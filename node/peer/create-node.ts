@@ -10,25 +10,29 @@ import { watchStrayErrors } from '../actors/execute/stray-errors.ts'
 import { Runtime } from '../actors/runtime.ts'
 import { fileOf } from '../actors/type/modules.ts'
 import { checkLabels, checkResources } from '../actors/type/placement.ts'
+import type { Audit } from '../api/membership.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import { openDataDirectory } from '../directory/data-directory.ts'
 import { watchDisk } from '../directory/disk-probe.ts'
 import { storeIn } from '../directory/own-store.ts'
 import { identityIn, meshOf, PeerFile } from '../directory/peer-file.ts'
 import { MeshDriver } from '../driver/driver.ts'
+import { live } from '../driver/presence.ts'
+import { isHost } from '../driver/rights.ts'
 import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../encryption-key.ts'
 import { offerMetrics } from '../metrics/offer.ts'
 import { countHeadChanges, peerState } from '../metrics/peer-state.ts'
 import { ActorView } from '../observe/actor-view.ts'
 import { diskUse, freeBytes, inTime, keptLogs } from '../observe/disk-use.ts'
 import { Figures } from '../observe/figures.ts'
-import { meshTroubles, NO_SECRET } from '../observe/mesh-troubles.ts'
+import { meshTroubles } from '../observe/mesh-troubles.ts'
 import { actorStatusOf, missingLinksOf, peerRef } from '../observe/node-status.ts'
 import { relayTroubles } from '../observe/relayed-links.ts'
 import { risksOf } from '../observe/risks.ts'
 import { Warnings } from '../observe/warnings.ts'
 import { realClock, realHeapUsed, realPause, realRandom } from '../real-world.ts'
 import { peerIdOf, startNetwork } from '../transport/index.ts'
+import { auditOf } from '../trust/audit.ts'
 import { Credentials } from '../trust/credentials.ts'
 import { Doorkeeper } from '../trust/doorkeeper.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
@@ -88,6 +92,11 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       if (!started) early.push([code, text])
       else if (!events.emit('warning', { code, text })) logger.warn({ code }, text)
     }
+    const report = (audit: Audit | undefined): void => {
+      if (audit === undefined) return
+      logger.info({ action: audit.action, by: audit.by.peerId }, audit.text)
+      events.emit('audit', audit)
+    }
     let started = false
     let fatal: Error | undefined
     const failed = Promise.withResolvers<never>()
@@ -98,11 +107,13 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         'COPIED',
         `${directory.path} was copied from a peer that was running or had crashed, so the last changes may be missing. A peer without others continues from it. In a mesh, the others treat it as a new disk and fill it again; if all peers were copied like this, start them with moved: true (--moved)`,
       )
+    const doorkeeper = new Doorkeeper(credentials, identity)
     const driver: MeshDriver = new MeshDriver({
       self,
       store,
       clock: realClock,
       random: realRandom,
+      door: doorkeeper,
       settings,
       found: joining.kind === 'found',
       expect: joining.kind === 'vote' ? options.expect : undefined,
@@ -111,6 +122,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
         if (fatal) return
         if (event.kind === 'fenced') network?.reboot()
         if (event.kind === 'warning') return warn(event.code, withNames(event.text, knownNames(driver)))
+        if (event.kind === 'deed') return report(auditOf(driver, event))
         logger.debug(event, event.kind)
         events.mesh(event)
       },
@@ -126,7 +138,6 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       driver.fail(error)
       if (!fatal) logger.error(error.message) // The peer was closing already.
     })
-    const doorkeeper = new Doorkeeper(credentials, driver)
     const finishFiles = () => watch.wait(Promise.all([doorkeeper.stop(), peerFile.idle()]))
     undo.push(finishFiles, () => driver.stop())
     const wanted = options.listen?.length ? options.listen : DEFAULT_LISTEN
@@ -140,7 +151,10 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
           allow: options.allow,
           deny: options.deny,
           transports: options.transports,
-          mayRelay: (relay, to) => driver.reach().mayRelay(relay, self, to),
+          // If a caller or keeper says that the other end is alive, nobody believes it (senders Q4). Only a try shows it.
+          mayRelay: (relay, to) =>
+            driver.reach().mayRelay(relay, self, to) ||
+            (!isHost(driver, relay) && !live(driver).some(({ peer }) => peer === to)),
           trust: doorkeeper,
           meshId: () => driver.pointer?.meshId ?? joining.meshId,
           usedFeatures: () => directory.usedFeatures,
@@ -152,7 +166,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       ),
     )
     undo.push(() => network.stop())
-    doorkeeper.start(network)
+    doorkeeper.start(driver, network)
     const table = new RocksTable(resolve(dataDir, 'index'))
     undo.push(() => table.close())
     const runtime: Runtime = new Runtime({
@@ -207,7 +221,6 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       ofMesh: () => [
         ...relayTroubles(driver.members(), missingLinksOf({ driver, network })),
         ...meshTroubles(driver, performance.now() - startedAt),
-        ...(credentials.present ? [] : [NO_SECRET]),
       ],
       head: () => driver.head() && peerRef(driver, driver.head()!).name,
       freeBytes: () => freeBytes(directory.path),

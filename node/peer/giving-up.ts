@@ -13,6 +13,7 @@ import type { RecoverOutcome, RescueOutcome } from '../api/node.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { Fenced } from '../driver/mesh-handle.ts'
 import { missingRegistryKeepers } from '../driver/presence.ts'
+import { checkHost } from '../driver/rights.ts'
 import { peerRef } from '../observe/node-status.ts'
 import { until } from '../real-world.ts'
 
@@ -20,6 +21,7 @@ import { until } from '../real-world.ts'
 const RECOVERED_WITHIN_MS = 30_000
 
 export async function rescueMesh(driver: MeshDriver, acceptLoss: boolean): Promise<RescueOutcome> {
+  checkHost(driver, 'a rescue')
   if (driver.members().some(({ peer, description }) => peer === driver.self && !mayLead(description)))
     throw new BadInputError(
       'a rescue makes its peer the head, and this one neither hosts nor keeps. Run it on another peer',
@@ -57,6 +59,7 @@ export async function recoverBoot(
   target: string,
   acceptLoss: boolean,
 ): Promise<RecoverOutcome> {
+  checkHost(driver, 'accepting a loss')
   const state = driver.registry
   if (!state) throw new MeshUnavailableError('this peer has not read the registry yet. Try again in a moment')
   const nameOf = knownNames(driver)

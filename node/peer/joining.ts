@@ -8,7 +8,6 @@ import type { BootId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { mayKeep } from '../../mesh/placement/keepers.ts'
 import { tolerance } from '../../mesh/quorum.ts'
-import { isHeard } from '../../mesh/registry/access.ts'
 import { BadInputError, DataDirectoryError, JoinFailedError, WrongSecretError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import type { NodeOptions } from '../api/node.ts'
@@ -24,7 +23,8 @@ import {
   parseSecret,
   TransportError,
 } from '../transport/index.ts'
-import { type Credentials, lostSecret } from '../trust/credentials.ts'
+import { SigningKey } from '../transport/secret.ts'
+import type { Credentials } from '../trust/credentials.ts'
 
 export interface Joining {
   readonly kind: 'found' | 'join' | 'vote' | 'return' | 'rejoin'
@@ -54,12 +54,12 @@ export function planJoining(
   warn: (text: string) => void,
 ): Joining {
   const invite = options.invite === undefined ? undefined : decodeInvite(options.invite)
-  const given = invite?.secret ?? (options.secret === undefined ? undefined : parseSecret(options.secret))
-  const stored = credentials.newest
+  const given = invite || options.secret === undefined ? undefined : parseSecret(options.secret)
+  const stored = credentials.secret?.secret
   const { pointer } = directory.store.facts
   const mesh = directory.record?.mesh
   const known = pointer?.meshId ?? mesh?.id
-  const addresses = [...(options.join ?? []), ...(invite?.addresses ?? [])]
+  const addresses = [...(options.join ?? []), ...(invite?.addresses ?? []), ...(invite?.spare ?? [])]
   if (known !== undefined) {
     if (invite && invite.meshId !== known)
       throw new DataDirectoryError(
@@ -67,13 +67,13 @@ export function planJoining(
         `${directory.path} belongs to mesh ${known.slice(0, 8)}, but the invite is for mesh ${invite.meshId.slice(0, 8)}. Use another data directory to join that mesh`,
       )
     // With other members, an unknown secret may be one that the mesh got while this peer was away.
-    if (given && stored && !invite && !credentials.has(given) && !credentials.hasOthers)
+    const isUnknown = given && stored && !credentials.knownKeys.includes(new SigningKey(given).publicKey)
+    if (isUnknown && credentials.roles.size <= 1)
       throw new WrongSecretError(
         `the given secret is not that of the mesh to which ${directory.path} belongs. Leave it out, or use another data directory`,
       )
-    if (!given && !stored) throw lostSecret(directory.secret, 'missing')
     if (!mesh && !existsSync(directory.identity)) throw lostIdentity(directory.identity, 'missing')
-    if (given) credentials.give(given, invite?.id)
+    credentials.give(given, invite)
     if (pointer) return { kind: 'return', meshId: known, addresses }
     addresses.push(...(mesh?.addresses ?? []))
     if (addresses.length === 0 && options.mdns !== true) throw storeIsGone(directory.path)
@@ -82,19 +82,19 @@ export function planJoining(
     )
     return { kind: 'rejoin', meshId: known, addresses }
   }
-  const toJoin = addresses.length > 0 || (options.mdns === true && given !== undefined)
+  const toJoin = addresses.length > 0 || (options.mdns === true && (given ?? invite) !== undefined)
   if (!toJoin && directory.wasMember) throw storeIsGone(directory.path) // own-store O1
   if ((!toJoin || options.expect !== undefined) && options.host === false && options.keep === false)
     throw new BadInputError(
       'a peer that neither hosts nor keeps cannot found a mesh. Give it an invite, or the secret and an address to join, without "expect"',
     )
-  const secret = given ?? stored ?? (toJoin ? undefined : createSecret())
-  if (!secret)
+  const secret = invite ? undefined : (given ?? stored ?? (toJoin ? undefined : createSecret()))
+  if (!secret && !(invite && toJoin))
     throw new BadInputError(
-      'joining needs the secret of the mesh. Use an invite ("mesh invite" on a member prints one), or give the secret',
+      'joining needs the secret of the mesh. Use an invite ("mesh invite" on an admin prints one), or give the secret',
     )
   credentials.clear()
-  credentials.give(secret, invite?.id)
+  credentials.give(secret, invite)
   const mayVote = options.expect !== undefined && !directory.wasMember // own-store O1
   return toJoin
     ? { kind: mayVote ? 'vote' : 'join', meshId: invite?.meshId, addresses }
@@ -134,7 +134,7 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
     return
   }
   const calling = kind === 'vote' ? callTheRoll(driver, network) : undefined
-  const hasJoined = (): boolean => driver.admitted && credentials.newest !== undefined
+  const hasJoined = (): boolean => driver.admitted && credentials.version > 0
   try {
     await until(() => hasJoined() || refusal !== undefined || signal.aborted, timeoutMs)
   } finally {
@@ -143,7 +143,9 @@ export async function join({ kind, addresses }: Joining, parts: JoiningParts): P
   }
   if (refusal !== undefined) throw refusal
   if (!hasJoined())
-    throw new JoinFailedError(whyNotYet(kind, driver, network) || 'no member has sent the secret. Try again')
+    throw new JoinFailedError(
+      whyNotYet(kind, driver, network) || 'the mesh has lost its head during the start. Try again',
+    )
   await until(() => hasCopies(driver), SPREAD_MS)
 }
 
@@ -184,11 +186,6 @@ function whyNotYet(kind: Joining['kind'], driver: MeshDriver, network: LibP2pNet
     return `this peer has lost its store, and ${isReached ? 'so have the peers that answer' : 'no other member answers'}. Start a member that has its store. If none has, stop all peers, and ${WITHOUT_ANY_STORE}`
   if (isReached && driver.pointer === undefined)
     return 'the peers that answer are in no mesh yet, and wait to join one as well. Start all of them with "expect", or one without an invite or address, so that it founds the mesh'
-  const [head, { registry }] = [driver.head(), driver]
-  const isUnheard =
-    !isHeard(registry, driver.self, true) && !network.connected().some(({ peer }) => peer === head)
-  if (isReached && head && isUnheard)
-    return 'the mesh answers, but this peer has no link to its head, and others do not pass on its request. Let it reach every peer, or join with an invite'
   if (isReached)
     return 'the mesh answers, but has not admitted this peer yet. It has no head ("mesh status" on a member says why), or its machines are overloaded'
   return (

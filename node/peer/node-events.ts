@@ -39,6 +39,7 @@ const EVENTS: Readonly<Record<keyof NodeEvents, true>> = {
   'actor:stopped': true,
   'alarm:failed': true,
   'workflow:failed': true,
+  audit: true,
   fenced: true,
   'head:changed': true,
   'peer:joined': true,

@@ -3,6 +3,7 @@
 import { resolve } from 'node:path'
 import { type PeerHead, writeBackup } from '../../checkpoint/records/backup-file.ts'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
+import { allows, type Role } from '../../mesh/registry/roles.ts'
 import type { DeactivateReason } from '../api/actor.ts'
 import { MeshUnavailableError } from '../api/errors.ts'
 import type { PeerFigures } from '../api/figures.ts'
@@ -11,7 +12,7 @@ import type {
   ExpelOutcome,
   InviteOptions,
   InviteStatus,
-  RotateOptions,
+  RoleOutcome,
   RotateOutcome,
 } from '../api/membership.ts'
 import type { BackupOutcome, MeshNode, RecoverOutcome, RescueOutcome } from '../api/node.ts'
@@ -30,7 +31,7 @@ import { encodeIdentity, type Identity } from '../transport/identity.ts'
 import type { LibP2pNetwork } from '../transport/index.ts'
 import type { Doorkeeper } from '../trust/doorkeeper.ts'
 import { inviteStatuses, makeInvite, withdrawInvite } from '../trust/invites.ts'
-import { expelPeer, rotateSecret } from '../trust/rotation.ts'
+import { changeRole, expelPeer, rotateSecret } from '../trust/members.ts'
 import { BaseNode, type BaseParts } from './base-node.ts'
 import { recoverBoot, rescueMesh } from './giving-up.ts'
 
@@ -87,8 +88,12 @@ export class Node extends BaseNode implements MeshNode {
   withdrawInvite(invite: string): Promise<void> {
     return withdrawInvite(this.#parts, invite)
   }
-  rotateSecret(options?: RotateOptions): Promise<RotateOutcome> {
-    return rotateSecret(this.#parts, options)
+  setRole(peer: string, role: Role): Promise<RoleOutcome> {
+    return changeRole(this.#parts, peer, role)
+  }
+
+  rotateSecret(): Promise<RotateOutcome> {
+    return rotateSecret(this.#parts)
   }
   expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome> {
     return expelPeer(this.#parts, peer, options)
@@ -100,13 +105,13 @@ export class Node extends BaseNode implements MeshNode {
   async backupPeer(file: string): Promise<void> {
     const { identity, driver, doorkeeper } = this.#parts
     const { pointer } = driver
-    const secret = doorkeeper.credentials.newest
-    if (pointer === undefined || secret === undefined)
+    const secret = doorkeeper.credentials.secret?.secret
+    if (pointer === undefined)
       throw new MeshUnavailableError('this peer is not in a mesh yet. It is still looking for a member')
-    // A restored peer takes these for members.
+    // A restored peer takes these for hosts, until it has read the registry.
     const others = driver
       .members()
-      .filter(({ peer }) => peer !== driver.self && doorkeeper.standing(peer) === 'member')
+      .filter(({ peer }) => peer !== driver.self && allows(driver.roleOf(peer), 'keep'))
     const head: PeerHead = {
       at: Date.now(),
       identity: encodeIdentity(identity),

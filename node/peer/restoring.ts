@@ -55,7 +55,8 @@ export async function restoreBackup(
     const restored = await (peer ? comeBack(store, self, peer) : found(store, self, head!)).finally(() =>
       store.close(),
     )
-    await writeSecretFile(secret, peer?.secret ?? createSecret())
+    const own = peer ? peer.secret : createSecret()
+    if (own) await writeSecretFile(secret, own)
     await rename(begun, storeIn(path)) // Before that there is nothing that a peer would start with.
     return restored
   } catch (cause) {

@@ -33,12 +33,12 @@ export type RefusalCode =
   | 'INVITE_EXPIRED'
   | 'INVITE_WITHDRAWN'
 
-const NEW_INVITE = 'run "mesh invite" on a member of the mesh for a new one'
+const NEW_INVITE = 'run "mesh invite" on an admin of the mesh for a new one'
 
 /** One sentence per refusal, the same on both sides. */
 export const refusalText: Readonly<Record<RefusalCode, string>> = {
   WRONG_SECRET:
-    'the two peers have different mesh secrets; join with a new invite from a member of the mesh, or with the present mesh.secret of one',
+    'the two peers have different mesh secrets; join with a new invite from an admin of the mesh, or with its present secret',
   OTHER_MESH:
     'the two peers belong to different meshes; a data directory stays with the mesh it first joined',
   INCOMPATIBLE_VERSION:
@@ -47,7 +47,7 @@ export const refusalText: Readonly<Record<RefusalCode, string>> = {
     'the peer was expelled from the mesh; it can join again with a new data directory and a new invite',
   INVITE_USED: `the invite is used up; ${NEW_INVITE}, with --uses for several peers`,
   INVITE_EXPIRED: `the invite has expired; ${NEW_INVITE}`,
-  INVITE_WITHDRAWN: `the invite was withdrawn, or the secret of the mesh has changed since; ${NEW_INVITE}`,
+  INVITE_WITHDRAWN: `the invite was withdrawn, or has ended with an expulsion, a lowered role or a new secret; ${NEW_INVITE}`,
 }
 
 /** Describes an attempt that ended with a time-out. */

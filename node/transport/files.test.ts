@@ -12,14 +12,7 @@ import { readCheckedFile, writeCheckedFile } from './checked-file.ts'
 import { TransportError } from './errors.ts'
 import { createIdentity, decodeIdentity, encodeIdentity, loadIdentity, peerIdOf } from './identity.ts'
 import { decodeInvite, encodeInvite } from './invite.ts'
-import {
-  createSecret,
-  deriveKeys,
-  formatSecret,
-  parseSecret,
-  readSecretFile,
-  writeSecretFile,
-} from './secret.ts'
+import { createSecret, formatSecret, parseSecret, readSecretFile, writeSecretFile } from './secret.ts'
 
 let directory: string
 beforeEach(async () => {
@@ -95,13 +88,13 @@ describe('secret', () => {
     expect(parseSecret(formatSecret(secret))).toEqual(secret)
     expect(parseSecret(Buffer.from(secret).toString('hex'))).toEqual(secret)
     expect(() => parseSecret('hunter2')).toThrow(TransportError)
-    expect(() => deriveKeys(new Uint8Array(5))).toThrow(TransportError)
   })
 })
 
 describe('invite', () => {
   const sample = {
     meshId: 'ab'.repeat(32),
+    meshKey: 'k'.repeat(43),
     id: '0a1b2c3d',
     secret: new Uint8Array(32).fill(9),
     addresses: [

@@ -9,13 +9,10 @@ import { startLibp2p } from './libp2p-node.ts'
 import { GOSSIP_PATIENT_TICKS } from './limits.ts'
 import { Gate } from './links/gate.ts'
 import { trust } from './links/strangers.ts'
-import { deriveKeys } from './secret.ts'
-import { secretOf } from './test-support/peers.ts'
 
 async function start(identity?: Identity) {
   const heard = new Set<string>()
   const gossip = new Gossip({
-    keys: deriveKeys(secretOf('a')),
     receive: (_from, bytes) => heard.add(Buffer.from(bytes).toString()),
     debug: () => {},
   })

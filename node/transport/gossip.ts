@@ -1,11 +1,10 @@
-// Gossip: one gossipsub topic per mesh. The only file that knows gossipsub.
+// Gossip: one gossipsub topic. The only file that knows gossipsub.
 //
-// G1 gossipsub meets only peers that have proved the mesh secret. Its registrar reports a peer when its link opens, on
+// G1 gossipsub meets only peers that have passed the handshake. Its registrar reports a peer when its link opens, on
 //    the connection of that link. Incoming streams on other connections wait until then. If the stream of a new
 //    connection came in while the old link is still listed, the end of the old link would make gossipsub forget the new
 //    subscription, and never publish to that peer again.
-// G2 Every message has a MAC under the mesh secret over its sender and content, beside the sender's signature. So a
-//    stranger's message is dropped even if it gets in.
+// G2 Every message has its publisher's signature. A member may pass on that of a stranger, which the protocol drops.
 // G3 For a peer with an open link, there must be a stream each way, and it must be subscribed. Otherwise the streams
 //    of gossip are reset, which makes both sides begin again (`tick`). The connection stays, because calls use it.
 // G4 The message listener never throws, because that would stall the peer's whole stream.
@@ -14,18 +13,15 @@
 import { type GossipSub, type GossipSubComponents, gossipsub, type Message } from '@libp2p/gossipsub'
 import type { Connection, Stream, StreamHandler, Topology } from '@libp2p/interface'
 import { CONNECTION_GRACE_MS, GOSSIP_PATIENT_TICKS, GOSSIP_RETRY_TICKS, MAX_GOSSIP_BYTES } from './limits.ts'
-import { type MeshKeys, mac, sameBytes } from './secret.ts'
 
 export interface GossipInit {
-  /** The first ones: see {@link Gossip.useKeys}. */
-  readonly keys: MeshKeys
   /** `from`: the publisher, proven by its signature. */
   receive(from: string, bytes: Uint8Array): void
   /** Reports a problem. Safety never depends on gossip. */
   debug(text: string, error?: unknown): void
 }
 
-const MAC_BYTES = 32
+const TOPIC = 'actor-mesh/1'
 
 export class Gossip {
   readonly #init: GossipInit
@@ -33,19 +29,15 @@ export class Gossip {
   readonly #topologies = new Map<string, Topology>()
   readonly #protocols = new Set<string>()
   readonly #waiting = new Set<() => void>()
-  #keys: MeshKeys
   #pubsub: GossipSub | undefined
-  #self = ''
   #stopped = false
 
   constructor(init: GossipInit) {
     this.#init = init
-    this.#keys = init.keys
   }
 
   /** The libp2p service. */
   readonly service = (components: GossipSubComponents): GossipSub => {
-    this.#self = components.peerId.toString()
     this.#pubsub = gossipsub({
       // The mesh is small: one hop to everybody, and no error while nobody is there yet.
       floodPublish: true,
@@ -81,15 +73,7 @@ export class Gossip {
   /** After libp2p has started. */
   start(): void {
     this.#pubsub?.addEventListener('message', (event) => this.#message(event.detail))
-    this.#pubsub?.subscribe(this.#keys.topic)
-  }
-
-  /** The secret has changed. Peers hear each other's gossip again once both have the new one. */
-  useKeys(keys: MeshKeys): void {
-    if (keys.topic === this.#keys.topic) return
-    this.#pubsub?.unsubscribe(this.#keys.topic)
-    this.#keys = keys
-    this.#pubsub?.subscribe(keys.topic)
+    this.#pubsub?.subscribe(TOPIC)
   }
 
   publish(bytes: Uint8Array): void {
@@ -97,7 +81,7 @@ export class Gossip {
     // Without a link, nobody would get what is signed here.
     if (pubsub === undefined || this.#open.size === 0 || bytes.length > MAX_GOSSIP_BYTES) return
     pubsub
-      .publish(this.#keys.topic, Buffer.concat([mac(this.#keys.gossip, this.#self, bytes), bytes]))
+      .publish(TOPIC, bytes)
       .catch((error: unknown) => this.#init.debug('gossip was not published', error))
   }
 
@@ -120,7 +104,7 @@ export class Gossip {
 
   /** G3 */
   tick(): void {
-    const subscribed = new Set(this.#pubsub?.getSubscribers(this.#keys.topic).map(String))
+    const subscribed = new Set(this.#pubsub?.getSubscribers(TOPIC).map(String))
     for (const [peer, open] of this.#open) {
       const { connection } = open
       const streams = connection.streams.filter((stream) => this.#isOurs(stream))
@@ -224,12 +208,8 @@ export class Gossip {
 
   #message(message: Message): void {
     try {
-      if (message.topic !== this.#keys.topic || message.type !== 'signed' || message.data.length < MAC_BYTES)
-        return
-      const from = message.from.toString()
-      const bytes = message.data.subarray(MAC_BYTES)
-      if (!sameBytes(message.data.subarray(0, MAC_BYTES), mac(this.#keys.gossip, from, bytes))) return // G2
-      this.#init.receive(from, bytes)
+      if (message.topic === TOPIC && message.type === 'signed')
+        this.#init.receive(message.from.toString(), message.data) // G2
     } catch (error) {
       this.#init.debug('a gossip message was dropped', error) // G4
     }

@@ -137,22 +137,18 @@ describe.each([
     expect(await meet(upgraded, member)).toMatchObject([{ kind: 'open' }, { kind: 'open' }])
   })
 
-  it('refuses a proof made for other peers, nonces or the other role: H1', async () => {
-    const changed = await meet(side(dialler, listener), side(listener, dialler), (message) =>
-      message.kind === 'hello' ? { ...message, nonce: '0'.repeat(64) } : message,
-    )
-    expect(changed[0]).toMatchObject({ kind: 'refused', code: 'WRONG_SECRET' })
+  it('refuses a proof made for another peer: H1', async () => {
     const third = await meet(side(dialler, peerId('12D3KooWC')), side(listener, dialler))
     expect(third[0]).toMatchObject({ kind: 'refused', code: 'WRONG_SECRET' })
     // A dialler without the secret that sends the listener's own proof back.
     const [there, back] = [wire(), wire()]
     const listening = new Handshake(side(listener, dialler))
     async function* mirror(): AsyncGenerator<HandshakeMessage> {
-      yield { kind: 'hello', version: PROTOCOL_VERSION, nonce: '0'.repeat(64) }
+      yield { kind: 'hello', version: PROTOCOL_VERSION }
       const challenge = (await back.source().next()).value as HandshakeMessage & { kind: 'challenge' }
       yield {
         kind: 'proof',
-        proof: challenge.proof,
+        papers: challenge.papers,
         self: { boot: bootId(dialler, 'f'.repeat(32)), name: '', addresses: [] },
       }
     }

@@ -2,45 +2,32 @@
 // peer with the lower ID decides whether this stream becomes the link. Both scripts are pure: messages in, messages
 // out.
 //
-//   dialler  → hello      version, nonce, perhaps the ID of an invite
-//   listener → challenge  version, nonce, proofs of its secrets
-//   dialler  → proof      proofs of its secrets, introduction
+//   dialler  → hello      version
+//   listener → challenge  version, papers
+//   dialler  → proof      papers, introduction
 //   listener → welcome    introduction
 //   lower ID → open       this stream is the link now (or `reject DUPLICATE`: another one is)
 //
-// H1 A proof covers both peer IDs (already proven by the secure channel), both nonces and the role, so that it can be
-//    neither replayed nor reflected, nor used towards a third peer.
-// H2 Until the other side has shown that it belongs, this peer reveals nothing but its ID.
+// H1 Papers name the peer that shows them, whose key the secure channel has proven. So nobody else can use them.
+// H2 Until the other side has shown that it belongs, this peer reveals nothing but its ID and its papers.
 // H3 A refusal names its reason, so that people on both sides read the same.
 // H4 The lower ID alone decides between two streams, and the higher one follows the newest `open`. So both keep the
 //    same stream.
-// H5 The other side belongs if its key is that of a member, or if it proves the present secret, or an invite that the
-//    registry accepts. An expelled key never belongs. Earlier secrets are proven for those who were away, and not accepted.
+// H5 Each side decides by itself whether the other one belongs: node/trust/doorkeeper.ts has the rules.
 
-import { randomBytes } from 'node:crypto'
-import {
-  integer,
-  list,
-  object,
-  oneOf,
-  optional,
-  text,
-  tryRead,
-  variants,
-  where,
-} from '../../checkpoint/shapes.ts'
+import { integer, list, object, oneOf, optional, text, tryRead, variants } from '../../checkpoint/shapes.ts'
 import { whyTooOld } from '../../mesh/features.ts'
 import { type BootId, compareIds, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
+import { MAX_SECRETS } from '../../mesh/registry/access.ts'
 import { type RefusalCode, refusalText } from './errors.ts'
-import { MAX_ADDRESSES, MAX_INVITE_ID, MAX_PROVEN_SECRETS, MAX_TEXT } from './limits.ts'
-import { handshakeKey, mac, sameBytes, secretOfInvite } from './secret.ts'
-import type { Trust } from './trust.ts'
+import { MAX_ADDRESSES, MAX_INVITE_ID, MAX_PROOFS, MAX_TEXT } from './limits.ts'
+import type { Approach, Papers, Trust } from './trust.ts'
 
 /**
  * The version of the handshake itself. Peers of two versions refuse each other, so anything else that is new is a
  * feature (mesh/features.ts). `hello` and `reject` never change their shape.
  */
-export const PROTOCOL_VERSION = 2
+export const PROTOCOL_VERSION = 3
 
 /** A peer's description of itself, for a trusted side. */
 export interface Introduction {
@@ -55,25 +42,15 @@ export interface Introduction {
 
 type RejectCode = RefusalCode | 'DUPLICATE' | 'MALFORMED' | 'NO_HEAD'
 
-interface Proofs {
-  readonly proof: string
-  readonly more?: readonly string[]
-}
-
-/** Nonces and proofs are 32 bytes in hex. */
 export type HandshakeMessage =
-  | { readonly kind: 'hello'; readonly version: number; readonly nonce: string; readonly invite?: string }
-  | ({ readonly kind: 'challenge'; readonly version: number; readonly nonce: string } & Proofs)
-  | ({ readonly kind: 'proof'; readonly self: Introduction } & Proofs)
+  | { readonly kind: 'hello'; readonly version: number }
+  | { readonly kind: 'challenge'; readonly version: number; readonly papers: Papers }
+  | { readonly kind: 'proof'; readonly papers: Papers; readonly self: Introduction }
   | { readonly kind: 'welcome'; readonly self: Introduction }
   | { readonly kind: 'open' }
   | { readonly kind: 'reject'; readonly code: RejectCode }
 
 const version = integer(Number.MIN_SAFE_INTEGER)
-const hex32 = where<string>(
-  (value) => typeof value === 'string' && /^[0-9a-f]{64}$/.test(value),
-  '32 bytes in hex',
-)
 const self = object<Introduction>({
   boot: text(256),
   meshId: optional(text(MAX_TEXT)),
@@ -81,12 +58,16 @@ const self = object<Introduction>({
   addresses: list(text(MAX_TEXT), MAX_ADDRESSES),
   features: optional(list(text(MAX_TEXT))),
 })
-const more = optional(list(hex32, MAX_PROVEN_SECRETS))
+const papers = object<Papers>({
+  proofs: list(text(128), MAX_PROOFS),
+  marks: list(text(128), MAX_SECRETS + MAX_PROOFS),
+  invite: optional(text(MAX_INVITE_ID, 1)),
+})
 const refusals = Object.keys(refusalText) as RefusalCode[]
 const message = variants<HandshakeMessage, 'kind'>('kind', {
-  hello: { version, nonce: hex32, invite: optional(text(MAX_INVITE_ID, 1)) },
-  challenge: { version, nonce: hex32, proof: hex32, more },
-  proof: { proof: hex32, more, self },
+  hello: { version },
+  challenge: { version, papers },
+  proof: { papers, self },
   welcome: { self },
   open: {},
   reject: { code: oneOf(...refusals, 'DUPLICATE', 'MALFORMED', 'NO_HEAD') },
@@ -107,6 +88,8 @@ export interface HandshakeSide {
   /** As proven by the secure channel. */
   readonly remote: PeerId
   readonly trust: Trust
+  /** This peer dials an address that a person gave. */
+  readonly isGiven?: boolean
   introduce(): Introduction
   /** The features that the mesh has used. A peer that lacks one is refused. */
   usedFeatures?(): readonly string[]
@@ -139,14 +122,12 @@ const refuse = (code: RefusalCode): Stop => new Stop({ kind: 'refused', code, by
 
 const NO_HEAD: Verdict = {
   kind: 'failed',
-  detail: 'the member there cannot check the invite now ("mesh status" on it says why)',
+  detail: 'a new peer cannot be checked without a head ("mesh status" on a member says why there is none)',
 }
-const cannotRedeem = (): Stop => new Stop(NO_HEAD, 'NO_HEAD')
 
 /** One run of the handshake. `verdict` is set when the script has ended. */
 export class Handshake {
   readonly #side: HandshakeSide
-  readonly #nonce = randomBytes(32).toString('hex')
   #verdict: Verdict = { kind: 'failed', detail: 'the peer closed the stream during the handshake' }
 
   constructor(side: HandshakeSide) {
@@ -166,44 +147,21 @@ export class Handshake {
   }
 
   async *#dial(next: Next): AsyncGenerator<HandshakeMessage, Introduction> {
-    const { self, remote, trust } = this.#side
-    const { invite } = trust
-    yield {
-      kind: 'hello',
-      version: PROTOCOL_VERSION,
-      nonce: this.#nonce,
-      ...(invite && { invite: invite.id }),
-    }
+    const { self, remote, trust, isGiven } = this.#side
+    yield { kind: 'hello', version: PROTOCOL_VERSION }
     const challenge = await next('challenge')
     if (challenge.version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
-    const meeting = [self, remote, this.#nonce, challenge.nonce]
-    const proves = (secret?: Uint8Array): boolean => isProven(challenge, secret, ['listener', ...meeting])
-    if (!this.#belongs(proves) && !proves(invite?.secret))
-      throw refuse(invite ? 'INVITE_WITHDRAWN' : 'WRONG_SECRET')
-    const proofs = this.#proofs(invite?.secret, ['dialler', ...meeting])
-    yield { kind: 'proof', ...proofs, self: this.#introduce() }
+    await this.#examine(challenge.papers, '', isGiven ? 'given' : 'found')
+    yield { kind: 'proof', papers: trust.papersFor(self, remote), self: this.#introduce() }
     return this.#checked((await next('welcome')).self)
   }
 
   async *#listen(next: Next): AsyncGenerator<HandshakeMessage, Introduction> {
     const { self, remote, trust } = this.#side
-    const { version, nonce, invite } = await next('hello')
-    if (version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
-    const meeting = [remote, self, nonce, this.#nonce]
-    const ofInvite = (): Uint8Array | undefined =>
-      invite === undefined ? undefined : trust.present && secretOfInvite(trust.present, invite)
-    if (invite !== undefined && trust.present === undefined) throw cannotRedeem()
-    const proofs = this.#proofs(ofInvite(), ['listener', ...meeting])
-    yield { kind: 'challenge', version: PROTOCOL_VERSION, nonce: this.#nonce, ...proofs }
+    if ((await next('hello')).version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
+    yield { kind: 'challenge', version: PROTOCOL_VERSION, papers: trust.papersFor(self, remote) }
     const answer = await next('proof')
-    const proves = (secret?: Uint8Array): boolean => isProven(answer, secret, ['dialler', ...meeting])
-    if (!this.#belongs(proves)) {
-      if (invite === undefined || !proves(ofInvite())) throw refuse('WRONG_SECRET')
-      const refusal = await trust.redeem(invite, remote, answer.self.name).catch(() => {
-        throw cannotRedeem()
-      })
-      if (refusal !== undefined) throw refuse(refusal)
-    }
+    await this.#examine(answer.papers, answer.self.name, 'incoming')
     const introduction = this.#checked(answer.self)
     yield { kind: 'welcome', self: this.#introduce() } // H2
     return introduction
@@ -234,21 +192,12 @@ export class Handshake {
   }
 
   /** H5 */
-  #belongs(proves: (secret?: Uint8Array) => boolean): boolean {
-    const { remote, trust } = this.#side
-    const standing = trust.standing(remote)
-    if (standing === 'expelled') throw refuse('EXPELLED')
-    return standing === 'member' || proves(trust.present)
-  }
-
-  #proofs(ofInvite: Uint8Array | undefined, about: readonly string[]): Proofs {
-    const secrets = [
-      ...this.#side.trust.secrets.slice(0, MAX_PROVEN_SECRETS),
-      ...(ofInvite ? [ofInvite] : []),
-    ]
-    // A peer that has only an invite proves nothing as a listener, but may be known by its key.
-    const [proof = this.#nonce, ...more] = secrets.map((secret) => proofOf(secret, about))
-    return { proof, ...(more.length > 0 && { more }) }
+  async #examine(shown: Papers, name: string, approach: Approach): Promise<void> {
+    const { remote: peer, trust } = this.#side
+    const refusal = await trust.refusalOf({ ...shown, peer, name, approach }).catch(() => {
+      throw new Stop(NO_HEAD, 'NO_HEAD')
+    })
+    if (refusal !== undefined) throw refuse(refusal)
   }
 
   #checked(stated: Introduction): Introduction {
@@ -259,20 +208,6 @@ export class Handshake {
     if (whyTooOld(stated, this.#side.usedFeatures?.() ?? [])) throw refuse('INCOMPATIBLE_VERSION')
     return stated
   }
-}
-
-/** `about`: the role, both peer IDs and both nonces (H1). */
-const proofOf = (secret: Uint8Array, about: readonly string[]): string =>
-  Buffer.from(mac(handshakeKey(secret), ...about)).toString('hex')
-
-function isProven(
-  { proof, more = [] }: Proofs,
-  secret: Uint8Array | undefined,
-  about: readonly string[],
-): boolean {
-  if (secret === undefined) return false
-  const expected = Buffer.from(proofOf(secret, about))
-  return [proof, ...more].some((given) => sameBytes(Buffer.from(given), expected))
 }
 
 type Next = <Kind extends HandshakeMessage['kind']>(kind: Kind) => Promise<HandshakeMessage & { kind: Kind }>

@@ -15,11 +15,8 @@ export { DEFAULT_LISTEN, type LibP2pNetwork, type NetworkOptions, startNetwork }
 export {
   createSecret,
   formatSecret,
-  idOfSecret,
   parseSecret,
   readSecretFile,
-  sameBytes,
-  secretOfInvite,
   writeSecretFile,
 } from './secret.ts'
 export type { Standing, Trust } from './trust.ts'

@@ -36,8 +36,8 @@ export const MAX_QUEUED_RELAYED_BYTES = 16 * 1024 * 1024
 /** A handshake message has a few hundred bytes. A stranger must not fill more memory. */
 export const MAX_HANDSHAKE_BYTES = 8 * 1024
 export const MAX_INVITE_ID = 64
-/** A peer proves this many secrets at most: the present one, and earlier ones for members that were away. */
-export const MAX_PROVEN_SECRETS = 4
+/** A peer may have a secret on its disk, and be started with another one and with an invite. */
+export const MAX_PROOFS = 3
 /**
  * All bytes from a peer that has not proven the secret: libp2p's handshakes and ours, whose introduction may take
  * MAX_HANDSHAKE_BYTES. libp2p reads some of them at only 100 kB a second.

@@ -57,7 +57,7 @@ import { PeerPorts } from './links/peer-ports.ts'
 import { probe } from './links/probe.ts'
 import { Redialer } from './links/redial.ts'
 import { RelaySearch } from './links/relay-search.ts'
-import { deriveKeys, type MeshKeys } from './secret.ts'
+import { serviceTagOf } from './secret.ts'
 import { type RollCall, Seeds } from './seeds.ts'
 import type { Trust } from './trust.ts'
 import { WarningThrottle } from './warnings.ts'
@@ -82,7 +82,7 @@ export interface NetworkOptions extends AddressLists {
   readonly transports?: NodeInit['transports']
   /** Whether it is worth asking that peer for a circuit to the other one. Default: always. */
   mayRelay?(relay: PeerId, to: PeerId): boolean
-  /** Who belongs to the mesh. Call `useSecret()` and `cutOutsiders()` after a change. */
+  /** Who belongs to the mesh. Call `useMeshKey()` and `cut()` after a change. */
   readonly trust: Trust
   /** Undefined until this peer knows its mesh. Peers of different meshes refuse each other once both know theirs. */
   meshId(): string | undefined
@@ -142,11 +142,9 @@ export class LibP2pNetwork implements Network {
     listen: readonly Multiaddr[],
     listener: NetworkListener,
   ): Promise<LibP2pNetwork> {
-    const keys = keysOf(options.trust)
     // The gossip comes before libp2p, which needs it. It reports to the network, which in turn needs libp2p.
     let network: LibP2pNetwork | undefined
     const gossip = new Gossip({
-      keys,
       receive: (from, bytes) => {
         if (network !== undefined) network.#gossiped(from, bytes)
       },
@@ -172,7 +170,7 @@ export class LibP2pNetwork implements Network {
       ...(options.mdns === true
         ? {
             mdns: {
-              serviceTag: keys.serviceTag,
+              serviceTag: serviceTagOf(options.trust.meshKey),
               found: (peer) => {
                 if (network !== undefined) network.#found(peer)
               },
@@ -272,9 +270,9 @@ export class LibP2pNetwork implements Network {
    * Where a new peer may find the mesh, the best first. This peer may be behind a router, so the addresses that it has
    * dialled itself come early, and peers that it reaches only through a relay are left out.
    */
-  entrances(): readonly string[] {
-    const own = this.addresses()
-    const direct = this.#links.all().filter(({ relay }) => relay === undefined)
+  entrances(isWanted: (peer: PeerId) => boolean): readonly string[] {
+    const own = isWanted(this.self) ? this.addresses() : []
+    const direct = this.#links.all().filter(({ peer, relay }) => relay === undefined && isWanted(peer))
     const dialled = direct.flatMap(dialledAt).filter((address) => !isOfOneMachine(address))
     const announced = direct.flatMap(({ peer }) => this.#redialer.addressesOf(peer))
     return acrossNetworks([...own.slice(0, 1), ...dialled, ...own, ...announced])
@@ -351,7 +349,7 @@ export class LibP2pNetwork implements Network {
       isConnected: (peer) => this.#links.get(peer) !== undefined,
       isWhole: () => inMesh() && this.#links.all().length > 0 && this.#redialer.missing().size === 0,
       isRedialled: (target) => inMesh() && this.#redialer.dials(target),
-      dial: (target, patience) => this.#meeting.attempt([target], patience),
+      dial: (target, patience) => this.#meeting.attempt([target], patience, true),
     })
     this.#seeds = seeds
     if (timeoutMs === 0) return seeds.met
@@ -390,20 +388,20 @@ export class LibP2pNetwork implements Network {
     if (link?.boot === boot) link.close({ kind: 'local', detail: 'the link carried nothing any more' })
   }
 
-  /** This peer has a new secret, from which the names of gossip and mDNS follow. */
-  useSecret(): void {
+  /** The mesh has a new secret, from whose public key the name for mDNS follows. */
+  useMeshKey(): void {
     if (this.#stopped !== undefined) return
-    const keys = keysOf(this.#options.trust)
-    this.#gossip.useKeys(keys)
-    this.#renaming = this.#renameService(keys.serviceTag).catch((error: unknown) => {
-      this.#options.logger?.warn({ error }, 'mDNS did not start again')
-    })
+    this.#renaming = this.#renameService(serviceTagOf(this.#options.trust.meshKey)).catch(
+      (error: unknown) => {
+        this.#options.logger?.warn({ error }, 'mDNS did not start again')
+      },
+    )
   }
 
-  /** The secret is over. Ends links and handshakes with all who are no members, because they may have got in by it. */
-  cutOutsiders(): void {
+  /** Ends links and handshakes with peers that do not belong any more. */
+  cut(peers: readonly PeerId[]): void {
     const end: StreamEnd = { kind: 'local', detail: 'the peer is no member' }
-    const isOutsider = (peer: PeerId): boolean => this.#options.trust.standing(peer) !== 'member'
+    const isOutsider = (peer: PeerId): boolean => peers.includes(peer)
     this.#meeting.abortAll(end, isOutsider)
     for (const link of this.#links.all()) if (isOutsider(link.peer)) link.close(end)
     // A connection can outlive its handshake, and has no limits for strangers then.
@@ -564,9 +562,6 @@ export class LibP2pNetwork implements Network {
     return `peer ${link.remote.name || link.peer} (${link.peer})`
   }
 }
-
-/** A peer that has only an invite uses names that nobody shares, until it has the secret. */
-const keysOf = ({ secrets, invite }: Trust): MeshKeys => deriveKeys(secrets[0] ?? invite!.secret)
 
 const dialledAt = ({ connection }: Link): readonly string[] =>
   connection.direction === 'outbound' ? [connection.remoteAddr.toString()] : []

@@ -37,7 +37,6 @@ import type {
   IssuedCommand,
   JournalEnd,
   PeerEntry,
-  SecretId,
 } from '../../mesh/registry/types.ts'
 import type { ServiceFrame } from '../ports.ts'
 import {
@@ -50,7 +49,9 @@ import {
   MAX_ID,
   name,
   peer,
+  publicKey,
   resources,
+  role,
   shardMember,
   types,
   yes,
@@ -63,7 +64,6 @@ const MANY = 1_000_000
 const store = text<StoreId>(MAX_ID, 1)
 const log = text<LogKey>(MAX_ID, 1)
 const id = text(MAX_ID, 1)
-const secret = object<SecretId>({ id, n: count })
 const previousKeyIds = optional(list(anyKeyId, MAX_PREVIOUS_KEYS))
 const boot = where<BootId>(
   (value) => typeof value === 'string' && value.length <= MAX_ID && /^[^/]+\/[^/]+$/.test(value),
@@ -82,6 +82,7 @@ const succession = {
   key: log,
   keepers,
   parent: nullable(object<NonNullable<Successor['parent']>>({ key: log, length: count, hash })),
+  signature: optional(id),
 }
 const successor = object<Successor>(succession)
 const pointer = object<Pointer>({
@@ -170,11 +171,13 @@ export const commands: Variants<Command, 'kind'> = {
   stopping: { boot },
   leaving: { peer, boot },
   left: { peer, boot },
-  invite: { id, uses: count, at: number, endsAt: number },
-  redeem: { id, peer, name, at: number },
+  invite: { id, key: publicKey, role, uses: count, at: count, endsAt: count },
+  redeem: { key: publicKey, proof: id, peer, name, at: count },
   withdraw: { id },
-  rotate: { secret, graceEndsAt: number },
-  expel: { peer, at: number, secret, graceEndsAt: number },
+  rotate: { key: publicKey },
+  expel: { peer, at: count, key: optional(publicKey) },
+  role: { peer, role, key: optional(publicKey) },
+  nominate: { peer },
   open: { journal: log, boot, class: journalClass, keepers },
   close: { journal: log, length: count },
   retire: { journals: list(log, MANY) },
@@ -291,6 +294,7 @@ const notDone = object<CommandResult & { ok: false }>({
     'no-keepers',
     'needs-upgrade',
     'expelled',
+    'not-allowed',
     'unknown-invite',
     'invite-used',
     'invite-expired',

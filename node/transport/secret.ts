@@ -1,7 +1,16 @@
-// The mesh secret: 32 random bytes that only members have. Every value that others must not guess is derived from it
-// here. Each use has its own label, so that one derived value reveals nothing about another.
+// The secret of a mesh, or of an invite: 32 random bytes, which are an Ed25519 key. Members know only its public key, so
+// they can check who has it, and cannot pass for one who does.
 
-import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto'
+import {
+  createHmac,
+  createPrivateKey,
+  createPublicKey,
+  type KeyObject,
+  randomBytes,
+  sign,
+  verify,
+} from 'node:crypto'
+import type { PeerId } from '../../mesh/ids.ts'
 import { DAMAGED, readSmallFile } from './checked-file.ts'
 import { TransportError } from './errors.ts'
 import { writePrivateFile } from './private-file.ts'
@@ -45,47 +54,53 @@ export const readSecretFile = async (
 export const writeSecretFile = (path: string, secret: Uint8Array): Promise<void> =>
   writePrivateFile(path, Buffer.from(`${formatSecret(secret)}\n`))
 
-const derive = (secret: Uint8Array, label: string): Buffer =>
-  createHmac('sha256', secret).update(`actor-mesh/1 ${label}`).digest()
+/** What comes before an Ed25519 key in PKCS #8. */
+const PKCS8 = Buffer.from('302e020100300506032b657004220420', 'hex')
 
-export const handshakeKey = (secret: Uint8Array): Uint8Array => derive(secret, 'handshake')
+const labelled = (text: string): Buffer => Buffer.from(`actor-mesh/1 ${text}`)
 
-/** Names a secret, and reveals nothing of it. */
-export const idOfSecret = (secret: Uint8Array): string => derive(secret, 'id').toString('hex').slice(0, 32)
+export class SigningKey {
+  readonly secret: Uint8Array
+  /** 43 characters of base64url. */
+  readonly publicKey: string
+  readonly #key: KeyObject
 
-/** The secret of an invite. Every member can compute it, so the registry needs only the ID. */
-export const secretOfInvite = (secret: Uint8Array, id: string): Uint8Array =>
-  new Uint8Array(derive(secret, `invite ${id}`))
+  constructor(secret: Uint8Array) {
+    this.secret = secret
+    this.#key = createPrivateKey({ key: Buffer.concat([PKCS8, secret]), format: 'der', type: 'pkcs8' })
+    this.publicKey = this.#key.export({ format: 'jwk' }).x!
+  }
 
-export interface MeshKeys {
-  readonly gossip: Uint8Array
-  /** Name of the gossip topic. */
-  readonly topic: string
-  /** mDNS service name: meshes with different secrets do not even see each other. */
-  readonly serviceTag: string
-}
+  sign(text: string): string {
+    return sign(null, labelled(text), this.#key).toString('base64url')
+  }
 
-export const deriveKeys = (secret: Uint8Array): MeshKeys => {
-  if (secret.length !== SECRET_BYTES)
-    throw new TransportError('BAD_SECRET', `a mesh secret is ${SECRET_BYTES} bytes, not ${secret.length}`)
-  return {
-    gossip: derive(secret, 'gossip'),
-    topic: `actor-mesh/1/${derive(secret, 'topic').toString('hex').slice(0, 32)}`,
-    serviceTag: `_am-${derive(secret, 'mdns').toString('hex').slice(0, 20)}._udp.local`,
+  /** Shows that the peer has this secret. It is of no use to any other. */
+  proofFor(peer: PeerId): string {
+    return this.sign(`admits ${peer}`)
   }
 }
 
-/** HMAC-SHA256 over the parts. Each begins with its length, so that different lists of parts never look the same. */
-export const mac = (key: Uint8Array, ...parts: readonly (string | Uint8Array)[]): Uint8Array => {
-  const hmac = createHmac('sha256', key)
-  for (const part of parts) {
-    const bytes = typeof part === 'string' ? Buffer.from(part) : part
-    const length = Buffer.alloc(4)
-    length.writeUInt32BE(bytes.length)
-    hmac.update(length).update(bytes)
+/** False also if the key is none. */
+export function isSigned(signature: string, publicKey: string, text: string): boolean {
+  try {
+    const key = createPublicKey({ key: { kty: 'OKP', crv: 'Ed25519', x: publicKey }, format: 'jwk' })
+    return verify(null, labelled(text), key, Buffer.from(signature, 'base64url'))
+  } catch {
+    return false
   }
-  return hmac.digest()
 }
 
-export const sameBytes = (a: Uint8Array, b: Uint8Array): boolean =>
-  a.length === b.length && timingSafeEqual(a, b)
+export const isProof = (proof: string, publicKey: string, peer: PeerId): boolean =>
+  isSigned(proof, publicKey, `admits ${peer}`)
+
+const derive = (meshKey: string, label: string): string =>
+  createHmac('sha256', meshKey).update(labelled(label)).digest('hex').slice(0, 32)
+
+/** Shows that a peer knows the mesh's public key, which strangers do not. Former members do, so it admits nobody. */
+export const markOf = (meshKey: string, from: PeerId, to: PeerId): string =>
+  derive(meshKey, `mark ${from} ${to}`)
+
+/** The name for mDNS: meshes with different secrets do not even see each other. */
+export const serviceTagOf = (meshKey: string): string =>
+  `_am-${derive(meshKey, 'mdns').slice(0, 20)}._udp.local`

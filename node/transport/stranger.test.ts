@@ -15,7 +15,6 @@ import { FramedStream } from './links/framed-stream.ts'
 import { Gate } from './links/gate.ts'
 import { STREAM_PROTOCOL } from './links/meeting.ts'
 import { shake } from './links/shake.ts'
-import { deriveKeys } from './secret.ts'
 import { factOf, Peers, ping, secretOf, type TestPeer, trustIn, until } from './test-support/peers.ts'
 
 const peers = new Peers()
@@ -29,7 +28,6 @@ beforeEach(async () => {
   heard.length = 0
   // The stranger even knows the gossip topic, for example from the memory of a former member.
   gossip = new Gossip({
-    keys: deriveKeys(secretOf('a')),
     receive: (from) => heard.push(from),
     debug: () => {},
   })

@@ -2,11 +2,14 @@
 
 import type { PeerId } from '../../mesh/ids.ts'
 import { knownNames } from '../../mesh/peer-names.ts'
+import { hasSecret, roleIn, runningAs } from '../../mesh/registry/access.ts'
+import { ROLES, type Role, whyNotAllowed } from '../../mesh/registry/roles.ts'
 import type { Command } from '../../mesh/registry/types.ts'
-import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
+import { BadInputError, MeshUnavailableError, RoleTooLowError } from '../api/errors.ts'
 import type { PeerRef } from '../api/status.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { Fenced } from '../driver/mesh-handle.ts'
+import { until } from '../real-world.ts'
 import type { LibP2pNetwork } from '../transport/network.ts'
 import type { Doorkeeper } from './doorkeeper.ts'
 
@@ -16,14 +19,36 @@ export interface TrustParts {
   readonly doorkeeper: Doorkeeper
 }
 
-const MAX_DURATION_MS = 10 * 365 * 24 * 3600_000
+/** A peer that has just started is admitted within this time, with the role that its secret gives. */
+const ROLE_MS = 5000
 
-export function checkDuration(name: string, ms: number, least: number): void {
-  if (typeof ms !== 'number' || !(ms >= least && ms <= MAX_DURATION_MS))
-    throw new BadInputError(`${name} is ${ms}: give a number of milliseconds from ${least} to ten years`)
+export function checkRoleName(role: Role): void {
+  if (!ROLES.includes(role)) throw new BadInputError(`the role is ${role}: give one of ${ROLES.join(', ')}`)
 }
 
-/** Rejects with MESH_UNAVAILABLE. */
+/** This peer's role in the newest registry. Rejects with MESH_UNAVAILABLE. */
+export async function ownRole(driver: MeshDriver): Promise<Role | undefined> {
+  await driver.catchUp()
+  const role = (): Role | undefined => roleIn(driver.registry!, driver.self)
+  const isSettled = (): boolean =>
+    driver.admitted && hasSecret(driver.registry!) && role() === driver.roleOf(driver.self)
+  await until(isSettled, ROLE_MS)
+  return role()
+}
+
+/** Rejects with ROLE_TOO_LOW or MESH_UNAVAILABLE. The head would refuse the command too, but with less advice. */
+export async function checkAdmin(driver: MeshDriver, what: string): Promise<void> {
+  const role = await ownRole(driver)
+  if (role === 'admin') return
+  const name = knownNames(driver)(driver.self)
+  const remedy =
+    runningAs(driver.registry!, 'admin').length > 0
+      ? ''
+      : `. No admin is running. If none will return, start this peer with the secret of the mesh (--secret-file), or run "mesh role ${name} admin" on most of the hosts`
+  throw new RoleTooLowError(whyNotAllowed(what, 'admin', name, role) + remedy)
+}
+
+/** Rejects with ROLE_TOO_LOW or MESH_UNAVAILABLE. */
 export async function commit(driver: MeshDriver, command: Command): Promise<void> {
   const result = await driver.command(command).catch((error: unknown) => {
     if (!(error instanceof Fenced)) throw error
@@ -32,6 +57,7 @@ export async function commit(driver: MeshDriver, command: Command): Promise<void
     })
   })
   if (result.ok) return
+  if (result.why === 'not-allowed') throw new RoleTooLowError(result.detail)
   throw new MeshUnavailableError(result.detail, { executed: 'no' })
 }
 

@@ -1,85 +1,75 @@
-// This peer's secrets, and its list of who belongs to the mesh. Both follow the registry. They are also on disk, because
-// a peer needs them for the links over which it reads the registry.
+// This peer's list of who belongs to the mesh, and its secret if it has one. The list follows the registry. It is also on
+// disk, because a peer needs links, and has to know whom to believe, before it can read the registry.
 //
-// K1 An expulsion is never forgotten, and an earlier secret never becomes the present one again. A peer that starts reads
-//    older states of the registry first, and a rescue may lose the newest.
-// K2 A peer that knows of a new secret lets no stranger in until it has that secret.
+// K1 An expulsion is never forgotten, and an earlier secret never becomes the present one again. A rescue may lose the
+//    newest states of the registry.
+// K2 No secret is ever sent. A peer has one only if it has made it, or was started with it.
 
-import { count, list, number, object, optional, text } from '../../checkpoint/shapes.ts'
+import { count, list, object, optional, text } from '../../checkpoint/shapes.ts'
 import type { PeerId } from '../../mesh/ids.ts'
-import type { Access, RegistryState, SecretId } from '../../mesh/registry/types.ts'
+import type { Role } from '../../mesh/registry/roles.ts'
+import type { Access, MemberEntry } from '../../mesh/registry/types.ts'
 import { DataDirectoryError } from '../api/errors.ts'
+import { role } from '../registry-shapes.ts'
 import { DAMAGED, readOrDiscard, writeCheckedFile } from '../transport/checked-file.ts'
 import { messageOf } from '../transport/errors.ts'
+import type { Invite } from '../transport/invite.ts'
 import {
   createSecret,
   formatSecret,
-  idOfSecret,
   parseSecret,
   readSecretFile,
-  sameBytes,
-  secretOfInvite,
+  SigningKey,
   writeSecretFile,
 } from '../transport/secret.ts'
-import type { Standing, Trust } from '../transport/trust.ts'
 
 export interface CredentialsFiles {
-  /** Has the newest secret alone, so that people can give it to a new peer. */
+  /** Has the secret alone, so that people can give it to a new peer. */
   readonly secret: string
   readonly access: string
 }
 
-interface Member {
-  readonly peer: PeerId
-  /** Wall-clock milliseconds. */
-  readonly until?: number
-}
+type Member = Pick<MemberEntry, 'peer' | 'role'>
 
 /** The content of the file `access`. */
-interface Stored {
+interface Stored extends Pick<Access, 'version' | 'secrets'> {
   readonly members: readonly Member[]
   readonly expelled: readonly PeerId[]
-  readonly present?: SecretId
   /** The second copy of the file `secret`. */
   readonly secret?: string
-  readonly earlier: readonly string[]
 }
 
 export const storedAccess = object<Stored>({
-  members: list(object<Member>({ peer: text(), until: optional(number) })),
+  version: count,
+  members: list(object<Member>({ peer: text(), role })),
   expelled: list(text()),
-  present: optional(object<SecretId>({ id: text(), n: count })),
+  secrets: list(text()),
   secret: optional(text()),
-  earlier: list(text()),
 })
+
+const NOBODY: Stored = { version: 0, members: [], expelled: [], secrets: [] }
 
 export class Credentials {
   readonly #files: CredentialsFiles
   readonly #warn: (text: string) => void
-  /** Newest first. */
-  #secrets: readonly Uint8Array[]
-  /** A secret that may be the present one: this peer has made it, or was started with it. */
-  #candidates: readonly Uint8Array[] = []
-  #invite: Trust['invite']
-  #members: ReadonlyMap<PeerId, Member>
-  readonly #expelled: Set<PeerId>
-  #wanted: SecretId | undefined
-  #followed: { readonly access: Access; readonly peers: number } | undefined
+  #list = NOBODY
+  #roles: ReadonlyMap<PeerId, Role> = new Map()
+  #secret: SigningKey | undefined
+  /** This peer was started with it. It replaces the one on disk if the registry names it. So do those that it has made. */
+  #given: SigningKey | undefined
+  readonly #proposed: SigningKey[] = []
+  #invite: (Invite & { readonly key: SigningKey }) | undefined
   #written: { readonly secret?: string | undefined; readonly access?: string }
   #writing = Promise.resolve()
 
-  /** `neighbours` are the members if the directory has no list. Throws DataDirectoryError or FILE_UNREADABLE. */
+  /** `neighbours` count as hosts if the directory has no list. Throws FILE_UNREADABLE. */
   static async open(
     files: CredentialsFiles,
     neighbours: readonly PeerId[],
     warn: (text: string) => void,
   ): Promise<Credentials> {
-    const members = neighbours.map((peer) => ({ peer }))
-    const access: Stored = (await readOrDiscard(files.access, storedAccess, warn)) ?? {
-      members,
-      expelled: [],
-      earlier: [],
-    }
+    const members = neighbours.map((peer): Member => ({ peer, role: 'host' }))
+    const access = (await readOrDiscard(files.access, storedAccess, warn)) ?? { ...NOBODY, members }
     const inFile = await readSecretFile(files.secret, warn)
     const copy = copyToUse(inFile, access)
     if (copy) {
@@ -89,103 +79,95 @@ export class Credentials {
       await writeSecretFile(files.secret, copy)
       return new Credentials(files, copy, access, warn)
     }
-    if (inFile === DAMAGED) throw lostSecret(files.secret, 'damaged')
+    if (inFile === DAMAGED) throw lostSecret(files.secret)
     return new Credentials(files, inFile, access, warn)
   }
 
   private constructor(
     files: CredentialsFiles,
     secret: Uint8Array | undefined,
-    { members, expelled, present, earlier }: Stored,
+    access: Stored,
     warn: (text: string) => void,
   ) {
     this.#files = files
     this.#warn = warn
-    this.#secrets = secret ? distinct([secret, ...earlier.map(parseSecret)]) : []
-    this.#members = new Map(members.map((member) => [member.peer, member]))
-    this.#expelled = new Set(expelled)
-    this.#wanted = present
+    this.#secret = secret && new SigningKey(secret)
     this.#written = { secret: secret && formatSecret(secret) }
+    this.#use(access)
   }
 
-  get secrets(): readonly Uint8Array[] {
-    return distinct([...this.#secrets.slice(0, 1), ...this.#candidates, ...this.#secrets])
+  /** That of the registry's table from which the list comes; 0 if this peer has not read one. */
+  get version(): number {
+    return this.#list.version
   }
-  /** Names the present secret; undefined while the mesh has its first. */
-  get wanted(): SecretId | undefined {
-    return this.#wanted
+  get roles(): ReadonlyMap<PeerId, Role> {
+    return this.#roles
   }
-  /** The newest secret that this peer has. */
-  get newest(): Uint8Array | undefined {
-    return this.#secrets[0]
+  /** The one in the data directory, which the mesh may have replaced since. */
+  get secret(): SigningKey | undefined {
+    return this.#secret
   }
-  get present(): Uint8Array | undefined {
-    const { newest } = this
-    return newest && (this.#wanted === undefined || this.#isWanted(newest)) ? newest : undefined // K2
+  get inviteId(): string | undefined {
+    return this.#invite?.id
   }
-  /** It counts only until this peer has the secret from which it comes: an expelled peer may have that too. */
-  get invite(): Trust['invite'] {
-    return this.#secrets.some((secret) => this.#isOfInvite(secret)) ? undefined : this.#invite
+  /** With these, this peer can ask for a role. */
+  get ownKeys(): readonly SigningKey[] {
+    return [this.#secret, this.#given, this.#invite?.key].filter((key) => key !== undefined)
   }
-  /** Some other peer belongs to the mesh, so the secret may have changed without this one. */
-  get hasOthers(): boolean {
-    return this.#members.size > 1
+  /** The public key of the present secret, as far as this peer knows; empty if it knows none. */
+  get meshKey(): string {
+    return this.knownKeys[0] ?? ''
   }
-
-  standing(peer: PeerId): Standing {
-    if (this.#expelled.has(peer)) return 'expelled'
-    const member = this.#members.get(peer)
-    return member && Date.now() < (member.until ?? Number.POSITIVE_INFINITY) ? 'member' : 'stranger'
+  /** The public keys of all secrets that this peer has heard of. What it was started with may be newer than its list. */
+  get knownKeys(): readonly string[] {
+    const own = [this.#invite?.meshKey, this.#secret?.publicKey, this.#given?.publicKey]
+    return [...new Set([...this.#list.secrets, ...own.filter((key) => key !== undefined)])]
   }
 
-  has(secret: Uint8Array): boolean {
-    return this.#secrets.some((each) => sameBytes(each, secret))
+  isEarlier(key: string): boolean {
+    return this.#list.secrets.indexOf(key) > 0
+  }
+
+  /** The invite says that it is no host. */
+  isSpare(peer: PeerId): boolean {
+    return this.#invite?.spare?.some((address) => address.endsWith(peer)) === true
+  }
+
+  isExpelled(peer: PeerId): boolean {
+    return this.#list.expelled.includes(peer)
   }
 
   /** Forgets the mesh that the directory belonged to, if any. */
   clear(): void {
-    this.#secrets = []
-    this.#members = new Map()
-    this.#expelled.clear()
-    this.#wanted = undefined
+    this.#secret = undefined
+    this.#use(NOBODY)
   }
 
-  /** Takes the invite or the secret with which the peer was started. */
-  give(secret: Uint8Array, invite?: string): void {
-    if (invite !== undefined) this.#invite = { id: invite, secret }
-    else if (this.newest === undefined) this.#secrets = [secret]
-    else if (!this.has(secret)) this.#candidates = [secret]
+  /** Takes what the peer was started with. */
+  give(secret: Uint8Array | undefined, invite?: Invite): void {
+    this.#invite = invite && { ...invite, key: new SigningKey(invite.secret) }
+    this.#given = secret && new SigningKey(secret)
+    this.#adoptSecret()
   }
 
-  /** Makes a secret, which becomes the present one when the registry says so. */
-  propose(): SecretId {
-    const secret = createSecret()
-    this.#candidates = [...this.#candidates, secret]
-    // The time also puts it after a change that a rescue has lost, and that only other peers remember.
-    return { id: idOfSecret(secret), n: Math.max((this.#wanted?.n ?? 0) + 1, Date.now()) }
+  /** Makes a secret, and returns its public key. */
+  propose(): string {
+    const secret = new SigningKey(createSecret())
+    this.#proposed.push(secret)
+    return secret.publicKey
   }
 
-  /** Takes the secrets of a member, newest first, if the first is the present one. */
-  receive(secrets: readonly Uint8Array[]): void {
-    const [first] = secrets
-    if (first === undefined) return
-    if (this.#wanted ? this.#isWanted(first) : !this.present && this.#isOfInvite(first)) this.#adopt(secrets)
-  }
-
-  /** The secrets that a member may get from this peer. */
-  get shared(): readonly Uint8Array[] {
-    return this.present ? this.#secrets : []
-  }
-
-  follow({ access, peers }: Pick<RegistryState, 'access' | 'peers'>): void {
-    if (this.#followed?.access === access && this.#followed.peers === peers.size) return
-    this.#followed = { access, peers: peers.size }
-    const known = access.known.map(({ peer, until }) => ({ peer, ...(until !== undefined && { until }) }))
-    const admitted = [...peers.keys()].map((peer) => ({ peer }))
-    this.#members = new Map([...known, ...admitted].map((member) => [member.peer, member]))
-    for (const { peer } of access.expelled) this.#expelled.add(peer) // K1
-    if (access.secret && access.secret.n > (this.#wanted?.n ?? 0)) this.#wanted = access.secret // K1
-    this.#adopt(this.secrets.filter((secret) => this.#isWanted(secret)))
+  follow(access: Access): void {
+    const expelled = new Set([...this.#list.expelled, ...access.expelled.map(({ peer }) => peer)]) // K1
+    const { secrets } = this.isEarlier(access.secrets[0]!) ? this.#list : access // K1
+    const members = access.members.flatMap((each) =>
+      expelled.has(each.peer) ? [] : { peer: each.peer, role: each.role },
+    )
+    this.#use({ version: access.version, members, expelled: [...expelled], secrets })
+    this.#adoptSecret()
+    this.save().catch((error: unknown) =>
+      this.#warn(`cannot write ${this.#files.access}: ${messageOf(error)}`),
+    )
   }
 
   /** Writes what has changed. Rejects if the disk refuses that. */
@@ -200,37 +182,25 @@ export class Credentials {
     return this.#writing
   }
 
-  #adopt(newer: readonly Uint8Array[]): void {
-    this.#secrets = distinct([...newer, ...this.#secrets])
-    this.#candidates = this.#candidates.filter((secret) => !this.has(secret))
-    this.save().catch((error: unknown) =>
-      this.#warn(`cannot write ${this.#files.access}: ${messageOf(error)}`),
-    )
+  #use({ secret: _, ...access }: Stored): void {
+    this.#list = access
+    this.#roles = new Map(access.members.map((each) => [each.peer, each.role]))
   }
 
-  #isWanted(secret: Uint8Array): boolean {
-    return idOfSecret(secret) === this.#wanted?.id
+  #adoptSecret(): void {
+    const { meshKey } = this
+    this.#secret = [this.#given, ...this.#proposed].find((key) => key?.publicKey === meshKey) ?? this.#secret
+    if (this.#given === this.#secret) this.#given = undefined
   }
 
-  #isOfInvite(secret: Uint8Array): boolean {
-    const invite = this.#invite
-    return invite !== undefined && sameBytes(secretOfInvite(secret, invite.id), invite.secret)
-  }
-
-  /** The list comes first: after a crash between the two, the peer asks for the new secret again. */
+  /** The secret comes first, because this may be its only copy. */
   async #write(): Promise<void> {
-    const [secret, ...earlier] = this.#secrets
+    const secret = this.#secret?.secret
     const text = secret && formatSecret(secret)
-    const stored: Stored = {
-      members: [...this.#members.values()],
-      expelled: [...this.#expelled],
-      ...(this.#wanted && { present: this.#wanted }),
-      ...(text && { secret: text }),
-      earlier: earlier.map(formatSecret),
-    }
+    const stored: Stored = { ...this.#list, ...(text && { secret: text }) }
     const access = JSON.stringify(stored)
-    if (access !== this.#written.access) await writeCheckedFile(this.#files.access, stored)
     if (secret && text !== this.#written.secret) await writeSecretFile(this.#files.secret, secret)
+    if (access !== this.#written.access) await writeCheckedFile(this.#files.access, stored)
     this.#written = { secret: text, access }
   }
 }
@@ -249,12 +219,8 @@ export function copyToUse(
   return same < copy.length && same >= copy.length / 4 ? copy : undefined
 }
 
-export const lostSecret = (file: string, how: 'damaged' | 'missing'): DataDirectoryError =>
+export const lostSecret = (file: string): DataDirectoryError =>
   new DataDirectoryError(
     'DATA_DIR_UNREADABLE',
-    `${file} is ${how}. Replace it by that of another member. If there is none, write a new secret into it ("openssl rand -hex 32")`,
+    `${file} is damaged. Put a copy back, or move it away: a member does not need the secret, and "mesh rotate" makes a new one`,
   )
-
-const distinct = (secrets: readonly Uint8Array[]): readonly Uint8Array[] => [
-  ...new Map(secrets.map((secret) => [formatSecret(secret), secret])).values(),
-]

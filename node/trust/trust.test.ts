@@ -1,77 +1,59 @@
 // Invites, new secrets and expulsions, with real nodes in this process.
 
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
 import { join } from 'node:path'
 import { multiaddr } from '@multiformats/multiaddr'
-import { pino } from 'pino'
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import { peerId } from '../../mesh/ids.ts'
-import { Actor, createNode, type MeshNode, type NodeOptions, restoreBackup } from '../index.ts'
+import { type MeshNode, restoreBackup } from '../index.ts'
 import { Gossip } from '../transport/gossip.ts'
 import { loadIdentity } from '../transport/identity.ts'
 import { decodeInvite } from '../transport/invite.ts'
 import { startLibp2p } from '../transport/libp2p-node.ts'
 import { CONNECTION_GRACE_MS } from '../transport/limits.ts'
 import { Gate } from '../transport/links/gate.ts'
-import { deriveKeys, parseSecret, secretOfInvite } from '../transport/secret.ts'
+import { createSecret, markOf, parseSecret, SigningKey } from '../transport/secret.ts'
 import { Peers, type TestPeer, trustIn } from '../transport/test-support/peers.ts'
 import type { Trust } from '../transport/trust.ts'
+import {
+  addressesOf,
+  Counter,
+  insideOf,
+  isWhole,
+  meshWith,
+  named,
+  secretOf,
+  soon,
+  start,
+  tempDir,
+} from './test-support/nodes.ts'
 
-class Counter extends Actor<{ count: number }> {
-  override state = { count: 0 }
-  increment(): number {
-    return ++this.state.count
+const attackers = new Peers()
+afterEach(() => attackers.stop())
+
+const refused = (text: string) => ({ code: 'WRONG_SECRET', message: expect.stringContaining(text) })
+const identityOf = ({ dataDir }: MeshNode) => loadIdentity(join(dataDir, 'identity.key'))
+const listed = (at: MeshNode, peer: string) => at.members().find(({ peerId }) => peerId === peer)
+
+/** Believes everybody, and shows all that it can make of a secret, and of the ID of an invite. */
+function showing(secret: Uint8Array, invite?: string, meshKey = new SigningKey(secret).publicKey): Trust {
+  const trust = trustIn(secret)
+  return {
+    ...trust,
+    refusalOf: async () => undefined,
+    papersFor: (self, other) => ({
+      ...trust.papersFor(self, other),
+      marks: [markOf(meshKey, self, other)],
+      ...(invite && { invite }),
+    }),
   }
 }
 
-const open: MeshNode[] = []
-const dirs: string[] = []
-const attackers = new Peers()
-afterEach(async () => {
-  await Promise.all([attackers.stop(), ...open.splice(0).map((node) => node.close())])
-  for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
-})
-
-function tempDir(): string {
-  dirs.push(mkdtempSync(join(tmpdir(), 'trust-')))
-  return dirs.at(-1)!
-}
-
-async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
-  const logger = pino({ level: 'silent' })
-  const node = await createNode({ dataDir: tempDir(), actors: { Counter }, logger, ...options })
-  open.push(node)
-  return node
-}
-
-const soon = (check: () => void | Promise<void>): Promise<void> => vi.waitFor(check, { timeout: 20_000 })
-const secretOf = ({ dataDir }: MeshNode): string => readFileSync(join(dataDir, 'mesh.secret'), 'utf8')
-const addressesOf = (node: MeshNode): readonly string[] => node.members().find(({ self }) => self)!.addresses
-const refused = (text: string) => ({ code: 'WRONG_SECRET', message: expect.stringContaining(text) })
-const named = (...names: string[]) => names.map((name) => expect.objectContaining({ name }))
-
-async function meshOf<const Names extends readonly string[]>(
-  ...names: Names
-): Promise<{ [Index in keyof Names]: MeshNode }> {
-  const nodes = [await start({ name: names[0]! })]
-  const invite = await nodes[0]!.invite({ uses: names.length })
-  for (const name of names.slice(1)) nodes.push(await start({ name, invite }))
-  await isWhole(nodes)
-  return nodes as never
-}
-
-const isWhole = (nodes: readonly MeshNode[]): Promise<void> =>
-  soon(() => {
-    for (const node of nodes)
-      expect(node.status()).toMatchObject({
-        admitted: true,
-        members: nodes.length,
-        registrySafe: true,
-        missingLinks: [],
-      })
-    expect(new Set(nodes.map(secretOf)).size).toBe(1)
-  })
+const meets = (peer: TestPeer, member: MeshNode): Promise<string> =>
+  peer.network.connectTo(addressesOf(member), { timeoutMs: 5000 }).then(
+    () => 'linked',
+    ({ code }) => code,
+  )
 
 /** The peer hears of its expulsion during its start, or just after it. */
 const endsAtOnce = ({ dataDir }: MeshNode): Promise<void> =>
@@ -82,19 +64,6 @@ const endsAtOnce = ({ dataDir }: MeshNode): Promise<void> =>
 
 const guest = { keep: false, host: false }
 
-/** Expels a peer, and goes on with its key and its port. */
-async function expelAndLurk(by: MeshNode, peer: MeshNode): Promise<TestPeer> {
-  const [old, port] = [parseSecret(secretOf(peer)), /tcp\/(\d+)/.exec(addressesOf(peer)[0]!)![1]]
-  const identity = await loadIdentity(join(peer.dataDir, 'identity.key'))
-  await peer.close()
-  await by.expel(peer.name)
-  return attackers.start({
-    identity,
-    listen: [`127.0.0.1:${port}`],
-    trust: { ...trustIn(old), standing: () => 'member' },
-  })
-}
-
 describe('an invite', () => {
   test('admits one peer, even if two try at once; that peer needs it no more', async () => {
     const a = await start({ name: 'a' })
@@ -104,22 +73,22 @@ describe('an invite', () => {
     expect(tries.flatMap((each) => (each.status === 'rejected' ? each.reason : []))).toMatchObject([
       refused('used up'),
     ])
-    const [listed] = a.invites()
-    expect(listed).toMatchObject({
+    const [used] = a.invites()
+    expect(used).toMatchObject({
       id: invite.slice(6, 14),
       status: 'used',
       by: { name: 'a' },
       usedBy: named('b'),
     })
-    expect(listed!.expiresAt - Date.now()).toBeGreaterThan(23 * 3600_000)
-    const b = open.at(-1)!
+    expect(used!.expiresAt - Date.now()).toBeGreaterThan(23 * 3600_000)
+    const [b] = tries.flatMap((each) => (each.status === 'fulfilled' ? each.value : [])) as [MeshNode]
     await b.close()
     await isWhole([a, await start({ dataDir: b.dataDir, invite })])
     expect(statSync(join(b.dataDir, 'access.json')).mode & 0o777).toBe(0o600)
   })
 
-  test('expires, and can be withdrawn on any member', async () => {
-    const [a, b] = await meshOf('a', 'b')
+  test('expires, and can be withdrawn on any admin', async () => {
+    const [a, b] = await meshWith('admin')
     await expect(start({ invite: await a.invite({ expiresInMs: 1 }) })).rejects.toMatchObject(
       refused('has expired'),
     )
@@ -127,58 +96,77 @@ describe('an invite', () => {
     await b.withdrawInvite(invite)
     await expect(start({ invite })).rejects.toMatchObject(refused('withdrawn'))
     await expect(a.withdrawInvite(invite)).rejects.toMatchObject({ code: 'BAD_INPUT' })
-    for (const options of [{ uses: 0 }, { uses: 1.5 }, { expiresInMs: Number.NaN }, { expires: 1 }])
+    for (const options of [
+      { uses: 0 },
+      { uses: 1.5 },
+      { expiresInMs: Number.NaN },
+      { expires: 1 },
+      { role: 'king' as never },
+    ])
       await expect(a.invite(options)).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  })
+
+  test('doorkeeper D1: gives no secret, and a key that uses it is listed even if it never starts', async () => {
+    const [a, b] = await meshWith('admin')
+    expect(existsSync(join(b.dataDir, 'mesh.secret'))).toBe(false)
+    expect(readFileSync(join(b.dataDir, 'access.json'), 'utf8')).not.toContain(secretOf(a).trim())
+    const { secret, id } = decodeInvite(await b.invite())
+    const silent = await attackers.start({ trust: showing(secret, id), name: 'silent' })
+    const owner = await attackers.start({ trust: showing(parseSecret(secretOf(a))) })
+    expect([await meets(silent, b), await meets(owner, b)]).toEqual(['linked', 'linked'])
+    expect([listed(b, silent.id), listed(b, owner.id)]).toMatchObject([
+      { name: 'silent', role: 'host', invitedBy: { name: 'b' } },
+      { role: 'admin' },
+    ])
+    await a.expel('silent')
+    await soon(() => expect(silent.network.connected()).toEqual([]))
+  })
+
+  test('permissions O5: a key that has not asked for admission gives no orders', async () => {
+    const a = await start()
+    const { network, boot } = await attackers.start({ trust: showing(parseSecret(secretOf(a))) })
+    await network.connectTo(addressesOf(a))
+    const { driver } = insideOf(a)
+    for (const [n, command] of (
+      [{ kind: 'rotate', key: 'k'.repeat(43) }, { kind: 'noop' }] as const
+    ).entries())
+      network.send(driver.self, { kind: 'cmd', issued: { boot, n, floor: 0, command } })
+    await soon(() => expect(driver.registry!.issued.has(boot)).toBe(true))
+    expect(driver.registry!.access.secrets).toHaveLength(1)
   })
 })
 
 describe('a new secret', () => {
-  test('reaches members that run, were stopped or had left; the old one and its invites admit nobody', async () => {
-    const [a, b, c, d] = await meshOf('a', 'b', 'c', 'd')
+  test('leaves members in that run, were stopped or had left; the old one and its invites admit nobody', async () => {
+    const [a, b, c, d] = await meshWith('admin', 'host', 'host')
     const [old, invite] = [secretOf(a), await a.invite()]
     await d.leave()
     await isWhole([a, b, c])
     await c.close()
-    expect(await b.rotateSecret()).toMatchObject({ away: named('c'), left: named('d'), withdrawn: 2 })
-    await a.rotateSecret()
+    expect(await b.rotateSecret()).toMatchObject({
+      hasNewSecret: true,
+      admins: named('a', 'b'),
+      withdrawn: 1,
+    })
     await expect(start({ secret: old, join: addressesOf(a) })).rejects.toMatchObject(
       refused('different mesh secrets'),
     )
-    await expect(start({ invite })).rejects.toMatchObject(refused('has changed since'))
-    // One is started as it always was, the other with the secret that it has not heard of.
+    await expect(start({ invite })).rejects.toMatchObject(refused('a new secret'))
     const back = [
       await start({ dataDir: c.dataDir, secret: old }),
-      await start({ dataDir: d.dataDir, secret: secretOf(a) }),
+      await start({ dataDir: d.dataDir, secret: secretOf(b) }),
     ]
-    await isWhole([a, b, ...back, await start({ secret: secretOf(a), join: addressesOf(b) })])
-    expect(secretOf(c)).not.toBe(old)
+    await isWhole([a, b, ...back])
+    await isWhole([a, b, ...back, await start({ secret: secretOf(b), join: addressesOf(back[0]!) })])
+    expect(back.map(({ peerId }) => listed(a, peerId)?.role)).toEqual(['host', 'admin'])
+    expect(secretOf(a)).toBe(old) // credentials K2
   })
 
-  test('keeps out a peer that has left once its time is over, until it has an invite', async () => {
-    const [a, b] = await meshOf('a', 'b')
-    await b.leave()
-    expect(await a.rotateSecret({ graceMs: 0 })).toMatchObject({ away: [], left: [] })
-    const late = await start({ dataDir: b.dataDir })
-    await soon(() => expect(JSON.stringify(late.status())).toContain('join with a new invite'))
-    await late.close()
-    await isWhole([a, await start({ dataDir: b.dataDir, invite: await a.invite() })])
-  })
-
-  test('is one secret after two changes at once, and nobody is reported as away', async () => {
-    const nodes = await meshOf('a', 'b', 'c')
-    const outcomes = await Promise.all([nodes[1].rotateSecret(), nodes[2].rotateSecret()])
-    await isWhole(nodes)
-    expect(outcomes.flatMap(({ away }) => away)).toEqual([])
-  })
-
-  test('handshake H5: a peer that was away trusts members that it has never met', async () => {
-    const [a, b] = await meshOf('a', 'b')
+  test('doorkeeper D2: a peer that was away finds its mesh among members that it has never met', async () => {
+    const [a, b] = await meshWith('call')
     await b.leave()
     await a.rotateSecret()
-    const c = await start({ secret: secretOf(a), join: addressesOf(a) })
-    await soon(() =>
-      expect(JSON.parse(readFileSync(join(c.dataDir, 'access.json'), 'utf8')).earlier).toHaveLength(1),
-    )
+    const c = await start({ invite: await a.invite() })
     await a.leave()
     await isWhole([c, await start({ dataDir: b.dataDir, join: addressesOf(c) })])
   })
@@ -188,7 +176,7 @@ describe('an expulsion', () => {
   test.each(['the head', 'another peer'])(
     'of %s ends its node, and its actors continue elsewhere',
     async (who) => {
-      const nodes = await meshOf('a', 'b', 'c', 'd')
+      const nodes = await meshWith('admin', 'admin', 'admin')
       const gone = nodes.find((node) => node.status().isHead === (who === 'the head'))!
       const others = nodes.filter((node) => node !== gone)
       const by = others[0]!
@@ -221,47 +209,24 @@ describe('an expulsion', () => {
   )
 
   test('the expelled peer tries all that its disk allows: nothing gets in, and it learns nothing', async () => {
-    const [a, b, c, d] = await meshOf('a', 'b', 'c', 'd')
-    const own = await d.invite({ uses: 10 })
-    const disk = tempDir()
+    const [a, b, c, d] = await meshWith('admin', 'admin', 'admin')
+    await d.rotateSecret()
+    const own = decodeInvite(await d.invite({ uses: 10 }))
     await d.close()
-    cpSync(d.dataDir, disk, { recursive: true })
-    const old = parseSecret(secretOf(d))
-    const identity = await loadIdentity(join(disk, 'identity.key'))
-    const meets = async (peer: TestPeer, member: MeshNode): Promise<string> =>
-      peer.network.connectTo(addressesOf(member)).then(
-        () => 'linked',
-        ({ code }) => code,
-      )
-    // With its own key, and with a second one for which it never asks admission.
-    const linked = [await attackers.start({ identity, secret: old }), await attackers.start({ secret: old })]
-    for (const peer of linked)
-      for (const member of [a, b, c]) expect(await meets(peer, member)).toBe('linked')
-    const pestering = setInterval(() => {
-      for (const { network } of linked)
-        for (const { peer } of network.connected())
-          network.sendService(peer, { service: 'secret', body: { want: '' } })
-    }, 1)
-    await a.expel('d').finally(() => clearInterval(pestering))
-    await soon(() => expect(linked.flatMap(({ network }) => network.connected())).toEqual([]))
-    const present = Buffer.from(parseSecret(secretOf(a)))
-    const heard = linked.flatMap((peer) => peer.of('service'))
-    const got = heard.flatMap(({ frame }) => (frame.body as { secrets?: Uint8Array[] }).secrets ?? [])
-    expect([got.length > 0, got.some((secret) => present.equals(secret))]).toEqual([true, false])
+    const [old, identity] = [parseSecret(secretOf(d)), await identityOf(d)]
+    const linked = await attackers.start({ identity, trust: showing(old) })
+    for (const member of [a, b, c]) expect(await meets(linked, member)).toBe('linked')
+    expect(await a.expel('d')).toMatchObject({ hasNewSecret: true, admins: named('a', 'b', 'c') })
+    await soon(() => expect(linked.network.connected()).toEqual([]))
     await attackers.stop()
 
-    const id = decodeInvite(await b.invite()).id
-    const believing = (invite?: Trust['invite']): Trust => ({
-      ...trustIn(old),
-      invite,
-      standing: () => 'member',
-    })
+    const present = Buffer.from(parseSecret(secretOf(a)))
     const tries = [
-      ['EXPELLED', { identity, trust: believing() }],
-      ['EXPELLED', { identity, secret: present }],
-      ['WRONG_SECRET', { trust: believing() }],
-      ['WRONG_SECRET', { trust: believing(decodeInvite(own) as Trust['invite']) }],
-      ['WRONG_SECRET', { trust: believing({ id, secret: secretOfInvite(old, id) }) }],
+      ['EXPELLED', { identity, trust: showing(old) }],
+      ['EXPELLED', { identity, trust: showing(present) }],
+      ['WRONG_SECRET', { trust: showing(old) }],
+      ['INVITE_WITHDRAWN', { trust: showing(own.secret, own.id, own.meshKey) }],
+      ['INVITE_WITHDRAWN', { trust: showing(old, decodeInvite(await b.invite()).id) }],
     ] as const
     await Promise.all([a, b, c].map((node) => node.close()))
     const again = await Promise.all([a, b, c].map(({ dataDir }) => start({ dataDir })))
@@ -282,11 +247,60 @@ describe('an expulsion', () => {
       expect(readFileSync(join(parentPath, name)).includes(present), name).toBe(false)
   })
 
+  test('doorkeeper D3: holds although a member that was down takes the old secret', async () => {
+    const [a, stale] = await meshWith('call')
+    const old = secretOf(a)
+    const x = await start({ name: 'x', secret: old, join: addressesOf(a), ...guest })
+    await Promise.all([stale.close(), x.close()])
+    await a.expel('x')
+    const { id, meshKey } = decodeInvite(await a.invite())
+    await a.close()
+    const back = await start({ dataDir: stale.dataDir })
+    const hostile = await attackers.start({ trust: showing(parseSecret(old), id, meshKey) })
+    expect(await meets(hostile, back)).toBe('linked')
+    const again = await start({ dataDir: a.dataDir })
+    await soon(() => expect(hostile.network.connected()).toEqual([]))
+    expect(await meets(hostile, again)).toBe('INVITE_WITHDRAWN')
+    expect([listed(again, hostile.id), again.invites()]).toMatchObject([undefined, [{ usedBy: [] }]])
+  })
+
+  test('doorkeeper D2: of a host leaves the secret, and what it knows opens no link to a peer without a head', async () => {
+    const [a, b] = await meshWith('call')
+    const [before, invite] = [secretOf(a), await a.invite({ uses: 2 })]
+    await start({ name: 'x', invite, ...guest })
+    await b.close()
+    expect(await a.expel('x')).toMatchObject({ hasNewSecret: false, withdrawn: 1 })
+    await (await start({ secret: before, join: addressesOf(a), ...guest })).leave()
+    await a.close()
+    const { secret, id, meshKey } = decodeInvite(invite)
+    const hostile = await attackers.start({ trust: showing(secret, id, meshKey) })
+    expect(await meets(hostile, await start({ dataDir: b.dataDir }))).toBe('UNREACHABLE')
+  })
+
+  test('doorkeeper D5: is not believed on the word of one host', async () => {
+    const [a, b] = await meshWith('call')
+    const x = await start({ invite: await a.invite(), ...guest })
+    await isWhole([a, b, x])
+    await Promise.all([a.close(), x.close()])
+    const codes: string[] = []
+    b.on('warning', ({ code }) => codes.push(code))
+    const trust: Trust = { ...showing(createSecret()), refusalOf: async () => 'EXPELLED' }
+    await meets(await attackers.start({ identity: await identityOf(x), trust }), b)
+    await soon(() => expect(codes).toContain('EXPELLED'))
+    expect(codes).not.toContain('STOPPED')
+  })
+
   test('holds for a peer that is restored from a later backup, or has lost its list of members', async () => {
-    const [a, b] = await meshOf('a', 'b')
+    const [a, b] = await meshWith('admin')
     const x = await start({ name: 'x', invite: await a.invite(), ...guest })
     await isWhole([a, b, x])
-    const lurking = await expelAndLurk(a, x)
+    await x.close()
+    await a.expel('x')
+    const { meshKey } = decodeInvite(await a.invite())
+    const lurking = await attackers.start({
+      identity: await identityOf(x),
+      trust: showing(createSecret(), undefined, meshKey),
+    })
     await isWhole([a, b])
     const [file, restored] = [join(tempDir(), 'backup'), tempDir()]
     await b.backupPeer(file)
@@ -295,21 +309,19 @@ describe('an expulsion', () => {
     rmSync(join(b.dataDir, 'access.json'))
     for (const dataDir of [restored, b.dataDir]) {
       const node = await start({ dataDir })
-      await expect(lurking.network.connectTo(addressesOf(node))).rejects.toMatchObject({
-        code: 'WRONG_SECRET',
-      })
+      expect(await meets(lurking, node)).toBe('UNREACHABLE')
       await node.close()
     }
   })
 
-  test('doorkeeper D2: ends a connection that the peer keeps without a link', async () => {
+  test('doorkeeper D3: ends a connection that the peer keeps without a link', async () => {
     const a = await start()
     const x = await start({ name: 'x', invite: await a.invite(), ...guest })
     await x.close()
     const { node, connect } = await startLibp2p({
       identity: await loadIdentity(join(x.dataDir, 'identity.key')),
       listen: [],
-      gossip: new Gossip({ keys: deriveKeys(parseSecret(secretOf(x))), receive() {}, debug() {} }),
+      gossip: new Gossip({ receive() {}, debug() {} }),
       gate: new Gate({ isAllowed: () => true, warn() {} }),
     })
     const kept = await connect(multiaddr(addressesOf(a)[0]!), {
@@ -324,29 +336,27 @@ describe('an expulsion', () => {
   })
 
   test('is refused for this peer and for unknown ones; a peer that has left can be expelled', async () => {
-    const [a, b] = await meshOf('a', 'b')
+    const [a, b] = await meshWith('admin')
     await expect(a.expel('a')).rejects.toMatchObject({
       code: 'BAD_INPUT',
       message: expect.stringContaining('mesh leave'),
     })
     await expect(a.expel('x')).rejects.toMatchObject({ code: 'BAD_INPUT' })
     await b.leave()
-    expect(await a.expel('b')).toMatchObject({ left: [], invited: [] })
+    expect(await a.expel('b')).toMatchObject({ away: [], invited: [] })
     await endsAtOnce(b)
   })
 
   test('of one of two peers needs force, and then the other continues with its copies', async () => {
-    const [a, b] = await meshOf('a', 'b')
+    const [a, b] = await meshWith('admin')
     const names = ['1', '2', '3', '4', '5', '6']
     for (const name of names) await a.actor(Counter, name).increment()
     await expect(b.expel('a')).rejects.toMatchObject({
       code: 'MESH_UNAVAILABLE',
       message: expect.stringContaining('Add another peer first'),
     })
-    const isHead = a.status().isHead
     expect(await b.expel('a', { force: true })).toMatchObject({ invited: named('b') })
-    if (isHead) await b.rescue({ acceptLoss: true })
-    else await b.recover('a', { acceptLoss: true })
+    await b.rescue({ acceptLoss: true })
     for (const name of names) expect(await b.actor(Counter, name).increment()).toBe(2)
   })
 })

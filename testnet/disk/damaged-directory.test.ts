@@ -73,7 +73,8 @@ const whole = (nodes: readonly MeshNode[]): Promise<void> =>
 /** A mesh whose counter is at 1. */
 async function meshOf(size: number, options: Partial<NodeOptions> = {}): Promise<[MeshNode, ...MeshNode[]]> {
   const nodes: [MeshNode, ...MeshNode[]] = [await start(options)]
-  while (nodes.length < size) nodes.push(await start({ ...options, invite: await nodes[0].invite() }))
+  while (nodes.length < size)
+    nodes.push(await start({ ...options, invite: await nodes[0].invite({ role: 'admin' }) }))
   await add(nodes[0])
   await whole(nodes)
   return nodes
@@ -159,15 +160,13 @@ describe('small files', () => {
     expect(await add(await start({ dataDir }))).toBe(2)
   })
 
-  test('both copies of the secret: the peer refuses until it has a new one, with which others join', async () => {
+  test('both copies of the secret: the peer goes on without it, and others join', async () => {
     const dataDir = await loneDirectory()
     const file = join(dataDir, 'mesh.secret')
     lose(dataDir, 'access.json')
-    for (const damage of ['cut', 'delete'] as const) {
-      damageFile(file, damage)
-      await expect(start({ dataDir })).rejects.toMatchObject(refusal('write a new secret into it'))
-    }
-    writeFileSync(file, randomBytes(32).toString('hex'))
+    damageFile(file, 'cut')
+    await expect(start({ dataDir })).rejects.toMatchObject(refusal('move it away'))
+    damageFile(file, 'delete')
     const node = await start({ dataDir })
     expect(await add(await start({ invite: await node.invite() }))).toBe(2)
   })

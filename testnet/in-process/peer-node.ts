@@ -132,6 +132,7 @@ export class PeerNode extends BaseNode implements MeshNode {
   readonly invites = (): readonly never[] => []
   readonly withdrawInvite = missing('withdrawInvite')
   readonly rotateSecret = missing('rotateSecret')
+  readonly setRole = missing('setRole')
   readonly expel = missing('expel')
   readonly backup = missing('backup')
   readonly backupPeer = missing('backupPeer')

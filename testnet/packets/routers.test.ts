@@ -9,6 +9,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import { expect, onTestFailed, onTestFinished, test, vi } from 'vitest'
+import type { Role } from '../../mesh/registry/roles.ts'
 import { ControlClient } from '../../node/control/client.ts'
 import { guardChild } from '../orphans.ts'
 import { canLosePackets, packetsHere } from './available.ts'
@@ -71,7 +72,8 @@ function peerOn(machine: Namespace, name: string, flags: readonly string[]) {
         })
       await soon(async () => expect(await status()).toMatchObject({ admitted: true }))
     },
-    invite: async () => (await control.send('POST /v1/invite', {})).invite,
+    invite: async () => (await control.send('POST /v1/invite', { role: 'admin' })).invite,
+    setRole: (peer: string, role: Role) => control.send('POST /v1/role', { peer, role }),
     call: async (ledger: string, method: string, ...args: string[]) =>
       (
         await control.send('POST /v1/call', {
@@ -88,7 +90,7 @@ function peerOn(machine: Namespace, name: string, flags: readonly string[]) {
 }
 type Peer = ReturnType<typeof peerOn>
 
-async function serverAndHomes(ofServer: readonly string[], ofHomes: readonly string[]) {
+async function serverAndHomes(ofServer: readonly string[], ofHomes: readonly string[], serverRole?: Role) {
   const internet = await Namespace.make((packetsHere() as { readonly privilege: Privilege }).privilege)
   onTestFinished(() => internet.end())
   const atHome = async (name: string, network: string): Promise<Peer> => {
@@ -100,6 +102,7 @@ async function serverAndHomes(ofServer: readonly string[], ofHomes: readonly str
   const [desktop, laptop] = [await atHome('desktop', '198.51.100'), await atHome('laptop', '203.0.113')]
   await server.start()
   await desktop.start(await server.invite())
+  if (serverRole) await desktop.setRole('server', serverRole)
   await laptop.start(await desktop.invite())
   const whole = () =>
     soon(async () => {
@@ -188,10 +191,18 @@ test.skipIf(!canLosePackets())(
 )
 
 test.skipIf(!canLosePackets())(
-  'peers behind routers need nothing but an invite, also if the server has only a WebSocket',
+  'peers behind routers need nothing but an invite, also if the server has only a WebSocket, and may only keep',
   async () => {
-    const { server, laptop } = await serverAndHomes(['--listen', 'ws://0.0.0.0:8080'], [])
-    await underLoad(laptop, newLedgers(), async () => {})
+    const { server, desktop, laptop, whole } = await serverAndHomes(
+      ['--listen', 'ws://0.0.0.0:8080'],
+      [],
+      'keep',
+    )
+    await underLoad(laptop, newLedgers(), async () => {
+      await desktop.kill()
+      await desktop.start()
+    })
+    await whole()
     expect(await laptop.says('members')).toMatch(/desktop .* alive via server/)
     expect(await server.says('doctor')).toContain(
       'server is the relay for desktop ↔ laptop. No other peer can',

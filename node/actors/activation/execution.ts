@@ -32,7 +32,7 @@ import { GRACE_MS, type Job } from './jobs.ts'
 import type { Ending, KeyedCalls } from './keyed-calls.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once, type ReadState } from './output-gate.ts'
-import { encodeWithin, replacementIn, replacing, toSend, withAlarms } from './system-calls.ts'
+import { encodeWithin, replacementIn, replacing, toSend, withAlarms, wrapped } from './system-calls.ts'
 
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
 const NOTHING = new Uint8Array()
@@ -211,7 +211,7 @@ export class Execution {
     const { services, log, isOver, gate, executor } = this.#init
     const { frame } = job
     if (frame.method === STATE) {
-      const result = encodeWithin(services, toSend(log))
+      const result = encodeWithin(services, wrapped(frame.actor, toSend(log), services.cipher))
       return this.#answerUnrecorded(
         job,
         { kind: 'result', result },

@@ -29,6 +29,7 @@ import {
   replacing,
   toSend,
   withAlarms,
+  wrapped,
 } from './system-calls.ts'
 import { START } from './trials.ts'
 
@@ -98,7 +99,8 @@ export class ActorRepairs {
   #read(job: Job): void {
     const log = this.#init.log.now
     if (log === undefined) return
-    const result = encodeWithin(this.#init.services, toSend(log))
+    const { services, entry } = this.#init
+    const result = encodeWithin(services, wrapped(entry.key, toSend(log), services.cipher))
     const reply = this.#take(job)
     const gate = this.#gate(log)
     if (reply)

@@ -4,11 +4,13 @@
 
 import { isBytes } from '../../../checkpoint/realms.ts'
 import { type Agenda, type AgendaChange, agendaChange } from '../../../checkpoint/records/agenda.ts'
-import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import { decode, decodeUser, encode } from '../../../checkpoint/records/codec.ts'
+import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import { type Patch, VALUE } from '../../../checkpoint/records/patches.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StoredState } from '../../../checkpoint/records/replay.ts'
 import { bytes, count, list, object, optional, text, tryRead } from '../../../checkpoint/shapes.ts'
+import type { ActorKey } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { besideCalls } from '../call/scope.ts'
@@ -50,6 +52,23 @@ export const toSend = ({
   fields,
 })
 
+/** In an encrypted mesh, only a peer that has the key can read a state or give one. Any peer can claim to have it. */
+export const wrapped = (
+  actor: ActorKey,
+  state: SentState,
+  cipher: Keyring | undefined,
+): SentState | Uint8Array => cipher?.encrypt({ what: 'sent', actor }, encode(state)) ?? state
+
+/** Undefined if it is no state, or only one side has a key. Throws if the keys differ. */
+export function unwrapped(
+  actor: ActorKey,
+  sent: unknown,
+  cipher: Keyring | undefined,
+): SentState | undefined {
+  if (cipher === undefined) return tryRead(sentState, sent)
+  return isBytes(sent) ? tryRead(sentState, decode(cipher.decrypt({ what: 'sent', actor }, sent))) : undefined
+}
+
 interface Actor {
   readonly entry: ActorEntry
   readonly info: TypeInfo
@@ -75,7 +94,7 @@ export async function replacementIn(
     const earlier = await history.stateAt(entry, source, makeRef)
     return { did: `#restore ${source}`, stored: presentOf(info, earlier, makeRef), alarms: [] }
   }
-  const sent = tryRead(sentState, source)
+  const sent = unwrapped(entry.key, source, cipher)
   if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs the number of a record`)
   const { version, fields, alarms = [] } = sent
   const stored = { state: decodeUser(sent.state, makeRef) as object, version, fields }

@@ -1,5 +1,5 @@
 // Creates an actor in the registry, or its shard. The options come from its class, so a peer without the class asks
-// another one.
+// another one. So does a peer that may not host.
 
 import { isError } from '../../../checkpoint/realms.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
@@ -14,6 +14,7 @@ import type { ActorOptions, RegistryState } from '../../../mesh/registry/types.t
 import { BadInputError, UnknownTypeError } from '../../api/errors.ts'
 import { type MeshHandle, question, SilentPeer } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
+import { isHost } from '../../driver/rights.ts'
 import type { Clock } from '../../ports.ts'
 import { encrypted } from '../messages/encryption.ts'
 import { isReserved } from '../type/reserved.ts'
@@ -30,6 +31,7 @@ export const CREATE = question(
   'create',
   object<Referent>({ type: text(), name: text(), init: bytes }),
   text(),
+  'call',
 )
 
 export interface CreationParts {
@@ -98,7 +100,7 @@ export class Creation {
   }
 
   async #attempt(target: Target): Promise<string> {
-    const isAble = this.#mesh.registry?.keyId === this.#cipher?.keyId
+    const isAble = isHost(this.#mesh) && this.#mesh.registry?.keyId === this.#cipher?.keyId
     const { info } = target
     const why = info !== undefined && isAble ? await this.#command(target, info) : await this.#ask(target)
     if (why === '') await this.#mesh.catchUp(ATTEMPT_MS).catch(() => {})

@@ -3,17 +3,21 @@
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { RequestIds } from '../../driver/request-ids.ts'
+import { isHost, notAllowed, tokenOf } from '../../driver/rights.ts'
 import type { ProbeFrame, RefuseFrame } from '../messages/cycle-frames.ts'
-import type { Reply } from '../messages/frames.ts'
 import {
   type Answer,
   CALL_SERVICE,
   type CallFrame,
   type CancelFrame,
+  type Frame,
   type MoreFrame,
+  type Reply,
+  refusal,
 } from '../messages/frames.ts'
 import { pack, readBody } from '../messages/packed.ts'
 import { Recent } from './cancellation.ts'
+import { isCallOf, isPlainCall } from './plain-calls.ts'
 
 export interface CallServer {
   receive(frame: CallFrame, reply: Reply): void
@@ -106,17 +110,28 @@ export class Exchange {
     const frame = readBody(body)
     if (frame === undefined) return
     const { token } = frame
-    const answer = (body: object): void => void this.#mesh.sendService(from, { service: CALL_SERVICE, body })
+    const reply: Reply = (answer) =>
+      void this.#mesh.sendService(from, { service: CALL_SERVICE, body: { kind: 'answer', answer, token } })
+    if (isHost(this.#mesh, from)) this.#serve(from, frame, reply)
+    else if (frame.kind === 'call' && !isPlainCall(from, frame))
+      reply(refusal(notAllowed(this.#mesh, 'this call', from)))
+    else if (
+      (frame.kind === 'call' || frame.kind === 'cancel' || frame.kind === 'more') &&
+      isCallOf(from, frame)
+    )
+      this.#serve(from, { ...frame, token: tokenOf(from, token) }, reply)
+  }
+
+  #serve(from: PeerId, frame: Frame, answer: Reply): void {
     if (frame.kind === 'call') {
       // The answer is still on its way. Another copy would only come after it, and delay everything else.
       if (this.#large.has(frame.token) && this.#mesh.queued(from) > 0) return
       this.#server.receive(frame, (reply) => {
         if (reply.kind === 'result' && reply.result.length > LARGE_BYTES) this.#large.add(frame.token, true)
-        answer({ kind: 'answer', answer: reply, token })
+        answer(reply)
       })
     } else if (frame.kind === 'cancel') this.#server.cancel(frame)
-    else if (frame.kind === 'more')
-      this.#server.more(frame, (reply) => answer({ kind: 'answer', answer: reply, token }))
+    else if (frame.kind === 'more') this.#server.more(frame, answer)
     else if (frame.kind === 'answer') this.#hear(frame.token, frame.answer)
     else if (frame.kind === 'probe') this.#server.probe(frame)
     else this.#server.refuse(frame)

@@ -89,14 +89,15 @@ export const FIND = question(
   list(found),
 )
 
-// The questions to a peer's indexes, which journal/indexes.ts explains.
+// The questions to a peer's indexes, which journal/indexes.ts explains. Callers may know which actors exist.
 export const TRACES = question(
   'traces',
   object<Extent & { actors: readonly ActorKey[] }>({ ...extent, actors: list(actor) }),
   rows,
+  'call',
 )
 /** With the length 0, an open journal is read as far as the peer has it. */
-export const RANGE = question('range', inRange, rows)
+export const RANGE = question('range', inRange, rows, 'call')
 export const NAMES = question('names', inRange, list(actor))
 export const SUMMARY = question(
   'summary',

@@ -22,7 +22,12 @@ export interface Claim extends Name, Made {
 export type Claimed = 'created' | 'name-taken' | 'wrong-key'
 
 /** Null: there was no such actor at some moment after the question was asked. */
-export const MEMBER = question('member', object<Name>({ actor, shardEpoch: count }), nullable(shardMember))
+export const MEMBER = question(
+  'member',
+  object<Name>({ actor, shardEpoch: count }),
+  nullable(shardMember),
+  'call',
+)
 
 /** Creates the actor if the name is free. */
 export const CLAIM = question(

@@ -1,9 +1,10 @@
 // The watches that this peer has begun, one subscription for equal actor, method and arguments. Also delivers the frames
 // of watches, to these subscriptions and to the host.
 
-import type { BootId, PeerId } from '../../../mesh/ids.ts'
+import { type BootId, type PeerId, typeOfActor } from '../../../mesh/ids.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
+import { isHost, tokenOf } from '../../driver/rights.ts'
 import { Debounce, Sweep } from '../../timing.ts'
 import { tracing } from '../../tracing.ts'
 import type { CallServices } from '../call/call-services.ts'
@@ -19,6 +20,7 @@ import {
   type ToWatcher,
   WATCH_SERVICE,
 } from '../messages/watch-frames.ts'
+import { DEAD_LETTERS_TYPE } from '../type/reserved.ts'
 import type { HostedWatches } from './hosted-watches.ts'
 import type { Following } from './reader.ts'
 import { type Follower, NOT_BEGUN, Subscription, type SubscriptionInit, TICK_MS } from './subscription.ts'
@@ -143,10 +145,14 @@ export class Subscriptions {
   #receive(from: PeerId, boot: BootId, frame: ToHost | ToWatcher): void {
     const { mesh, closed: isClosed } = this.#services
     if (isClosed()) return
-    if (frame.kind === 'news' || frame.kind === 'over') return this.#streams.get(frame.token)?.hear(frame)
-    this.#hosted().receive(frame, {
+    const { token } = frame
+    const isOfHost = isHost(mesh, from)
+    if (frame.kind === 'news' || frame.kind === 'over')
+      return isOfHost ? this.#streams.get(token)?.hear(frame) : undefined
+    if (frame.kind === 'watch' && typeOfActor(frame.actor) === DEAD_LETTERS_TYPE) return // No app can watch them.
+    this.#hosted().receive(isOfHost ? frame : { ...frame, token: tokenOf(from, token) }, {
       watcher: boot,
-      send: (answer) => void this.#send(from, answer),
+      send: (answer) => void this.#send(from, { ...answer, token }),
       queued: () => (from === mesh.self ? 0 : mesh.queued(from)),
     })
   }

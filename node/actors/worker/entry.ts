@@ -27,6 +27,7 @@ export {
   PortInUseError,
   PublicError,
   ReentrantCallError,
+  RoleTooLowError,
   SetAsideError,
   StateError,
   StepInterruptedError,

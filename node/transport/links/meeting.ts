@@ -149,8 +149,8 @@ export class Meeting {
     return named === undefined ? undefined : this.#init.links.asGoodAs(peerId(named), isCircuit(target))
   }
 
-  /** Meets any peer at the first of these addresses that answers. */
-  async attempt(targets: readonly Multiaddr[], patience: number): Promise<Attempt> {
+  /** Meets any peer at the first of these addresses that answers. `isGiven`: a person gave them. */
+  async attempt(targets: readonly Multiaddr[], patience: number, isGiven = false): Promise<Attempt> {
     const where = targets.map(inWords).join(', ')
     if (this.#stopped) return failed(where, 'STOPPED', 'this peer is stopping')
     let connection: Connection
@@ -165,7 +165,7 @@ export class Meeting {
       this.#leave(connection)
       return { kind: 'linked', peer }
     }
-    return await this.meet(connection, HANDSHAKE_TIMEOUT_MS * patience, where)
+    return await this.meet(connection, HANDSHAKE_TIMEOUT_MS * patience, where, isGiven)
   }
 
   /** Makes a connection a link. */
@@ -173,6 +173,7 @@ export class Meeting {
     connection: Connection,
     timeoutMs: number,
     where = inWords(connection.remoteAddr),
+    isGiven = false,
   ): Promise<Attempt> {
     const peer = peerOf(connection)
     let stream: Stream
@@ -188,7 +189,7 @@ export class Meeting {
         ? failed(where, 'NOT_A_MESH_PEER', SOMETHING_ELSE)
         : failed(where, 'UNREACHABLE', dialFailure(error))
     }
-    const verdict = await this.#shake(stream, connection, 'dial', timeoutMs)
+    const verdict = await this.#shake(stream, connection, 'dial', timeoutMs, isGiven)
     if (verdict.kind === 'refused') return failed(where, verdict.code, refusalText[verdict.code])
     if (verdict.kind === 'failed') return failed(where, 'UNREACHABLE', verdict.detail)
     return (await this.#linked(peer))
@@ -213,6 +214,7 @@ export class Meeting {
     connection: Connection,
     role: 'dial' | 'listen',
     timeoutMs: number,
+    isGiven = false,
   ): Promise<Verdict> {
     const { links, self } = this.#init
     const peer = peerOf(connection)
@@ -225,6 +227,7 @@ export class Meeting {
       self,
       remote: peer,
       trust: this.#init.trust,
+      isGiven,
       // handshake H2: asked only once the other side has shown that it belongs.
       introduce: () => {
         trust(connection)

@@ -8,6 +8,7 @@ import type { MeshMessage } from '../../../mesh/messages.ts'
 import type { ServiceFrame } from '../../ports.ts'
 import { createIdentity, type Identity, peerIdOf } from '../identity.ts'
 import { type LibP2pNetwork, type NetworkOptions, startNetwork } from '../network.ts'
+import { isProof, SigningKey } from '../secret.ts'
 import type { Trust } from '../trust.ts'
 
 export type Heard =
@@ -48,14 +49,17 @@ export class TestPeer {
 export const secretOf = (text: string): Uint8Array => Buffer.alloc(32, text)
 
 /** Trusts whoever has that secret, and nobody else. */
-export const trustIn = (secret: Uint8Array): Trust => ({
-  secrets: [secret],
-  present: secret,
-  invite: undefined,
-  standing: () => 'stranger',
-  redeem: async () => 'INVITE_WITHDRAWN',
-  expelledBy: () => {},
-})
+export function trustIn(secret: Uint8Array): Trust {
+  const key = new SigningKey(secret)
+  return {
+    meshKey: key.publicKey,
+    standing: () => 'stranger',
+    papersFor: (self) => ({ proofs: [key.proofFor(self)], marks: [] }),
+    refusalOf: async ({ proofs, peer }) =>
+      proofs.some((proof) => isProof(proof, key.publicKey, peer)) ? undefined : 'WRONG_SECRET',
+    expelledBy: () => {},
+  }
+}
 
 export type PeerOptions = Partial<Omit<NetworkOptions, 'boot'>> & { readonly secret?: Uint8Array }
 

@@ -17,7 +17,8 @@ import { type Targets, target } from '../target.ts'
 
 const node = new FakeNode(mkdtempSync(join(tmpdir(), 'node-')))
 node.onCall = (_type, _name, _method, args) => args
-for (const method of ['withdrawInvite', 'rotateSecret', 'expel']) Reflect.set(node, method, () => ({}))
+for (const method of ['withdrawInvite', 'rotateSecret', 'expel', 'setRole'])
+  Reflect.set(node, method, () => ({}))
 const { socket } = await startControlServer(node)
 
 /** Has the fields of all requests. */
@@ -25,7 +26,7 @@ const body = Buffer.from(
   JSON.stringify({
     ...{ type: 'A', name: 'b', method: 'm', args: [{ a: [1] }], init: [], options: { a: 1 }, timeoutMs: 1 },
     ...{ restart: true, limit: 1, before: 1, record: 1, file: 'f', as: 'c', target: 'p', acceptLoss: false },
-    ...{ id: '0badcafe', peer: 'p', uses: 1, graceMs: 1 },
+    ...{ id: '0badcafe', peer: 'p', uses: 1, role: 'keep' },
     ...{ key: 'k', value: { a: 1 }, expected: null, ifVersion: 1, prefix: '', after: 0 },
   }),
 )
@@ -33,7 +34,7 @@ const routes = [
   'GET /v1/status',
   ...[
     'call create stop kill delete history state explain restore fork rescue recover backup restore-actor',
-    'invite withdraw rotate expel',
+    'invite withdraw rotate expel role',
   ]
     .flatMap((names) => names.split(' '))
     .map((name) => `POST /v1/${name}`),
@@ -59,6 +60,8 @@ function ask(request: Buffer): Promise<string> {
 
 const invite = {
   meshId: 'm',
+  spare: ['b.example:1'],
+  meshKey: 'k'.repeat(43),
   id: '0badcafe',
   secret: new Uint8Array(32),
   addresses: ['/ip4/1.2.3.4/tcp/1', 'a.example:1'],

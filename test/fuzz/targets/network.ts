@@ -142,14 +142,12 @@ function framesIn(parts: readonly Uint8Array[]): unknown {
   return { frames, wrong: parts.map((part) => reader.push(part)).at(-1), held: reader.held }
 }
 
-const nonce = '0f'.repeat(32)
+const papers = { proofs: ['p'.repeat(86)], marks: ['0f'.repeat(16)] }
 const self = { boot, meshId: log, name: 'n', addresses: ['/ip4/1.2.3.4/tcp/1'] }
 const handshakes = [
-  { kind: 'hello', version: 2, nonce },
-  { kind: 'challenge', version: 2, nonce, proof: nonce },
-  { kind: 'proof', proof: nonce, self },
-  { kind: 'hello', version: 2, nonce, invite: '0badcafe' },
-  { kind: 'proof', proof: nonce, more: [nonce], self },
+  { kind: 'hello', version: 3 },
+  { kind: 'challenge', version: 3, papers },
+  { kind: 'proof', papers: { ...papers, invite: '0badcafe' }, self },
   { kind: 'welcome', self },
   { kind: 'open' },
   { kind: 'reject', code: 'DUPLICATE' },

@@ -231,7 +231,7 @@ const backupTarget = (seeds: typeof backups, keys: readonly Cipher[]) =>
         asFile(bytes),
         {
           head: ({ logs }) => new Map(logs),
-          peer: ({ identity, secret }) => Buffer.concat([identity, secret]),
+          peer: ({ identity, secret = none }) => Buffer.concat([identity, secret]),
           piece: ({ proofs }) => Buffer.concat(proofs),
         },
         keys,

@@ -1,0 +1,27 @@
+// `mesh role`: changes what a member may do.
+
+import { argument, type CommandSpec } from './helpers/command.ts'
+import { count, wrap } from './helpers/output.ts'
+import { parseRole } from './helpers/parse.ts'
+import { rotationText } from './rotate.ts'
+
+export const roleCommand: CommandSpec = {
+  usage: 'role <peer> <role>',
+  summary: 'Change what a member may do.',
+  details:
+    'The roles are call, keep, host and admin. Run it on an admin. A lower role ends all invites, and for an admin it changes the secret. While no admin is running, "mesh role <peer> admin" on most of the running hosts makes one.',
+  async run(run) {
+    const { dataDir } = run.options()
+    const role = parseRole(argument(run, 1))
+    const outcome = await run.services
+      .control(dataDir)
+      .send('POST /v1/role', { peer: argument(run, 0), role })
+    const { peer, missingVotes } = outcome
+    run.print(outcome, () =>
+      missingVotes > 0
+        ? wrap(`${peer.name} is no admin yet. Run the same command on ${count(missingVotes, 'more host')}.`)
+        : wrap(`${peer.name} has the role ${role}.`) + rotationText(outcome, dataDir),
+    )
+    return undefined
+  },
+}

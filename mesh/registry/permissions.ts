@@ -1,0 +1,110 @@
+// Who may give which command.
+//
+// O1 A command needs the role that the table names, at the moment when it is applied.
+// O2 Below an admin, an issuer speaks only for its own peer, boots and store. A host may also let a dead boot leave.
+// O3 The head's own decisions come only from the head, or from an admin.
+// O4 The head checks the proof of a new member. The member that passes it on may be stale, or hostile.
+// O5 A boot gives no orders before it is admitted. The head does: its admission may have to wait for them.
+
+import type { Env } from '../env.ts'
+import { type PeerId, peerOfBoot } from '../ids.ts'
+import { hasSecret, isExpelled, isGone, memberOf, roleIn } from './access.ts'
+import { allows, type Role, whyNotAllowed } from './roles.ts'
+import type { Command, CommandResult, IssuedCommand, RegistryState } from './types.ts'
+
+/** `proof`: whoever has one (O4). */
+export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'proof'>> = {
+  redeem: 'proof',
+
+  noop: 'call',
+  admit: 'call',
+  stopping: 'call',
+  leaving: 'call',
+  left: 'call',
+
+  stored: 'keep',
+
+  use: 'host',
+  open: 'host',
+  close: 'host',
+  trim: 'host',
+  archive: 'host',
+  woken: 'host',
+  shard: 'host',
+  detach: 'host',
+  attach: 'host',
+  buried: 'host',
+  counted: 'host',
+  acceptLoss: 'host',
+  create: 'host',
+  move: 'host',
+  stop: 'host',
+  kill: 'host',
+  restart: 'host',
+  delete: 'host',
+  released: 'host',
+  migrating: 'host',
+  failed: 'host',
+  started: 'host',
+  notice: 'host',
+  trying: 'host',
+  tried: 'host',
+  rekey: 'host',
+  nominate: 'host',
+
+  retire: 'head',
+  rekeep: 'head',
+  dissolve: 'head',
+  recover: 'head',
+  assign: 'head',
+  useKey: 'head',
+  dropKey: 'head',
+
+  invite: 'admin',
+  withdraw: 'admin',
+  rotate: 'admin',
+  expel: 'admin',
+  role: 'admin',
+}
+
+const refused = (detail: string): CommandResult => ({ ok: false, why: 'not-allowed', detail })
+
+/** O1, O2 */
+export function refusalOf(state: RegistryState, peer: PeerId, command: Command): CommandResult | undefined {
+  if (isExpelled(state, peer)) return { ok: false, why: 'expelled', detail: 'this peer was expelled' } // access X2
+  const [role, needed] = [roleIn(state, peer), COMMAND_ROLES[command.kind]]
+  if (role === 'admin' || needed === 'proof') return undefined
+  const least = needed === 'head' ? 'host' : needed
+  if (!allows(role, least))
+    return refused(whyNotAllowed(`"${command.kind}"`, least, memberOf(state, peer)?.name ?? peer, role))
+  return needed === 'head' || isOwn(state, peer, command)
+    ? undefined
+    : refused('a peer speaks only for itself')
+}
+
+function isOwn(state: RegistryState, peer: PeerId, command: Command): boolean {
+  const isForAbsentee = (command.kind === 'leaving' || command.kind === 'left') && isGone(state, command.boot)
+  if (isForAbsentee && roleIn(state, peer) === 'host') return true
+  if (command.kind === 'admit') {
+    const { entry, stopped = entry.boot } = command
+    return [entry.peer, peerOfBoot(entry.boot), peerOfBoot(stopped)].every((each) => each === peer)
+  }
+  if (command.kind === 'stored') return command.store === state.peers.get(peer)?.store
+  return command.kind === 'acceptLoss' || !('boot' in command) || peerOfBoot(command.boot) === peer
+}
+
+/** The head does not log what it refuses. `later`: it says nothing, so the issuer asks again. */
+export function refusalAtHead(
+  { self, door }: Pick<Env, 'self' | 'door'>,
+  state: RegistryState,
+  { boot, command }: IssuedCommand,
+): CommandResult | 'later' | undefined {
+  const peer = peerOfBoot(boot)
+  if (command.kind === 'redeem')
+    return door.isProof(command.proof, command.key, command.peer) ? undefined : refused('the proof is wrong') // O4
+  if (peer === self) return undefined
+  const needed = COMMAND_ROLES[command.kind]
+  if (needed === 'head' && roleIn(state, peer) !== 'admin') return refused('only the head decides that') // O3
+  const isEarly = needed !== 'call' && hasSecret(state) && !state.boots.has(boot) // O5
+  return refusalOf(state, peer, command) ?? (isEarly ? 'later' : undefined)
+}

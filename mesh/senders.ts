@@ -1,0 +1,143 @@
+// Whose messages count. Hosts are believed, because each of them may be the head. Callers and keepers are not.
+//
+// Q1 A message needs the role that the table names.
+// Q2 A keeper answers only for its own store, and fetches only logs that it keeps.
+// Q3 A newer registry log counts from a caller or keeper only with the signature of the host that writes it. After a cold
+//    start, keepers may be the only ones who know it.
+// Q4 A caller or keeper tells facts only about itself, and its doubts about the receiver, who can refute them.
+// Q5 A relay can make up what it passes on. So it has to be a host, and commands about members need an admin.
+
+import { type PeerId, peerOfBoot, type StoreId } from './ids.ts'
+import type { Pointer, Successor } from './log-types.ts'
+import { compareFacts } from './membership/facts.ts'
+import type { Fact } from './membership/types.ts'
+import type { MeshMessage } from './messages.ts'
+import type { Parts } from './parts.ts'
+import { COMMAND_ROLES } from './registry/permissions.ts'
+import { allows, type Role, withinRole } from './registry/roles.ts'
+
+export const MESSAGE_ROLES: Readonly<Record<MeshMessage['kind'], Role>> = {
+  view: 'call',
+  ping: 'call',
+  pong: 'call',
+  pingReq: 'call',
+  pingAck: 'call',
+  pointer: 'call',
+  follow: 'call',
+  cmd: 'call',
+  relay: 'call',
+
+  ack: 'keep',
+  logSealed: 'keep',
+  unknown: 'keep',
+  sealed: 'keep',
+  nack: 'keep',
+  busy: 'keep',
+  accepted: 'keep',
+  held: 'keep',
+  confirmed: 'keep',
+  fetch: 'keep',
+  fetched: 'keep',
+  surveyed: 'keep',
+
+  append: 'host',
+  seal: 'host',
+  accept: 'host',
+  fill: 'host',
+  confirm: 'host',
+  records: 'host',
+  done: 'host',
+  campaigning: 'host',
+  offer: 'host',
+  roll: 'host',
+  suggest: 'host',
+  survey: 'host',
+  relayed: 'host',
+  notRelayed: 'host',
+
+  vote: 'admin',
+}
+
+/** The message as far as it counts; undefined if it does not. */
+export function believed(parts: Parts, from: PeerId, message: MeshMessage): MeshMessage | undefined {
+  const role = parts.env.door.roleOf(from)
+  if (role === 'admin') return message
+  if (!allows(role, MESSAGE_ROLES[message.kind])) return undefined // Q1
+  if (role === 'host')
+    return message.kind === 'relayed' && isAboveHosts(message.message) ? undefined : message // Q5
+  if ('facts' in message) return { ...message, facts: believedFacts(parts, from, message.facts) }
+  return isOwnBusiness(parts, from, message) ? message : undefined
+}
+
+/** Q4 */
+export function believedFacts(
+  { env, membership }: Parts,
+  from: PeerId,
+  facts: readonly Fact[],
+): readonly Fact[] {
+  const role = env.door.roleOf(from)
+  if (role === undefined) return []
+  if (allows(role, 'host')) return facts
+  return facts.flatMap(({ behind: _, unreached, ...fact }) => {
+    if (fact.peer === env.self)
+      return compareFacts(fact, { ...membership.self, liveness: 'dead' }) > 0 ? [] : fact
+    if (fact.peer !== from) return []
+    // A few callers could make any host look cut off.
+    const links = role === 'keep' && unreached && { unreached }
+    return { ...fact, ...links, description: withinRole(fact.description, role) }
+  })
+}
+
+function isAboveHosts(message: MeshMessage): boolean {
+  if (message.kind !== 'cmd') return false
+  const { kind } = message.issued.command
+  return kind === 'nominate' || COMMAND_ROLES[kind] === 'admin'
+}
+
+function isOwnBusiness(parts: Parts, from: PeerId, message: MeshMessage): boolean {
+  if ('store' in message && isOfAnother(parts, from, message.store)) return false // Q2
+  switch (message.kind) {
+    case 'pingAck':
+      return !message.ok // Q4: it could keep a dead peer alive.
+    case 'pointer':
+      return isHarmless(parts, message.pointer)
+    case 'sealed':
+      return message.accepted === undefined || isOfHost(parts, message.accepted.successor) // Q3
+    case 'fetch': {
+      const journal = parts.follower.state?.journals.get(message.log)
+      if (journal === undefined) return message.log === parts.follower.log
+      return [...journal.keepers, ...(journal.archive?.wanted ?? [])].some(({ peer }) => peer === from) // Q2
+    }
+    default:
+      return true
+  }
+}
+
+/** A peer with a new disk still says that it lacks its old one, so not only its present store is its own. */
+function isOfAnother(
+  { follower: { state }, pointers, membership }: Parts,
+  from: PeerId,
+  store: StoreId,
+): boolean {
+  if (state?.peers.get(from)?.store === store) return false
+  const owners = [
+    ...(pointers.current?.keepers ?? []),
+    ...(state?.peers.values() ?? []),
+    ...[...(state?.journals.values() ?? [])].flatMap(({ keepers }) => keepers),
+  ]
+  const owner = owners.find((each) => each.store === store)
+  return owner ? owner.peer !== from : membership.get(from)?.description.store !== store
+}
+
+/** Q3. No signature covers the rescues, so only hosts can tell of a new one. */
+function isHarmless(parts: Parts, pointer: Pointer): boolean {
+  const known = parts.pointers.current
+  if (known === undefined) return false
+  return (
+    pointer.term <= known.term ||
+    (pointer.rescues.length === known.rescues.length && isOfHost(parts, pointer))
+  )
+}
+
+const isOfHost = ({ env }: Parts, successor: Successor): boolean =>
+  env.isHost(peerOfBoot(successor.writer)) && env.door.isSignedByWriter(successor)

@@ -1,0 +1,48 @@
+// The calls that a peer may make if its role does not let it host: those that an app makes. Only actors and the runtime
+// of a host call in another's name, reach private methods, or read and replace a state.
+
+import { decodeUser } from '../../../checkpoint/records/codec.ts'
+import { amount, anything, bytes, count, list, object, text, where } from '../../../checkpoint/shapes.ts'
+import { isBoot, type PeerId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
+import type { CallFrame } from '../messages/frames.ts'
+import { DEAD_LETTERS_TYPE, isReserved } from '../type/reserved.ts'
+
+/** A year. The time of the retry must be one that a record can hold. */
+const MAX_PAUSE_MS = 365 * 24 * 3600_000
+
+export const isCallOf = (peer: PeerId, { id: { caller } }: Pick<CallFrame, 'id'>): boolean =>
+  isBoot(caller) && peerOfBoot(caller) === peer
+
+export function isPlainCall(peer: PeerId, frame: CallFrame): boolean {
+  const { system, alarm, chain, id, actor } = frame
+  if (system || alarm || chain.length > 0 || id.path !== '' || !isCallOf(peer, frame)) return false
+  return typeOfActor(actor) !== DEAD_LETTERS_TYPE || isFailedSend(frame)
+}
+
+/** With an origin, it would be retried as an alarm. */
+const failedSend = object({
+  origin: where((value) => JSON.stringify(value) === '{}', 'that of an app'),
+  target: where(
+    (value) => typeof value === 'string' && /^[^/]+\/./s.test(value) && !isReserved(value),
+    'an actor of an app',
+  ),
+  incarnation: where((value) => value === undefined, 'left out'),
+  method: text(),
+  args: bytes,
+  init: bytes,
+  attempts: count,
+  cause: text(),
+})
+
+/** Anybody may leave a failed send of its own among the dead letters. Those of others show their arguments. */
+function isFailedSend({ method, args }: CallFrame): boolean {
+  if (method !== 'keep' && method !== 'adopt') return false
+  try {
+    const [work, pauseMs] = list(anything, 2)(decodeUser(args, undefined))
+    failedSend(work)
+    if (method === 'adopt') amount(MAX_PAUSE_MS)(pauseMs)
+    return true
+  } catch {
+    return false
+  }
+}
