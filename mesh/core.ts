@@ -291,7 +291,7 @@ export class MeshCore {
       case 'named':
         return this.#founding?.named(input.peers)
       case 'describe':
-        this.#offer = input.description
+        this.#offer = { ...this.#offer, ...input.description }
         return this.#describe()
       case 'load':
         return this.#member(input)

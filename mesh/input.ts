@@ -53,7 +53,8 @@ export type Input =
   | { readonly type: 'probed'; readonly boot: BootId; readonly result: ProbeResult }
   /** The other peers behind the addresses to join; undefined while one of these does not answer (founding F2). */
   | { readonly type: 'named'; readonly peers: readonly PeerId[] | undefined }
-  | { readonly type: 'describe'; readonly description: PeerDescription }
+  /** The fields that have changed. */
+  | { readonly type: 'describe'; readonly description: Partial<PeerDescription> }
   | { readonly type: 'load'; readonly load: number }
   /** `spentMs`: how much of `leaveTimeoutMs` the node has used before. */
   | { readonly type: 'leave'; readonly spentMs: number }

@@ -102,12 +102,12 @@ export function arrive(
  * The peer has left the table of peers, and may return by its key. A machine that came by the secret and has vanished
  * needs no key. It stays listed only if the mesh misses its copies, so that the status can name it.
  */
-export function mayReturn(table: RegistryTable, { peer, boot, canKeep }: PeerEntry): void {
+export function mayReturn(table: RegistryTable, { peer, boot, canKeep, addresses }: PeerEntry): void {
   const member = memberOf(table, peer)
   if (member === undefined) return
   const isMissed = canKeep && tolerance([...table.peers.values()].filter((each) => each.canKeep).length) < 1
   if (member.invitedBy || isMissed || !isGone(table, boot))
-    enter(table, { ...member, left: { kept: canKeep } })
+    enter(table, { ...member, left: { kept: canKeep, addresses } })
   else change(table, { members: table.access.members.filter((each) => each !== member) })
 }
 

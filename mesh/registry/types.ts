@@ -314,7 +314,7 @@ export interface MemberEntry {
   /** Left out if it came by the secret. */
   readonly invitedBy?: PeerId
   /** `kept`: it could keep copies when it left, so the others miss it. */
-  readonly left?: { readonly kept: boolean }
+  readonly left?: { readonly kept: boolean; readonly addresses: readonly string[] }
   /** The member that this host wants as an admin (access X5). */
   readonly votesFor?: PeerId
 }

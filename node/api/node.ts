@@ -81,7 +81,10 @@ export interface NodeOptions {
    * directory, or a new one for a new mesh.
    */
   readonly secret?: string
-  /** The actor classes that can run here, by the names of their types: `{ Counter, Cart }`. */
+  /**
+   * The actor classes that can run here, by the names of their types: `{ Counter, Cart }`. A peer without `actors`, `host`
+   * and `keep` that joins a mesh with classes only calls, so it can end at any time.
+   */
   readonly actors?: ActorClasses
   /** For placement: `zone`, or any other label that actors ask for. */
   readonly labels?: Readonly<Record<string, string>>

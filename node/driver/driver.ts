@@ -194,7 +194,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     await within(this.#options.clock, this.#stopAnnounced.promise, ANNOUNCE_STOP_MS, undefined)
   }
 
-  describe(description: PeerDescription): void {
+  describe(description: Partial<PeerDescription>): void {
     this.#input({ type: 'describe', description })
   }
   keepJournals(by: string, ms: number): void {

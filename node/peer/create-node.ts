@@ -37,7 +37,7 @@ import { Credentials } from '../trust/credentials.ts'
 import { Doorkeeper } from '../trust/doorkeeper.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { defaultLog } from './default-log.ts'
-import { join, planJoining } from './joining.ts'
+import { join, onlyCalls, planJoining } from './joining.ts'
 import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
 import { Node } from './node.ts'
 import { NodeEventSource } from './node-events.ts'
@@ -194,6 +194,8 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       directory
         .rememberFeatures(state.usedFeatures)
         .catch((err) => logger.warn({ err }, 'cannot write features.json'))
+      if (!driver.admitted && onlyCalls(options, state, self))
+        driver.describe({ canHost: false, canKeep: false })
       if (!driver.admitted) return // Until then, the state may be an old one.
       peerFile.save(meshOf(state, self)).catch((err) => logger.warn({ err }, 'cannot write peer.json'))
       if (isCompared) return

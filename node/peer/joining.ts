@@ -4,10 +4,13 @@
 
 import { existsSync } from 'node:fs'
 import { isError } from '../../checkpoint/realms.ts'
-import type { BootId } from '../../mesh/ids.ts'
+import type { BootId, PeerId } from '../../mesh/ids.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { mayKeep } from '../../mesh/placement/keepers.ts'
 import { tolerance } from '../../mesh/quorum.ts'
+import { roleIn } from '../../mesh/registry/access.ts'
+import type { RegistryState } from '../../mesh/registry/types.ts'
+import { isReserved } from '../actors/type/reserved.ts'
 import { BadInputError, DataDirectoryError, JoinFailedError, WrongSecretError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import type { NodeOptions } from '../api/node.ts'
@@ -99,6 +102,20 @@ export function planJoining(
   return toJoin
     ? { kind: mayVote ? 'vote' : 'join', meshId: invite?.meshId, addresses }
     : { kind: 'found', meshId: undefined, addresses }
+}
+
+/**
+ * A peer that brings no classes to a mesh that has some, and says nothing else, has come to call. As keepers, two such
+ * scripts would take the majority of a single server with them. Its first admission decides.
+ */
+export function onlyCalls(
+  { actors, host, keep, expect }: NodeOptions,
+  state: RegistryState,
+  self: PeerId,
+): boolean {
+  if ((actors ?? host ?? keep ?? expect) !== undefined || roleIn(state, self) === 'keep') return false
+  const own = state.peers.get(self)
+  return own ? !own.canKeep : [...state.peers.values()].some(({ types }) => !types.every(isReserved))
 }
 
 export interface JoiningParts {

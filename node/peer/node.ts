@@ -51,6 +51,9 @@ export interface NodeParts extends BaseParts {
 /** How often the node looks for missing links, and updates the load and addresses that others know of it. */
 const LOOK_EVERY_MS = 1000
 
+/** Of the members that have left, it dials this many that kept copies, and as many others. */
+const DEPARTED = 3
+
 export class Node extends BaseNode implements MeshNode {
   readonly readiness: Readiness
   readonly #parts: NodeParts
@@ -153,17 +156,31 @@ export class Node extends BaseNode implements MeshNode {
     figures.look()
     warnings.look(performance.now())
     this.#lookForAddresses()
+    this.#lookForDeparted()
     const own = missingLinksOf(this.#parts).filter(({ from, lost }) => from.peerId === driver.self && !lost)
     for (const text of inSentences(this.#gaps.news(own, performance.now()))) driver.warning('NO_LINK', text)
   }
 
+  /** A server that has left and returns cannot dial the peers behind routers, so they have to find it. */
+  #lookForDeparted(): void {
+    const { driver, network } = this.#parts
+    if (driver.registry === undefined) return
+    const { peers, access } = driver.registry
+    const departed = access.members.flatMap(({ peer, left }) => (left ? { peer, ...left } : []))
+    const last = [...Map.groupBy(departed, ({ kept }) => kept).values()].flatMap((alike) =>
+      alike.slice(-DEPARTED),
+    )
+    // One that could not hand everything over is still in the table of peers.
+    for (const { peer, addresses } of [...peers.values(), ...last]) network.lookFor(peer, addresses)
+  }
+
   /** A machine's interfaces can change, and its addresses with them: a laptop, a new lease, a container's second network. */
   #lookForAddresses(): void {
-    const { driver, network, description } = this.#parts
+    const { driver, network } = this.#parts
     const addresses = network.addresses()
     if (addresses.join() === this.#addresses) return
     this.#addresses = addresses.join()
-    driver.describe({ ...description, addresses })
+    driver.describe({ addresses })
   }
 
   protected override async end(reason: DeactivateReason): Promise<void> {

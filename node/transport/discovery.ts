@@ -1,6 +1,6 @@
-// Peers that were found on the local network by mDNS. Each is dialled when it is first found, and again from time to
-// time while it is found but has no link. The handshake decides whether it belongs to the mesh. Once it is linked,
-// membership takes over.
+// Peers that were found on the local network by mDNS, or may be back where they were. Each is dialled when it is first
+// found, and again from time to time while it is found but has no link. The handshake decides whether it
+// belongs to the mesh. Once it is linked, membership takes over.
 
 import type { PeerId } from '../../mesh/ids.ts'
 import { DISCOVERY_FORGET_MS, DISCOVERY_RETRY_MS, MAX_DISCOVERED } from './limits.ts'

@@ -9,7 +9,7 @@
 // W3 No listener and no peer can make anything here throw.
 // W4 The listener is never called during a call of a method, so a driver is not re-entered.
 
-import type { Connection, Libp2p, PeerInfo } from '@libp2p/interface'
+import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { FEATURES } from '../../mesh/features.ts'
 import { type BootId, type PeerId, peerId } from '../../mesh/ids.ts'
@@ -172,7 +172,8 @@ export class LibP2pNetwork implements Network {
             mdns: {
               serviceTag: serviceTagOf(options.trust.meshKey),
               found: (peer) => {
-                if (network !== undefined) network.#found(peer)
+                if (network !== undefined)
+                  network.lookFor(peerId(peer.id.toString()), peer.multiaddrs.map(String))
               },
             },
           }
@@ -529,11 +530,11 @@ export class LibP2pNetwork implements Network {
     else this.#notify((to) => to.gossip(peerId(from), facts))
   }
 
-  #found(found: PeerInfo): void {
-    const peer = peerId(found.id.toString())
+  /** A peer may be there, although nobody misses it. It is dialled now and then, for as long as this is repeated. */
+  lookFor(peer: PeerId, addresses: readonly string[]): void {
     if (this.#stopped !== undefined || peer === this.self) return
     if (this.#links.get(peer) !== undefined || this.#redialer.wants(peer)) this.#discovery.drop(peer)
-    else this.#discovery.heard(peer, found.multiaddrs.map(String))
+    else this.#discovery.heard(peer, addresses)
   }
 
   #tick(): void {

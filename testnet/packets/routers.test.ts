@@ -52,10 +52,10 @@ function peerOn(machine: Namespace, name: string, flags: readonly string[]) {
   let child: ChildProcess | undefined
   let log = ''
   const status = () => control.send('GET /v1/status')
-  const kill = async (): Promise<void> => {
-    if (child?.kill('SIGKILL')) await once(child, 'exit')
+  const kill = async (signal: NodeJS.Signals = 'SIGKILL'): Promise<void> => {
+    if (child?.kill(signal)) await once(child, 'exit')
   }
-  onTestFinished(kill)
+  onTestFinished(() => kill())
   onTestFailed(() => void process.stderr.write(`${name}:\n${log}\n`))
   return {
     status,
@@ -186,6 +186,9 @@ test.skipIf(!canLosePackets())(
       await server.start()
     })
     await whole()
+    await server.kill('SIGTERM') // It leaves, so nobody misses it.
+    await server.start()
+    await underLoad(desktop, ledgers, whole)
   },
   300_000,
 )
