@@ -114,6 +114,8 @@ export type Effect =
   | { readonly type: 'storeForeign'; readonly detail: string }
   /** The mesh has another encryption key than this peer. */
   | { readonly type: 'keyRefused'; readonly detail: string }
+  /** Its name, labels or classes are beyond what the registry stores. */
+  | { readonly type: 'entryRefused'; readonly detail: string }
   | { readonly type: 'stopAnnounced' }
   /** This peer may stop. `clean`: nothing is left behind. `isFinished`: or nobody stays who could take it. */
   | { readonly type: 'leaveDone'; readonly clean: boolean; readonly isFinished: boolean }

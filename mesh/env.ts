@@ -16,6 +16,8 @@ import type { MeshSettings } from './settings.ts'
 export interface Codec {
   encode(value: unknown): Uint8Array
   decode(bytes: Uint8Array): unknown
+  /** Why a peer would refuse this issued command from the wire; undefined if it would not. */
+  whyUnreadable(issued: unknown): string | undefined
 }
 
 export interface Random {

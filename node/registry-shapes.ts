@@ -1,19 +1,20 @@
 // The readers for those parts of the registry's commands that actor runtimes send each other, too.
 
+import { isBytes } from '../checkpoint/realms.ts'
 import {
   amount,
-  bytes,
   count,
   integer,
   list,
   object,
   oneOf,
   optional,
+  type Reader,
   record,
   text,
   where,
 } from '../checkpoint/shapes.ts'
-import type { ActorKey, PeerId } from '../mesh/ids.ts'
+import type { ActorKey, BootId, LogKey, PeerId } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
 import type { Placement } from '../mesh/placement/occupancy.ts'
 import { ROLES } from '../mesh/registry/roles.ts'
@@ -23,10 +24,37 @@ import { MAX_TEXT } from './transport/limits.ts'
 
 export const MAX_ID = 256
 
+/** Some IDs become names in objects, where such as `constructor` are taken. */
+const matching = <Text extends string>(pattern: RegExp, wanted: string): Reader<Text> =>
+  where((value) => typeof value === 'string' && pattern.test(value) && !(value in Object.prototype), wanted)
+const PEER = '[A-Za-z0-9][\\w.-]{0,127}'
+const TYPE = `[^/\\s]{1,${MAX_TEXT}}`
+const NAME = `/.{1,${MAX_TEXT}}`
+
 export const anyKeyId = text(MAX_ID, 1)
 export const keyId = optional(anyKeyId)
-export const peer = text<PeerId>(MAX_ID, 1)
-export const actor = text<ActorKey>(MAX_TEXT)
+export const peer = matching<PeerId>(new RegExp(`^${PEER}$`), 'the ID of a peer')
+export const boot = matching<BootId>(new RegExp(`^${PEER}/[\\w.-]{1,100}$`), 'a boot, <peer>/<nonce>')
+export const log = matching<LogKey>(/^[0-9a-f]{64}$/, 'the key of a log')
+/** An actor or a shard. A limit for the whole key would let an actor pass, and refuse the longer key of its shard. */
+export const actor = matching<ActorKey>(
+  new RegExp(`^${TYPE}(${NAME}| shard \\d{1,16})$`, 's'),
+  'an actor or a shard',
+)
+export const singleActor = matching<ActorKey>(
+  new RegExp(`^${TYPE}${NAME}$`, 's'),
+  `<type>/<name>, each ${MAX_TEXT} long at most`,
+)
+/** Wall-clock milliseconds that a Date can show. */
+export const time = where<number>(
+  (value) => typeof value === 'number' && Math.abs(value) <= 8.64e15,
+  'a time',
+)
+/** They leave room in a command for a change of the key, which sends them again with those of other actors. */
+export const firstArguments = where<Uint8Array>(
+  (value) => isBytes(value) && value.length <= 8 * 1024 * 1024,
+  '8 MiB at most',
+)
 export const name = text(MAX_TEXT)
 export const yes = optional(oneOf(true))
 export const role = oneOf(...ROLES)
@@ -40,7 +68,7 @@ export const types = list(name, 10_000)
 
 export const journalClass = object<JournalClass>({
   level: oneOf('replicated', 'synced'),
-  keepers: count,
+  keepers: integer(1),
   labels: optional(labels),
   peers: optional(list(name, 1_000)),
 })
@@ -60,12 +88,12 @@ export const actorOptions = object<ActorOptions>({
   keyId,
 })
 export const shardMember = object<ShardMember>({
-  actor,
-  incarnation: count,
-  epoch: count,
+  actor: singleActor,
+  incarnation: integer(1),
+  epoch: integer(1),
   shardEpoch: count,
   asOf: count,
-  init: optional(bytes),
+  init: optional(firstArguments),
   version: optional(count),
   wasLost: yes,
 })

@@ -15,6 +15,7 @@ import { LogWriter } from '../logs/writer.ts'
 import type { LogMessage } from '../messages.ts'
 import type { Applied, Follower } from '../registry/follower.ts'
 import { refusalAtHead } from '../registry/permissions.ts'
+import { MAX_COMMAND_BYTES, sizeOrRefusal } from '../registry/storable.ts'
 import type { Command, IssuedCommand } from '../registry/types.ts'
 import { SLOWEST_STEP } from '../settings.ts'
 
@@ -166,8 +167,7 @@ export class Head {
   #isAllowed(issued: IssuedCommand): boolean {
     const refusal = refusalAtHead(this.#env, this.#follower.state!, issued)
     if (refusal === undefined) return true
-    this.#queued.delete(`${issued.boot}#${issued.n}`)
-    if (refusal !== 'later') this.#answer(issued, refusal, this.#follower.applied - 1)
+    this.#refuse(issued, refusal)
     return false
   }
 
@@ -217,12 +217,37 @@ export class Head {
       .filter((each) => this.#isAllowed(each))
     if (batch.length === 0) return
     const decided = this.#owner.decide(batch.map(({ command }) => command))
-    const commands = batch.map((issued, index) => ({ ...issued, command: decided[index] ?? issued.command }))
+    const commands = this.#storable(batch, decided)
+    if (commands.length === 0) return
     const block = this.#env.codec.encode({ kind: 'commands', commands })
     term.writer.append(block, (index) => {
       term.blocks.set(index, block)
       if (this.#term === term) this.#committed(term.writer.committed)
     })
+  }
+
+  /** Refuses the commands that the registry must not store, and puts those back for which the block has no room. */
+  #storable(batch: readonly IssuedCommand[], decided: readonly Command[]): readonly IssuedCommand[] {
+    const commands: IssuedCommand[] = []
+    let room = MAX_COMMAND_BYTES
+    for (const [index, given] of batch.entries()) {
+      const issued = { ...given, command: decided[index] ?? given.command }
+      const size = sizeOrRefusal(this.#env.codec, issued)
+      if (typeof size !== 'number') this.#refuse(issued, size)
+      else if (size <= room) {
+        room -= size // storable Q2
+        commands.push(issued)
+      } else {
+        this.#queue.unshift(...batch.slice(index))
+        break
+      }
+    }
+    return commands
+  }
+
+  #refuse(issued: IssuedCommand, refusal: Applied['result'] | 'later'): void {
+    this.#queued.delete(`${issued.boot}#${issued.n}`)
+    if (refusal !== 'later') this.#answer(issued, refusal, this.#follower.applied - 1)
   }
 
   reconnected(peer: PeerId): void {

@@ -13,6 +13,7 @@ import { isMisplaced, needsHome } from '../registry/homes.ts'
 import { isRewritten, nextKey } from '../registry/keys.ts'
 import { journalsToEnd, needsRecovery } from '../registry/recover.ts'
 import { freshShard } from '../registry/shards.ts'
+import { fittingHomes } from '../registry/storable.ts'
 import type { ActorEntry, BootEntry, Command, KeyChange, RegistryState } from '../registry/types.ts'
 import { Absentees } from './absentees.ts'
 import { Balancer, hasToFollow } from './balancer.ts'
@@ -181,7 +182,7 @@ export class Steward {
         const actors = [...state.actors.values()].filter(({ home }) => home === command.boot)
         return {
           ...command,
-          homes: Object.fromEntries(homes.place(actors)) as Record<ActorKey, BootId>,
+          homes: Object.fromEntries(fittingHomes(homes.place(actors))) as Record<ActorKey, BootId>,
         }
       }
       case 'assign': {
@@ -190,7 +191,7 @@ export class Steward {
           const entry = state.actors.get(actor)
           return entry?.home === null && entry.epoch === epoch ? entry : []
         })
-        const chosen = homes.place(waiting)
+        const chosen = fittingHomes(homes.place(waiting))
         return {
           ...command,
           actors: waiting.flatMap(({ key: actor, epoch }) => {
@@ -360,7 +361,7 @@ export class Steward {
   #assignHomeless(state: RegistryState): void {
     const homeless = state.actors.unusual().filter(needsHome)
     if (homeless.length === 0) return
-    const homes = this.#parts.plan.homes(state).place(homeless)
+    const homes = fittingHomes(this.#parts.plan.homes(state).place(homeless))
     const actors = homeless.flatMap(({ key: actor, epoch }) => {
       const home = homes.get(actor)
       return home ? [{ actor, epoch, home }] : []

@@ -29,7 +29,7 @@ function started(logs: readonly LogFacts[], journalFloor: number) {
     boot: bootId(peerId('a'), '1'),
     store: storeId('1'),
     settings: { ...defaultMeshSettings, retiredNames: 1 },
-    codec: { encode: () => new Uint8Array(), decode: () => undefined },
+    codec: { encode: () => new Uint8Array(), decode: () => undefined, whyUnreadable: () => undefined },
     random: { id: () => '', number: () => 0 },
     door: doorWithoutKeys(() => undefined),
     opinions: noOpinions,

@@ -477,10 +477,11 @@ function released(table: RegistryTable, command: Command & { kind: 'released' })
       const last = sourceIn(journal, command.length, epoch)
       const older = actor.sources.filter((source) => source.journal !== journal.key || source.epoch !== epoch)
       const { keyId } = actor.options
+      const { keyId: _, ...changed } = options ?? actor.options // A8
       const gone: ActorEntry = {
         ...actor,
         ...(version !== undefined && { version }),
-        ...(options && { options: { ...options, ...(keyId !== undefined && { keyId }) } }),
+        ...(options && { options: { ...changed, ...(keyId !== undefined && { keyId }) } }),
         home: null,
         epoch: nextEpoch(table, actor),
         sources: [last, ...(keepsSources ? older : [])],

@@ -4,6 +4,8 @@ import type { Codec } from '../env.ts'
 import { decodeRegistry, encodeRegistry, type RegistryTable } from './state.ts'
 import type { IssuedCommand } from './types.ts'
 
+type BlockCodec = Pick<Codec, 'encode' | 'decode'>
+
 export type RegistryBlock =
   | { readonly kind: 'snapshot'; readonly part: number; readonly parts: number; readonly data: Uint8Array }
   | { readonly kind: 'commands'; readonly commands: readonly IssuedCommand[] }
@@ -11,7 +13,7 @@ export type RegistryBlock =
 /** Snapshots are cut into parts, because hypercore takes blocks up to 15 MB, and a message should not block the connection. */
 const SNAPSHOT_PART_BYTES = 4 * 1024 * 1024
 
-export function snapshotBlocks(table: RegistryTable, codec: Codec): Uint8Array[] {
+export function snapshotBlocks(table: RegistryTable, codec: BlockCodec): Uint8Array[] {
   const whole = codec.encode(encodeRegistry(table))
   const parts = Math.max(1, Math.ceil(whole.byteLength / SNAPSHOT_PART_BYTES))
   return Array.from({ length: parts }, (_, part) => {
@@ -22,10 +24,10 @@ export function snapshotBlocks(table: RegistryTable, codec: Codec): Uint8Array[]
 
 /** Reads the blocks of one registry log in order. Throws on bytes that no writer of this protocol produced. */
 export class BlockReader {
-  readonly #codec: Codec
+  readonly #codec: BlockCodec
   #parts: Uint8Array[] = []
 
-  constructor(codec: Codec) {
+  constructor(codec: BlockCodec) {
     this.#codec = codec
   }
 

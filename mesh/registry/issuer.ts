@@ -8,6 +8,7 @@ import { type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
 import type { RegistryMessage } from '../messages.ts'
 import type { PointerStore } from '../pointer.ts'
 import type { Follower } from './follower.ts'
+import { sizeOrRefusal } from './storable.ts'
 import type { Command, CommandResult } from './types.ts'
 
 interface Waiting {
@@ -34,6 +35,8 @@ export class Issuer {
   readonly #pointers: PointerStore
   readonly #follower: Follower
   readonly #waiting = new Map<number, Waiting>()
+  /** Given at the next tick: a caller may issue its next command from the answer. */
+  #refusals: (() => void)[] = []
   #next = 1
 
   constructor(env: Env, pointers: PointerStore, follower: Follower) {
@@ -54,6 +57,8 @@ export class Issuer {
 
   issue(command: Command, then: (result: CommandResult) => void, token?: number): void {
     const n = this.#next++
+    const size = sizeOrRefusal(this.#env.codec, { boot: this.#env.boot, n, floor: n, command }) // storable Q1
+    if (typeof size !== 'number') return void this.#refusals.push(() => then(size))
     const waiting: Waiting = {
       n,
       command,
@@ -89,6 +94,7 @@ export class Issuer {
   }
 
   tick(): void {
+    for (const answer of this.#refusals.splice(0)) answer()
     const log = this.#pointers.current?.key
     for (const waiting of this.#waiting.values()) {
       const due = this.#env.now - waiting.sentAt >= this.#env.settings.resendMs * 2 || waiting.sentFor !== log
@@ -119,6 +125,7 @@ export class Issuer {
   /** The boot has ended: its commands are void, and the next boot numbers its own from the start. */
   reset(): void {
     this.#waiting.clear()
+    this.#refusals = []
     this.#next = 1
   }
 

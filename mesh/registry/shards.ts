@@ -25,6 +25,7 @@ import {
   rememberEnd,
 } from './life-numbers.ts'
 import type { RegistryTable } from './state.ts'
+import { isWithinReach } from './storable.ts'
 import type {
   ActorEntry,
   ActorOptions,
@@ -38,6 +39,8 @@ import type {
 
 /** Members that a shard's entry names. With the usual number of shards, that is all of the first few hundred actors. */
 export const MAX_KNOWN = 8
+/** More than a host can hold. A census stops there, so that the sum over all shards stays a whole number. */
+const MAX_COUNTED = 2 ** 32
 
 const NO_ARGUMENTS = new Uint8Array()
 const done: CommandResult = { ok: true }
@@ -146,11 +149,14 @@ export function dissolve(table: RegistryTable, { actor: key, epoch }: Of<'dissol
 }
 
 export function detach(table: RegistryTable, { actors }: Of<'detach'>): CommandResult {
+  const { next } = table.forgotten
   for (const member of actors) {
     const { actor: key, incarnation, epoch, shardEpoch, asOf, version, wasLost } = member
     const shard = table.actors.groupOf(key)
     if (shard === undefined || shard.key === key || shard.epoch !== shardEpoch) continue // S2
     if (isReplaced(table, key, incarnation) || asOf <= table.forgotten.floor.incarnation) continue
+    if (!isWithinReach(incarnation, next.incarnation)) continue
+    if (!isWithinReach(epoch, Math.max(next.epoch, shard.epoch))) continue
     const entry: ActorEntry = {
       ...memberEntry(shard, member), // S1
       ...meantSoFar(table, incarnation),
@@ -249,6 +255,6 @@ export function counted(table: RegistryTable, { actors }: Of<'counted'>): Comman
 
 const withMore = (census: Census, more: number, names: readonly ActorKey[]): Census => ({
   ...census,
-  count: census.count + more,
+  count: Math.min(census.count + more, MAX_COUNTED),
   known: [...new Set([...census.known, ...names])].slice(0, MAX_KNOWN),
 })

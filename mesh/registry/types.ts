@@ -609,6 +609,7 @@ export type RejectReason =
   | 'not-home'
   | 'not-leaving'
   | 'no-keepers'
+  | 'not-storable'
   | 'needs-upgrade'
   | 'expelled'
   | 'not-allowed'

@@ -27,6 +27,7 @@ function referenceCodec(): Codec {
   return {
     encode: (value) => new Uint8Array([values.push(structuredClone(value)) - 1]),
     decode: ([index]) => structuredClone(values[index!]),
+    whyUnreadable: () => undefined,
   }
 }
 

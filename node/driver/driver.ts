@@ -2,7 +2,6 @@
 // network. The same loop runs on hypercore and libp2p, and in the simulator. It decides nothing.
 
 import { isError } from '../../checkpoint/realms.ts'
-import { decode, encode } from '../../checkpoint/records/codec.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { Abilities } from '../../mesh/abilities.ts'
 import { type CoreInit, MeshCore } from '../../mesh/core.ts'
@@ -20,7 +19,7 @@ import type { MeshMessage } from '../../mesh/messages.ts'
 import { classKey } from '../../mesh/registry/class.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
 import type { Command, CommandResult, RegistryState } from '../../mesh/registry/types.ts'
-import { DataDirectoryError, MeshUnavailableError, WrongKeyError } from '../api/errors.ts'
+import { BadInputError, DataDirectoryError, MeshUnavailableError, WrongKeyError } from '../api/errors.ts'
 import type { Clock, Network, NetworkListener, ServiceFrame } from '../ports.ts'
 import { NO_LIMIT_MS, within } from '../timing.ts'
 import { CallFrames } from './call-frames.ts'
@@ -40,7 +39,7 @@ import { Scrubber } from './scrubber.ts'
 import { runInStore } from './store-effects.ts'
 
 export interface DriverOptions
-  extends Pick<CoreInit, 'self' | 'random' | 'settings' | 'found' | 'expect' | 'moved'> {
+  extends Pick<CoreInit, 'self' | 'codec' | 'random' | 'settings' | 'found' | 'expect' | 'moved'> {
   readonly store: LogStore
   readonly clock: Clock
   /** Left out for peers in one process. */
@@ -152,7 +151,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       moved,
       settings,
       door: this.#door,
-      codec: { encode, decode },
+      codec: this.#options.codec,
       random,
     })
     store.onDamage((log, index) => this.#input({ type: 'damaged', log, index }))
@@ -508,6 +507,10 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         return this.fail(new DataDirectoryError('DATA_DIR_COPIED', effect.detail))
       case 'keyRefused':
         return this.fail(new WrongKeyError(effect.detail))
+      case 'entryRefused':
+        return this.fail(
+          new BadInputError(`${effect.detail}. Change that in the options or classes of this peer`),
+        )
       case 'stopAnnounced':
         return this.#stopAnnounced.resolve()
       case 'leaveDone':

@@ -340,7 +340,8 @@ function ofHomes({ registry, here }: Seen): readonly Finding[] {
         )
       // One actor stands for all, unless they use something up.
       const takesRoom = options.placement?.resources ?? options.placement?.apartFrom
-      for (let left = takesRoom ? count : 1; left > 0; left--) {
+      // A shard takes room once, however many members it has.
+      for (let left = takesRoom ? Math.min(count, lost.occupancy.load) : 1; left > 0; left--) {
         const home = suitable.find(({ resources, occupancy }) => hasRoom(actor, resources, occupancy))
         if (home === undefined) return found('the other peers have no room for them. Add a peer that has')
         home.occupancy.count(actor, { load: 1, room: 1 })

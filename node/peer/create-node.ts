@@ -31,6 +31,7 @@ import { relayTroubles } from '../observe/relayed-links.ts'
 import { risksOf } from '../observe/risks.ts'
 import { Warnings } from '../observe/warnings.ts'
 import { realClock, realHeapUsed, realPause, realRandom } from '../real-world.ts'
+import { registryCodec } from '../transport/codec.ts'
 import { peerIdOf, startNetwork } from '../transport/index.ts'
 import { auditOf } from '../trust/audit.ts'
 import { Credentials } from '../trust/credentials.ts'
@@ -109,6 +110,7 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
       )
     const doorkeeper = new Doorkeeper(credentials, identity)
     const driver: MeshDriver = new MeshDriver({
+      codec: registryCodec,
       self,
       store,
       clock: realClock,

@@ -18,6 +18,7 @@ import type { DataDirectory } from '../directory/data-directory.ts'
 import { storeIsGone, WITHOUT_ANY_STORE } from '../directory/own-store.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { until } from '../real-world.ts'
+import { readAddress } from '../transport/addresses.ts'
 import { lostIdentity } from '../transport/identity.ts'
 import {
   createSecret,
@@ -78,7 +79,7 @@ export function planJoining(
     if (!mesh && !existsSync(directory.identity)) throw lostIdentity(directory.identity, 'missing')
     credentials.give(given, invite)
     if (pointer) return { kind: 'return', meshId: known, addresses }
-    addresses.push(...(mesh?.addresses ?? []))
+    addresses.push(...(mesh?.addresses.filter(readAddress) ?? [])) // other peers have chosen them
     if (addresses.length === 0 && options.mdns !== true) throw storeIsGone(directory.path)
     warn(
       `the store in ${directory.path} is empty, although this peer is a member of mesh ${known.slice(0, 8)}. It rejoins with a new disk, and gets its copies from the others`,

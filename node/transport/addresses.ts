@@ -82,7 +82,7 @@ export const parseAnnounced = (text: string, port: number, like?: Multiaddr): Mu
 }
 
 /** The same for addresses from other peers: undefined instead of an error. */
-const readAddress = (text: string): Multiaddr | undefined => {
+export const readAddress = (text: string): Multiaddr | undefined => {
   try {
     return parseAddress(text)
   } catch {

@@ -5,12 +5,21 @@ import { Buffer } from 'node:buffer'
 import { asBuffer, readPlain } from '../../checkpoint/cbor-reader.ts'
 import { writePlain } from '../../checkpoint/cbor-writer.ts'
 import { isBytes } from '../../checkpoint/realms.ts'
+import { decode as decodeRecord, encode as encodeRecord } from '../../checkpoint/records/codec.ts'
 import { tryRead } from '../../checkpoint/shapes.ts'
+import type { Codec } from '../../mesh/env.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { ServiceFrame } from '../ports.ts'
 import { Lane } from './chunks.ts'
-import { facts, MAX_SERVICE_NAME, meshMessage, relayedFrame, serviceFrame } from './schemas.ts'
+import {
+  facts,
+  issued as issuedCommand,
+  MAX_SERVICE_NAME,
+  meshMessage,
+  relayedFrame,
+  serviceFrame,
+} from './schemas.ts'
 
 /** Messages and service frames are plain data, which contains users' values as bytes. */
 const encode = (value: unknown): Uint8Array | undefined => {
@@ -67,6 +76,19 @@ export function readBytesFrame(payload: Uint8Array): ServiceFrame | undefined {
  */
 export const decodeMeshMessage = (value: unknown, refused?: (why: string) => void): MeshMessage | undefined =>
   tryRead(meshMessage, value, refused)
+/** The blocks of the registry have only commands that this file would decode (storable Q1). */
+export const registryCodec: Codec = {
+  encode: encodeRecord,
+  decode: decodeRecord,
+  whyUnreadable(issued) {
+    let why: string | undefined
+    tryRead(issuedCommand, issued, (reason) => {
+      why = reason
+    })
+    return why
+  },
+}
+
 export const decodeFacts = (value: unknown): readonly Fact[] | undefined => tryRead(facts, value)
 export const decodeServiceFrame = (value: unknown): ServiceFrame | undefined => tryRead(serviceFrame, value)
 export const decodeRelayedFrame = (value: unknown): ServiceFrame | undefined => tryRead(relayedFrame, value)

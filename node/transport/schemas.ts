@@ -21,10 +21,9 @@ import {
   type Variants,
   variants,
   WrongShape,
-  where,
 } from '../../checkpoint/shapes.ts'
 import type { Ability } from '../../mesh/abilities.ts'
-import type { BootId, LogKey, StoreId } from '../../mesh/ids.ts'
+import type { StoreId } from '../../mesh/ids.ts'
 import type { Ballot, Candidacy, Keeper, LogCopy, Pointer, Successor } from '../../mesh/log-types.ts'
 import { MAX_RELAYED, MAX_UNREACHED } from '../../mesh/membership/settings.ts'
 import type { Fact, PeerDescription, RelayedPeer } from '../../mesh/membership/types.ts'
@@ -43,9 +42,12 @@ import {
   actor,
   actorOptions,
   anyKeyId,
+  boot,
+  firstArguments,
   journalClass,
   keyId,
   labels,
+  log,
   MAX_ID,
   name,
   peer,
@@ -53,6 +55,8 @@ import {
   resources,
   role,
   shardMember,
+  singleActor,
+  time,
   types,
   yes,
 } from '../registry-shapes.ts'
@@ -62,13 +66,8 @@ import { MAX_ADDRESSES, MAX_PREVIOUS_KEYS } from './limits.ts'
 const MANY = 1_000_000
 
 const store = text<StoreId>(MAX_ID, 1)
-const log = text<LogKey>(MAX_ID, 1)
 const id = text(MAX_ID, 1)
 const previousKeyIds = optional(list(anyKeyId, MAX_PREVIOUS_KEYS))
-const boot = where<BootId>(
-  (value) => typeof value === 'string' && value.length <= MAX_ID && /^[^/]+\/[^/]+$/.test(value),
-  'a boot, <peer>/<nonce>',
-)
 const longText = text(64 * 1024)
 const hash = text(128)
 const blocks = list(bytes, MANY)
@@ -171,11 +170,11 @@ export const commands: Variants<Command, 'kind'> = {
   stopping: { boot },
   leaving: { peer, boot },
   left: { peer, boot },
-  invite: { id, key: publicKey, role, uses: count, at: count, endsAt: count },
-  redeem: { key: publicKey, proof: id, peer, name, at: count },
+  invite: { id, key: publicKey, role, uses: count, at: time, endsAt: time },
+  redeem: { key: publicKey, proof: id, peer, name, at: time },
   withdraw: { id },
   rotate: { key: publicKey },
-  expel: { peer, at: count, key: optional(publicKey) },
+  expel: { peer, at: time, key: optional(publicKey) },
   role: { peer, role, key: optional(publicKey) },
   nominate: { peer },
   open: { journal: log, boot, class: journalClass, keepers },
@@ -190,7 +189,7 @@ export const commands: Variants<Command, 'kind'> = {
   rekeep: { journal: log, keepers },
   stored: { journal: log, store },
   woken: { journal: log, dueFrom: count, actors },
-  shard: { actor, options: actorOptions, home: nullable(boot) },
+  shard: { actor: singleActor, options: actorOptions, home: nullable(boot) },
   dissolve: { actor, epoch: count },
   detach: { actors: list(shardMember, MANY) },
   attach: { journal: log, actors },
@@ -200,7 +199,10 @@ export const commands: Variants<Command, 'kind'> = {
       object<Actors<'counted'>>({
         actor,
         births: tuple<Births>(count, count),
-        known: list(object<Actors<'counted'>['known'][number]>({ actor, incarnation: count }), MANY),
+        known: list(
+          object<Actors<'counted'>['known'][number]>({ actor: singleActor, incarnation: count }),
+          MANY,
+        ),
       }),
       MANY,
     ),
@@ -218,24 +220,24 @@ export const commands: Variants<Command, 'kind'> = {
     hostLives: yes,
     noCrash: yes,
     cause: longText,
-    at: number,
+    at: time,
     homes: record(actor, boot),
   },
   acceptLoss: { boot, refusal: nullable(longText) },
   create: {
     again: flag,
-    actor,
+    actor: singleActor,
     options: actorOptions,
-    init: bytes,
+    init: firstArguments,
     home: nullable(boot),
     shardEpoch: optional(count),
   },
   assign: { actors: list(object<Actors<'assign'>>({ actor, epoch: count, home: boot }), MANY) },
   move: { actor, epoch: count, to: optional(peer) },
-  stop: { actor, incarnation: count },
-  kill: { actor, incarnation: count, epoch: count, restart: flag },
-  restart: { actor, incarnation: count },
-  delete: { actor, incarnation: count },
+  stop: { actor: singleActor, incarnation: count },
+  kill: { actor: singleActor, incarnation: count, epoch: count, restart: flag },
+  restart: { actor: singleActor, incarnation: count },
+  delete: { actor: singleActor, incarnation: count },
   released: {
     boot,
     journal: log,
@@ -253,19 +255,19 @@ export const commands: Variants<Command, 'kind'> = {
     ),
   },
   migrating: { boot, version: count, actors },
-  failed: { actor, epoch: count, cause: longText, again: flag, counts: flag, unfit: yes },
+  failed: { actor: singleActor, epoch: count, cause: longText, again: flag, counts: flag, unfit: yes },
   started: { boot, steady: flag, actors },
-  notice: { actor, epoch: count, text: longText },
+  notice: { actor: singleActor, epoch: count, text: longText },
   trying: { boot, works },
-  tried: { boot, lostAt: optional(number), works },
+  tried: { boot, lostAt: optional(time), works },
   useKey: { keyId: anyKeyId },
   dropKey: { keyId: anyKeyId },
   rekey: {
     keyId: anyKeyId,
-    actors: list(object<Actors<'rekey'>>({ actor, incarnation: count, init: bytes }), MANY),
+    actors: list(object<Actors<'rekey'>>({ actor, incarnation: count, init: firstArguments }), MANY),
   },
 }
-const issued = object<IssuedCommand>({
+export const issued = object<IssuedCommand>({
   boot,
   n: count,
   floor: count,
@@ -292,6 +294,7 @@ const notDone = object<CommandResult & { ok: false }>({
     'not-home',
     'not-leaving',
     'no-keepers',
+    'not-storable',
     'needs-upgrade',
     'expelled',
     'not-allowed',

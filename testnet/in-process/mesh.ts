@@ -11,6 +11,7 @@ import { hash53 } from '../../mesh/placement/hash.ts'
 import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
 import { DiskWatch } from '../../node/driver/disk-watch.ts'
 import { MeshDriver } from '../../node/driver/driver.ts'
+import { registryCodec } from '../../node/transport/codec.ts'
 import { randomHex, seededRandom } from '../random.ts'
 import { PeerClock, VirtualClock } from './clock.ts'
 import { SimNetwork } from './network.ts'
@@ -170,6 +171,7 @@ export class SimMesh {
     const founding = this.#options.founding?.(id)
     const named = founding?.named.filter((other) => other !== id) ?? []
     const driver = new MeshDriver({
+      codec: registryCodec,
       self: id,
       store,
       clock,

@@ -22,9 +22,9 @@ const NO_ARGUMENTS = new Uint8Array()
 
 /** Throws BadInputError. */
 export function checkType(type: string): void {
-  if (!/^[^/\s]+$/.test(type))
+  if (!/^[^/\s]+$/.test(type) || type.length > MAX_NAME)
     throw new BadInputError(
-      `${JSON.stringify(type)} can't be an actor type: give a text without slashes and spaces`,
+      `${JSON.stringify(type)} can't be an actor type: give a text without slashes and spaces, ${MAX_NAME} long at most`,
     )
 }
 

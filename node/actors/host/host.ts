@@ -4,6 +4,7 @@
 // R6).
 
 import { kept } from '../../../checkpoint/records/kept.ts'
+import { tryRead } from '../../../checkpoint/shapes.ts'
 import { type Abilities, needsActor } from '../../../mesh/abilities.ts'
 import { type ActorKey, isBoot, isShard, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import { isOver, livingIn, sizeOf } from '../../../mesh/registry/actor-table.ts'
@@ -13,6 +14,7 @@ import { fitsShard, groupAt } from '../../../mesh/registry/shards.ts'
 import type { ActorEntry, RegistryState } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError, UnknownTypeError } from '../../api/errors.ts'
+import { singleActor } from '../../registry-shapes.ts'
 import { Debounce, within } from '../../timing.ts'
 import { Activation } from '../activation/activation.ts'
 import type { Saved } from '../activation/activation-log.ts'
@@ -488,6 +490,8 @@ export class Host {
   #decideAbsent(frame: CallFrame, reply: Reply, resident: Resident, info: TypeInfo): Decision {
     const { actor, method, init = NO_ARGUMENTS } = frame
     if (frame.system) return refusal(noSuchActor(actor))
+    // Commands name members in batches, and one name that the registry refuses would fail them all.
+    if (tryRead(singleActor, actor) === undefined) return refusal(noSuchActor(actor))
     if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
     if (!frame.alarm && !needsActor({ abilities: this.#abilities }, info.name, method, frame.stream === true))
       return (frame.lost ?? 0) < MOST_LOST

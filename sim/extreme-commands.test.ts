@@ -1,0 +1,179 @@
+// Commands of every kind, with extreme values in every field. Whatever the registry takes, it stays usable.
+
+import fc from 'fast-check'
+import { expect, test } from 'vitest'
+import { actorKey, logKey, typeOfActor } from '../mesh/ids.ts'
+import { applyIssued } from '../mesh/registry/apply.ts'
+import { BlockReader, snapshotBlocks } from '../mesh/registry/blocks.ts'
+import { journalsToEnd } from '../mesh/registry/recover.ts'
+import { emptyRegistry, encodeRegistry, type RegistryTable } from '../mesh/registry/state.ts'
+import { MAX_COMMAND_BYTES, sizeOrRefusal } from '../mesh/registry/storable.ts'
+import type { Command, CommandResult, IssuedCommand } from '../mesh/registry/types.ts'
+import { decodeMeshMessage, registryCodec } from '../node/transport/codec.ts'
+import { commands as readers } from '../node/transport/schemas.ts'
+import { boot, commands, log, peer, shardOptions } from '../node/transport/test-support/samples.ts'
+import { meshOf } from './actor-stage.ts'
+
+const MOST = Number.MAX_SAFE_INTEGER
+const NUMBERS = [0, -1, 0.5, 2 ** 20, 2 ** 32, MOST - 1, MOST, Number.MAX_VALUE, Number.NaN]
+const LONG = 'x'.repeat(512)
+const TEXTS = [
+  '',
+  '__proto__',
+  'constructor',
+  '\ud800',
+  'A/\ud800',
+  'A b/c',
+  'B shard 99',
+  LONG,
+  `${LONG.slice(2)}/x`,
+  `${LONG}/${LONG}`,
+  LONG.repeat(129),
+]
+
+/** The value with one part replaced, in every way. */
+function extremesOf(value: unknown): readonly unknown[] {
+  if (typeof value === 'number') return NUMBERS
+  if (typeof value === 'boolean') return [!value]
+  if (typeof value === 'string' || value === null) return TEXTS
+  if (value instanceof Uint8Array) return [new Uint8Array(), new Uint8Array(MAX_COMMAND_BYTES)]
+  if (Array.isArray(value))
+    return [
+      [],
+      Array(1001).fill(value[0] ?? LONG),
+      ...value.flatMap((item, n) => extremesOf(item).map((other) => value.with(n, other))),
+    ]
+  const fields = Object.entries(value as object).filter(([name]) => name !== 'kind')
+  return fields.flatMap(([name, field]) =>
+    [undefined, ...extremesOf(field)].map((other) => ({ ...(value as object), [name]: other })),
+  )
+}
+
+const init = new Uint8Array()
+const keepers = [{ peer, store: 's' }]
+const opening = (journal: string) => ({ kind: 'open', journal, boot, class: shardOptions.class, keepers })
+const creation = (actor: string, more = {}) => ({
+  kind: 'create',
+  again: true,
+  actor,
+  options: shardOptions,
+  init,
+  home: boot,
+  ...more,
+})
+const entry = {
+  ...keepers[0],
+  boot,
+  name: 'n',
+  addresses: [],
+  labels: {},
+  types: [],
+  canHost: true,
+  canKeep: true,
+}
+/** They make what the samples speak of. */
+const BEGINNING = [
+  { kind: 'admit', entry, previous: [] },
+  ...commands.filter(({ kind }) => kind === 'invite' || kind === 'redeem'),
+  opening(log),
+  creation('A/b'),
+  { kind: 'shard', actor: 'B/c', options: shardOptions, home: boot },
+]
+const USUAL = [...commands, BEGINNING[0], opening('cd'.repeat(32)), creation('C/d')]
+const EXTREME = USUAL.flatMap(extremesOf)
+
+function staysUsableAfter(given: readonly unknown[]): void {
+  const table = emptyRegistry(logKey(log))
+  let n = 0
+  /** As the head does it, through a block. */
+  const issue = (command: unknown, by = boot): CommandResult => {
+    const issued = { boot: by, n: ++n, floor: n, command } as IssuedCommand
+    const size = sizeOrRefusal(registryCodec, issued)
+    const result =
+      typeof size === 'number'
+        ? applyIssued(table, registryCodec.decode(registryCodec.encode(issued)) as IssuedCommand)
+        : size
+    expect(decodeMeshMessage({ kind: 'done', n, boot, result, log, term: 0, position: 0 })).toBeDefined()
+    return result
+  }
+  const works = (command: unknown): void => expect(issue(command, `${peer}/head`)).toEqual({ ok: true })
+  for (const command of BEGINNING) works(command)
+  for (const command of given) issue(command)
+
+  const [block] = snapshotBlocks(table, registryCodec)
+  const read = new BlockReader(registryCodec).next(block!) as { table: RegistryTable }
+  expect(encodeRegistry(read.table)).toEqual(encodeRegistry(table))
+  for (const { at } of [...table.reports, ...table.access.expelled])
+    expect(new Date(at).getTime()).not.toBeNaN()
+
+  // Every boot can be recovered, every actor deleted and made again, and every group placed.
+  for (const lost of [...table.boots.values()]) {
+    const journals = Object.fromEntries(
+      journalsToEnd(table, lost).map(({ key }) => [key, { length: 1, hash: '' }]),
+    )
+    works({ kind: 'recover', boot: lost.boot, journals, cause: '', at: 1, homes: {} })
+  }
+  for (const { key, incarnation, census, status } of [...table.actors.values()]) {
+    if (census) expect([status.kind, census.count < MOST / 2]).toEqual(['running', true])
+    else works({ kind: 'delete', actor: key, incarnation })
+    const actor = census ? actorKey(typeOfActor(key), `new-${n}`) : key
+    const options = { ...shardOptions, keyId: table.keyId }
+    works(creation(actor, { options, shardEpoch: table.actors.groupOf(actor)?.epoch }))
+  }
+  for (const { key: actor, epoch, incarnation } of [...table.actors.values()]) {
+    works({ kind: 'assign', actors: [{ actor, epoch, home: boot }] })
+    expect(Math.max(epoch, incarnation)).toBeLessThan(2 ** 32)
+  }
+  const next = `${peer}/next`
+  works({ kind: 'admit', entry: { ...entry, boot: next, store: 'next' }, previous: [] })
+  works({ ...opening('ef'.repeat(32)), boot: next })
+  for (const [at, { peer: other }] of table.access.members.entries())
+    if (other !== peer) works({ kind: 'expel', peer: other, at, key: String(at).padEnd(43, 'k') })
+  works({ kind: 'rotate', key: 'z'.repeat(43) })
+}
+
+test.each(Object.keys(readers))('storable Q1 Q3: each field of %s', (kind) => {
+  const samples = USUAL.filter((command) => command!.kind === kind)
+  expect(samples).not.toEqual([])
+  for (const command of samples.flatMap(extremesOf)) staysUsableAfter([command])
+})
+
+test('storable Q1 Q3: sequences of usual and extreme commands', () => {
+  const storable = EXTREME.filter(
+    (command) => !registryCodec.whyUnreadable({ boot, n: 1, floor: 1, command }),
+  )
+  const command = fc.oneof(fc.constantFrom<unknown>(...USUAL), fc.constantFrom(...storable))
+  fc.assert(fc.property(fc.array(command, { maxLength: 40, size: 'max' }), staysUsableAfter), {
+    numRuns: 200,
+  })
+})
+
+const inMesh = (name: string, more: object) =>
+  creation(`Nobody/${name}`, { home: null, ...more }) as unknown as Command
+
+test('storable Q1: each peer gets a refusal, and the head does not rely on their checks', async () => {
+  const at = await meshOf(3)
+  const command = inMesh('a', { options: { ...shardOptions, maxRestarts: 0.5 } })
+  for (const { driver } of at.live)
+    expect(await at.mesh.await(driver.command(command))).toMatchObject({
+      why: 'not-storable',
+      detail: expect.stringContaining('maxRestarts'),
+    })
+  const { driver: head } = at.live.find(({ driver }) => driver.isHead)!
+  head.message(head.self, head.boot, { kind: 'cmd', issued: { boot: head.boot, n: 999, floor: 1, command } })
+  expect(await at.mesh.await(head.command({ kind: 'noop' }))).toEqual({ ok: true })
+  expect(at.registry().actors.has(actorKey('Nobody', 'a'))).toBe(false)
+})
+
+test('storable Q2: large commands get a block each, and one that fits into none is refused', async () => {
+  const at = await meshOf(1)
+  const { driver } = at.live[0]!
+  const large = new Uint8Array(8 * 1024 * 1024)
+  const rekey = (count: number): Command => ({
+    kind: 'rekey',
+    keyId: 'k',
+    actors: Array(count).fill({ actor: 'A/b', incarnation: 1, init: large }),
+  })
+  const results = [0, 1, 1, 2].map((count) => driver.command(rekey(count)).then(({ ok }) => ok, String))
+  expect(await at.mesh.await(Promise.all(results))).toEqual([true, true, true, false])
+})
