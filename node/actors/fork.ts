@@ -18,6 +18,7 @@ import {
   unwrapped,
   wrapped,
 } from './activation/system-calls.ts'
+import { lacksKey } from './call/call-errors.ts'
 import type { Client } from './call/client.ts'
 import { currentScope } from './call/scope.ts'
 import type { Target } from './call/target.ts'
@@ -75,10 +76,7 @@ export async function fork(
     record === undefined
       ? unwrapped(origin.key, await client.call(origin, STATE, [], options, 'system'), parts.cipher)
       : await stateAt(parts, entry, record, until)
-  if (first === undefined)
-    throw new BadInputError(
-      `${origin.key} is encrypted, and this peer lacks the key. Fork it on a peer that has it`,
-    )
+  if (first === undefined) throw lacksKey(origin.key)
   const of = record === undefined ? origin.key : `${origin.key} at record ${record}`
   await makeWith(parts, { target, entry, of, first, options })
 }

@@ -268,13 +268,18 @@ test('a host manages actors, and cannot decide who belongs', async () => {
 
 test('a state of an encrypted mesh neither goes to a host without the key, nor comes from one', async () => {
   const a = await start({ encryption: { key: Buffer.alloc(32, 7) } })
-  const b = await start({ invite: await a.invite() })
+  const b = await start({ invite: await a.invite(), host: false })
   await counterAt(b).increment()
   const system = (method: string, ...args: unknown[]) =>
     withFrames(
       () => ({ method, system: true, args: encode(args) }),
       async () => counterAt(b).increment(),
     )
+  await expect(system('#state')).rejects.toThrow('lacks the key')
+  const { driver } = insideOf(b)
+  const keyId = driver.registry!.keyId!
+  driver.describe({ ...driver.members().find(({ peer }) => peer === driver.self)!.description, keyId })
+  await soon(() => expect(insideOf(a).driver.registry!.peers.get(driver.self)).toMatchObject({ keyId }))
   expect(Buffer.from(encode(await system('#state'))).includes('count')).toBe(false)
   await expect(
     system('#restore', { state: encode({ count: 9 }), version: 0, fields: ['count'] }),

@@ -174,3 +174,6 @@ export function diedError(entry: ActorEntry): ActorDiedError {
 
 export const noSuchActor = (actor: ActorKey): BadInputError =>
   new BadInputError(`there is no actor ${actor}, or it was deleted. A call creates a new one`)
+
+export const lacksKey = (actor: ActorKey): BadInputError =>
+  new BadInputError(`${actor} is encrypted, and this peer lacks the key. Fork it on a peer that has it`)

@@ -1,6 +1,7 @@
 // Delivers answers to the waiting calls of this peer, and calls of other peers to the host.
 
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
+import { hasKey } from '../../../mesh/placement/candidates.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { RequestIds } from '../../driver/request-ids.ts'
 import { isHost, notAllowed, tokenOf } from '../../driver/rights.ts'
@@ -16,6 +17,8 @@ import {
   refusal,
 } from '../messages/frames.ts'
 import { pack, readBody } from '../messages/packed.ts'
+import { STATE } from '../type/reserved.ts'
+import { lacksKey } from './call-errors.ts'
 import { Recent } from './cancellation.ts'
 import { isCallOf, isPlainCall } from './plain-calls.ts'
 
@@ -122,8 +125,17 @@ export class Exchange {
       this.#serve(from, { ...frame, token: tokenOf(from, token) }, reply)
   }
 
+  /** One that only claims to have the key gets a state that it cannot read (system-calls.ts). */
+  #lacksKey(peer: PeerId): boolean {
+    const { peers, keyId } = this.#mesh.registry ?? {}
+    const entry = peers?.get(peer)
+    return entry !== undefined && !hasKey(entry, keyId)
+  }
+
   #serve(from: PeerId, frame: Frame, answer: Reply): void {
     if (frame.kind === 'call') {
+      if (frame.system && frame.method === STATE && this.#lacksKey(from))
+        return answer(refusal(lacksKey(frame.actor)))
       // The answer is still on its way. Another copy would only come after it, and delay everything else.
       if (this.#large.has(frame.token) && this.#mesh.queued(from) > 0) return
       this.#server.receive(frame, (reply) => {
