@@ -72,3 +72,16 @@ function listOf(name: string, entries: readonly string[]): BlockList {
   }
   return list
 }
+
+const PRIVATE = listOf('private', [
+  '10.0.0.0/8',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '100.64.0.0/10',
+  '127.0.0.0/8',
+  'fc00::/7',
+  '::1',
+])
+
+/** Whether other networks may have the same IP address. False for a name. */
+export const isPrivate = (host: string): boolean => PRIVATE.check(host, familyOf(host))

@@ -9,6 +9,7 @@
 // W3 No listener and no peer can make anything here throw.
 // W4 The listener is never called during a call of a method, so a driver is not re-entered.
 
+import { isIP } from 'node:net'
 import type { Connection, Libp2p } from '@libp2p/interface'
 import type { Multiaddr } from '@multiformats/multiaddr'
 import { FEATURES } from '../../mesh/features.ts'
@@ -17,7 +18,7 @@ import type { ProbeResult } from '../../mesh/input.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { Network, NetworkListener, ServiceFrame } from '../ports.ts'
-import { AddressFilter, type AddressLists } from './address-lists.ts'
+import { AddressFilter, type AddressLists, isPrivate } from './address-lists.ts'
 import {
   acrossNetworks,
   hostOf,
@@ -377,6 +378,10 @@ export class LibP2pNetwork implements Network {
     const isOneMachine = this.#links.all().every(({ remote }) => remote.addresses.every(isOfOneMachine))
     const targets = probeTargets(addresses, isOneMachine)
     if (targets.length === 0) return 'unknown'
+    // The same goes for private addresses, if the mesh reaches into the internet.
+    const hosts = this.#links.all().flatMap(({ connection }) => hostOf(connection.remoteAddr) ?? [])
+    const isPublic = hosts.some((host) => isIP(host) !== 0 && !isPrivate(host))
+    if (isPublic && targets.every(({ host }) => isPrivate(host))) return 'unknown'
     const own = this.#listening().flat().map(tcpTarget)
     const others = targets.filter(
       ({ host, port }) => !own.some((target) => target?.host === host && target.port === port),

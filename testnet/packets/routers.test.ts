@@ -3,7 +3,7 @@
 
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdtempSync, rmSync } from 'node:fs'
+import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
@@ -58,9 +58,11 @@ function peerOn(machine: Namespace, name: string, flags: readonly string[]) {
   onTestFinished(() => kill())
   onTestFailed(() => void process.stderr.write(`${name}:\n${log}\n`))
   return {
+    dataDir,
+    log: () => log,
     status,
     kill,
-    async start(invite?: string): Promise<void> {
+    launch(invite?: string): void {
       const [program, ...args] = [...machine.command, process.execPath, BIN, 'node', ...flags]
       child = spawn(program!, [...args, '--name', name, '--data-dir', dataDir, '--actors', ACTORS], {
         env: { ...process.env, MESH_INVITE: invite },
@@ -70,6 +72,9 @@ function peerOn(machine: Namespace, name: string, flags: readonly string[]) {
         output?.on('data', (text) => {
           log += text
         })
+    },
+    async start(invite?: string): Promise<void> {
+      this.launch(invite)
       await soon(async () => expect(await status()).toMatchObject({ admitted: true }))
     },
     invite: async () => (await control.send('POST /v1/invite', { role: 'admin' })).invite,
@@ -90,7 +95,8 @@ function peerOn(machine: Namespace, name: string, flags: readonly string[]) {
 }
 type Peer = ReturnType<typeof peerOn>
 
-async function serverAndHomes(ofServer: readonly string[], ofHomes: readonly string[], serverRole?: Role) {
+/** The server and the desktop run. */
+async function machines(ofServer: readonly string[], ofHomes: readonly string[]) {
   const internet = await Namespace.make((packetsHere() as { readonly privilege: Privilege }).privilege)
   onTestFinished(() => internet.end())
   const atHome = async (name: string, network: string): Promise<Peer> => {
@@ -102,6 +108,11 @@ async function serverAndHomes(ofServer: readonly string[], ofHomes: readonly str
   const [desktop, laptop] = [await atHome('desktop', '198.51.100'), await atHome('laptop', '203.0.113')]
   await server.start()
   await desktop.start(await server.invite())
+  return { server, desktop, laptop }
+}
+
+async function serverAndHomes(ofServer: readonly string[], ofHomes: readonly string[], serverRole?: Role) {
+  const { server, desktop, laptop } = await machines(ofServer, ofHomes)
   if (serverRole) await desktop.setRole('server', serverRole)
   await laptop.start(await desktop.invite())
   const whole = () =>
@@ -212,4 +223,20 @@ test.skipIf(!canLosePackets())(
     )
   },
   180_000,
+)
+
+test.skipIf(!canLosePackets())(
+  'a copy that finds itself at the private address of its original does not take that for its end',
+  async () => {
+    const listen = ['--listen', '0.0.0.0:4001']
+    const { desktop, laptop } = await machines(listen, [...listen, '--no-keep'])
+    await desktop.kill()
+    cpSync(desktop.dataDir, laptop.dataDir, { recursive: true, filter: (path) => !path.endsWith('.sock') })
+    await desktop.start()
+    await desktop.kill()
+    rmSync(desktop.dataDir, { recursive: true }) // Real machines do not see each other's files.
+    laptop.launch()
+    await soon(() => expect(laptop.log()).toContain('but that proves nothing'))
+  },
+  120_000,
 )
