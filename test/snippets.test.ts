@@ -30,6 +30,7 @@ const DOCUMENTS: readonly { readonly path: string; readonly complete: boolean }[
   { path: 'README.md', complete: false },
   { path: 'docs/guide/testing.md', complete: false },
   { path: 'docs/operating/observing.md', complete: true },
+  { path: 'docs/operating/networks.md', complete: true },
 ]
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
