@@ -278,6 +278,22 @@ describe('view M6: what others say of a peer', () => {
   })
 })
 
+test('a peer that fell silent with its relay gets time to return when the relay has started again', () => {
+  const bench = connectedTo('d')
+  const hidden = fact('b', { relayed: [{ peer: a, relay: c }] })
+  bench.hear(
+    hidden,
+    fact('c'),
+    { ...hidden, liveness: 'dead', by: a },
+    fact('c', { liveness: 'dead', by: a }),
+  )
+  expect(bench.machine.isSurelyDead(b)).toBe(true)
+  bench.hear(firstFact('c', '2', 2000))
+  expect(bench.machine.isSurelyDead(b)).toBe(false)
+  bench.run(2100, ['d'])
+  expect(bench.machine.isSurelyDead(b)).toBe(true)
+})
+
 test('who was wrong about one peer looks for the others again, once, before they are surely dead', () => {
   const bench = connectedTo('d')
   bench.hear(

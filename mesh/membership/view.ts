@@ -225,6 +225,7 @@ export class View {
       if (before?.liveness === 'dead') this.#returnedAt.set(peer, this.#env.now)
       this.#port.appeared(peer)
       if (before?.liveness === 'dead' && before.boot === fact.boot) this.#lookForTheDead()
+      if (before !== undefined) this.#lookBehind(peer)
     }
     if (before?.liveness === 'suspect' && before.boot === fact.boot && fact.incarnation > before.incarnation)
       this.#env.health.refuted(before.by, peer, this.table.liveCount, this.#env.now)
@@ -248,6 +249,13 @@ export class View {
   #lookForTheDead(): void {
     for (const { peer, liveness } of this.table.members())
       if (liveness === 'dead' && !this.#lookedFor.has(peer)) this.#lookedFor.set(peer, this.#env.now)
+  }
+
+  /** A relay is back. Those who fell silent with it have to find it first. */
+  #lookBehind(returned: PeerId): void {
+    for (const { peer, liveness, relayed } of this.table.members())
+      if (liveness === 'dead' && relayed?.some(({ relay }) => relay === returned))
+        this.#lookedFor.set(peer, this.#env.now)
   }
 
   /** The same fact again: it can be a confirmation, a reason to stay silent, or a newer load. */

@@ -72,7 +72,7 @@ test.each([
   ['three peers of which one keeps nothing', [{}, {}, { keep: false }]],
 ])('%s are at risk', async (_what, peers) => {
   expect(risksAt(await start({ peers }))).toEqual([
-    'one more loss (peer-0 or peer-1) would stop Counter actors and the registry: fewer than three peers can keep copies. Add a peer',
+    'one more loss (peer-0) would stop Counter actors and the registry: fewer than three peers can keep copies. Add a peer',
   ])
 })
 
