@@ -3,6 +3,7 @@
 import { afterEach } from 'vitest'
 import { MeshError } from '../node/api/errors.ts'
 import { ActorMesh } from './actor-mesh.ts'
+import { Ledger, SyncedLedger } from './ledger.ts'
 
 const made: ActorMesh[] = []
 /** Makes a mesh that ends with its test. The test fails if anything else went wrong in the mesh. */
@@ -37,3 +38,17 @@ export function watch(promise: Promise<unknown>): { settled: boolean } {
   )
   return seen
 }
+
+class Unsharded extends Ledger {
+  static readonly actorName = 'Ledger'
+  static override readonly options = { ...Ledger.options, spread: 'peer' }
+}
+
+/**
+ * The two kinds of ledgers, for tests of calls that wait for a state. Those of a member wait while its name is looked up,
+ * the others in the mailbox.
+ */
+export const LEDGER_KINDS = [
+  ['in a shard', [Ledger, SyncedLedger]],
+  ['with an entry of its own', [Unsharded, SyncedLedger]],
+] as const

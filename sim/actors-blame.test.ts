@@ -6,7 +6,7 @@ import type { PeerId } from '../mesh/ids.ts'
 import { isSetAside } from '../mesh/registry/trials.ts'
 import { STEADY_MS } from '../node/actors/activation/restarts.ts'
 import type { ActorMesh } from './actor-mesh.ts'
-import { code, meshOf, watch } from './actor-stage.ts'
+import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
 import { Ledger, SyncedLedger } from './ledger.ts'
 
 /** Ends the process in which it runs, and records that. */
@@ -216,33 +216,36 @@ test('trials B4: actors that were serving start at their next home without a rec
   }
 })
 
-test('trials B3: the loss of hosts where an actor waits for its state does not set it aside', async () => {
-  const hosts = new Set(['01'])
-  const describe = (id: PeerId) => ({ canHost: hosts.has(id.slice(-2)) })
-  const at = await meshOf(8, { describe, settings: { rebalanceMoves: 0 } })
-  const [zero, one] = at.ids as [PeerId, PeerId]
-  await at.call(zero, 'a', 'add', 'a1')
-  // They have to ask for the state.
-  for (const next of at.others(zero, one, ...at.keepers('a')).slice(0, 3)) {
-    hosts.add(next.slice(-2))
-    at.mesh.kill(next)
-    await at.mesh.start(next)
-    await at.mesh.until('it is admitted', () => at.mesh.peers.get(next)!.driver.admitted)
-  }
-  at.onRestore = () => false
-  const reading = at.send(zero, 'a', 'all')
-  for (let lost = 0; lost < 3; lost++) {
-    const home = at.home('a', zero)
-    const boot = at.boot(home)
-    at.mesh.kill(home)
-    await at.recovered(boot)
-    await at.mesh.until('it has another home', () => at.entry('a', zero)?.home !== boot)
-    await at.mesh.clock.run(1000)
-  }
-  expect(setAsideOf(at, 'a')).toEqual([])
-  at.onRestore = () => true
-  expect(await at.mesh.await(reading)).toMatchObject({ tokens: ['a1'] })
-})
+test.each(LEDGER_KINDS)(
+  'trials B3: the loss of hosts where an actor waits for its state does not set it aside, %s',
+  async (_, types) => {
+    const hosts = new Set(['01'])
+    const describe = (id: PeerId) => ({ canHost: hosts.has(id.slice(-2)) })
+    const at = await meshOf(8, { types, describe, settings: { rebalanceMoves: 0 } })
+    const [zero, one] = at.ids as [PeerId, PeerId]
+    await at.call(zero, 'a', 'add', 'a1')
+    // They have to ask for the state.
+    for (const next of at.others(zero, one, ...at.keepers('a')).slice(0, 3)) {
+      hosts.add(next.slice(-2))
+      at.mesh.kill(next)
+      await at.mesh.start(next)
+      await at.mesh.until('it is admitted', () => at.mesh.peers.get(next)!.driver.admitted)
+    }
+    at.onRestore = () => false
+    const reading = at.send(zero, 'a', 'all')
+    for (let lost = 0; lost < 3; lost++) {
+      const home = at.home('a', zero)
+      const boot = at.boot(home)
+      at.mesh.kill(home)
+      await at.recovered(boot)
+      await at.mesh.until('it has another home', () => at.entry('a', zero)?.home !== boot)
+      await at.mesh.clock.run(1000)
+    }
+    expect(setAsideOf(at, 'a')).toEqual([])
+    at.onRestore = () => true
+    expect(await at.mesh.await(reading)).toMatchObject({ tokens: ['a1'] })
+  },
+)
 
 test('trials B1 B2: a send and an alarm that end their hosts are reported as failed, and their actors continue', async () => {
   const { at, ended } = await supervised()

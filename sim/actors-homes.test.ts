@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import type { LogKey, PeerId } from '../mesh/ids.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
-import { code, meshOf, watch } from './actor-stage.ts'
+import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
 import { Ledger, type LedgerState, type Seen, SyncedLedger } from './ledger.ts'
 
 /** Asks the head for a move, and waits only for its commit. */
@@ -42,30 +42,33 @@ test('activation H3 serveAfterRelease: between its release and the commit of tha
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'late'])
 })
 
-test('activation H3 startAfterRelease: a call that waited for a state is not executed if the state has moved', async () => {
-  const at = await meshOf(7)
-  const [zero, one] = at.ids as [PeerId, PeerId]
-  await at.place('a', one, 'a1')
-  await at.place('b', zero, 'b1')
-  const [between, end] = at.others(zero, one, ...at.keepers('a')) as [PeerId, PeerId]
-  let held = true
-  at.onRestore = (asker) => !held || asker !== between
-  await at.move('a', between)
-  const waiting = at.send(zero, 'a', 'slowly', ['a2', 'Ledger', 'b', 3])
-  await at.mesh.clock.run(500)
-  const report = holdReleases(at, between)
-  await beginMove(at, 'a', end)
-  await at.mesh.until('its home knows', () => at.entry('a', between)?.status.kind === 'moving')
-  held = false
-  await at.mesh.until('its record is acknowledged', () => report.came)
-  const seen = watch(waiting)
-  await at.mesh.clock.run(2000)
-  expect(seen.settled).toBe(false)
-  at.mesh.network.fate = undefined
-  expect(((await at.mesh.await(waiting, 90_000)) as Seen).size).toBe(2)
-  await at.mesh.until('it moved on', () => at.entry('a', zero)!.home === at.boot(end))
-  expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
-})
+test.each(LEDGER_KINDS)(
+  'activation H3 startAfterRelease: a call that waited for a state is not executed if the state has moved, %s',
+  async (_, types) => {
+    const at = await meshOf(7, { types })
+    const [zero, one] = at.ids as [PeerId, PeerId]
+    await at.place('a', one, 'a1')
+    await at.place('b', zero, 'b1')
+    const [between, end] = at.others(zero, one, ...at.keepers('a')) as [PeerId, PeerId]
+    let held = true
+    at.onRestore = (asker) => !held || asker !== between
+    await at.move('a', between)
+    const waiting = at.send(zero, 'a', 'slowly', ['a2', 'Ledger', 'b', 3])
+    await at.mesh.clock.run(500)
+    const report = holdReleases(at, between)
+    await beginMove(at, 'a', end)
+    await at.mesh.until('its home knows', () => at.entry('a', between)?.status.kind === 'moving')
+    held = false
+    await at.mesh.until('its record is acknowledged', () => report.came)
+    const seen = watch(waiting)
+    await at.mesh.clock.run(2000)
+    expect(seen.settled).toBe(false)
+    at.mesh.network.fate = undefined
+    expect(((await at.mesh.await(waiting, 90_000)) as Seen).size).toBe(2)
+    await at.mesh.until('it moved on', () => at.entry('a', zero)!.home === at.boot(end))
+    expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
+  },
+)
 
 test('activation H1 passOverASource: a new home that cannot read the state waits for it', async () => {
   const at = await meshOf(7)

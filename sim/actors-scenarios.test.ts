@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { ActorMesh, type SentFrame } from './actor-mesh.ts'
-import { code, meshOf, watch } from './actor-stage.ts'
+import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
 import type { Listed, Relayed, Seen } from './ledger.ts'
 
 test('move-to-a-host-with-an-older-journal: the newest epoch wins, not the newest journal', async () => {
@@ -298,25 +298,28 @@ test('duplicate-after-prune: a late copy of an answered frame is refused, at eve
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2', 'a3', 'a4'])
 })
 
-test('a call that waited at the new home while its caller died is not executed a second time', async () => {
-  const at = await meshOf(7)
-  const [zero, one] = at.ids as [PeerId, PeerId]
-  await at.place('a', one, 'a1')
-  const [caller, next] = at.others(zero, one, ...at.keepers('a')) as [PeerId, PeerId]
-  watch((await withLostAnswer(at, caller, 'a', 'a2')).call)
-  // The next host has to request the journal, and nobody answers for now. So the caller's retry waits there.
-  let held = true
-  at.onRestore = (asker) => !held || asker !== next
-  await at.move('a', next)
-  await at.mesh.clock.run(1000)
-  const boot = at.boot(caller)
-  at.mesh.kill(caller)
-  await at.recovered(boot)
-  await at.mesh.until('the host knows', () => at.registry(next).boots.get(boot)?.status === 'dead')
-  held = false
-  await at.mesh.clock.run(8000)
-  expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
-})
+test.each(LEDGER_KINDS)(
+  'a call that waited at the new home while its caller died is not executed a second time, %s',
+  async (_, types) => {
+    const at = await meshOf(7, { types })
+    const [zero, one] = at.ids as [PeerId, PeerId]
+    await at.place('a', one, 'a1')
+    const [caller, next] = at.others(zero, one, ...at.keepers('a')) as [PeerId, PeerId]
+    watch((await withLostAnswer(at, caller, 'a', 'a2')).call)
+    // The next host has to request the journal, and nobody answers for now. So the caller's retry waits there.
+    let held = true
+    at.onRestore = (asker) => !held || asker !== next
+    await at.move('a', next)
+    await at.mesh.clock.run(1000)
+    const boot = at.boot(caller)
+    at.mesh.kill(caller)
+    await at.recovered(boot)
+    await at.mesh.until('the host knows', () => at.registry(next).boots.get(boot)?.status === 'dead')
+    held = false
+    await at.mesh.clock.run(8000)
+    expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
+  },
+)
 
 test('live-actor L4: a call that was answered without a change has no effect when a copy arrives', async () => {
   const at = await meshOf(5)
@@ -757,3 +760,49 @@ test('an actor stops although its journal loses its majority just then: the rele
   expect(at.entry('a', host)?.status.kind).toBe('stopped')
   at.end()
 })
+
+test('guarantees R9: a peer that is not the home of an actor sends its callers away', async () => {
+  const at = await meshOf(4)
+  const [, home, other, caller] = at.ids as [PeerId, PeerId, PeerId, PeerId]
+  await at.place('a', home, 'a1')
+  await at.mesh.clock.run(1000)
+  const answers: string[] = []
+  at.onFrame = (sent) => {
+    if (sent.frame.kind === 'call') at.repeat(sent, other)
+    if (sent.frame.kind !== 'answer' || sent.from !== other) return true
+    answers.push(sent.frame.answer.kind)
+    return false
+  }
+  await at.call(caller, 'a', 'add', 'a2')
+  await at.mesh.clock.run(1000)
+  expect(answers).toEqual(['moved'])
+})
+
+test('outgoing-call C13: a call that begins as its actor appears in the registry does not overtake the first', async () => {
+  const at = await meshOf(3)
+  const [caller] = at.others(at.head) as [PeerId]
+  let second: Promise<unknown> | undefined
+  at.mesh.peers.get(caller)!.driver.onRegistry(() => {
+    if (at.entry('a', caller)?.home) second ??= at.send(caller, 'a', 'add', ['a2'])
+  })
+  await at.call(caller, 'a', 'add', 'a1')
+  await at.mesh.await(second!)
+  expect(await at.tokens(caller, 'a')).toEqual(['a1', 'a2'])
+})
+
+test.each(LEDGER_KINDS)(
+  'guarantees R4: an actor stays until its release is acknowledged, %s',
+  async (_, types) => {
+    const at = await meshOf(4, { types })
+    const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
+    await at.place('a', one, 'a1')
+    at.mesh.network.fate = (from, _to, { kind }) => (from === one && kind === 'append' ? 'lost' : 0)
+    const { key: actor, epoch } = at.entry('a')!
+    await at.mesh.await(at.mesh.peers.get(zero)!.driver.command({ kind: 'move', actor, epoch, to: two }))
+    await at.mesh.clock.run(500)
+    expect(at.home('a')).toBe(one)
+    at.mesh.network.fate = () => 0
+    await at.mesh.until('it has moved', () => at.entry('a')!.home === at.boot(two))
+    expect(await at.tokens(zero, 'a')).toEqual(['a1'])
+  },
+)

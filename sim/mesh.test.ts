@@ -193,3 +193,11 @@ test('aloneIsClean: the last peer that leaves keeps the mesh on its disk, and th
   await mesh.start(last!)
   await mesh.until('both are back', () => [...mesh.peers.values()].every(({ driver }) => driver.admitted))
 })
+
+test('journals J1: a host gets no journal that the registry has refused', async () => {
+  const { mesh, ids } = await started(3, 2)
+  const opening = mesh.peers.get(ids[1]!)!.driver.journal({ ...three, labels: { zone: 'nowhere' } })
+  expect(await mesh.await(opening.then(() => 'opened', String))).toContain(
+    'no connected peer can keep copies',
+  )
+})

@@ -307,7 +307,7 @@ export class ActorLog implements RecordSource {
     key?: SettledKey,
   ): void {
     const change = { patches: patches ?? NO_PATCH, call, agenda, method, key }
-    this.wakeAt = undefined
+    this.wakeAt = undefined // A4
     this.#copies.apply(change.patches, this.#options.makeRef, this.#stateBytes)
     this.#stateBytes += change.patches.length
     this.#options.onChange?.(this.#options.life.actor, method, (resolve) =>
@@ -455,7 +455,7 @@ export class ActorLog implements RecordSource {
     const hasUnrecorded = isAsleep || (this.unrecorded?.size ?? 0) === 0
     const snapshot: Snapshot = {
       head,
-      calls: pending.at(-1)?.change?.call === undefined ? this.calls.changes : -1, // A4
+      calls: this.calls.changes,
       unrecorded: hasUnrecorded ? (this.unrecorded?.changes ?? 0) : -1,
       // Keepers of encrypted records must not learn which methods were called.
       folded: cipher === undefined ? foldedOf(pending) : [],

@@ -55,6 +55,9 @@ describe('agenda', () => {
             blocks.push(encodeBlock(log.take(J).flatMap((record) => cut(record, 16))))
             expect(replay(life, blocks)!.agenda.toData()).toEqual(log.agenda.toData())
           }
+          void log.writeSnapshot().catch(() => {})
+          const snapshot = encodeBlock(log.take(J).flatMap((record) => cut(record)))
+          expect(replay(life, [snapshot])!.agenda.toData()).toEqual(log.agenda.toData())
           const again = Agenda.from(decode(encode(log.agenda.toData())) as ReturnType<Agenda['toData']>)
           expect(again.toData()).toEqual(log.agenda.toData())
           expect(again.sendBytes).toBe(log.agenda.sendBytes)

@@ -301,3 +301,14 @@ describe('C7: a slow step', () => {
     expect(campaign.lasts(1000)).toBe(false)
   })
 })
+
+test('next-log C3: a successor is proposed only when its keepers have its snapshot', () => {
+  const campaign = new Campaign()
+  const ballot = campaign.begin()
+  const { length } = campaign.bench.blocks.get(pointer.key)!
+  for (const from of ['a', 'b', 'c']) campaign.sealed(from, ballot, length)
+  campaign.acknowledged('made-0', 0)
+  expect(campaign.proposal()).toBeUndefined()
+  campaign.acknowledged('made-0', length)
+  expect(campaign.proposal()?.key).toBe('made-0')
+})

@@ -15,10 +15,10 @@ const journal: JournalEntry = {
   status: { kind: 'sealed', length: 5, hash: 'hash-5' },
 }
 
-/** The recovery of a journal on peer `z`, where what is missing is given up. */
-function givenUp(entry: JournalEntry) {
+/** The recovery of a journal on peer `z`. */
+function recoveryOf(entry: JournalEntry, lossAccepted: boolean) {
   const { env } = new Bench('z', KEEPERS)
-  const recovery = new JournalRecovery(env, entry, true)
+  const recovery = new JournalRecovery(env, entry, lossAccepted)
   return {
     answer: (from: string, rest: Pick<SealedMessage, 'length'> & Partial<SealedMessage>) =>
       recovery.sealed(peer(from), {
@@ -43,6 +43,19 @@ function givenUp(entry: JournalEntry) {
     },
   }
 }
+
+/** What is missing is given up. */
+const givenUp = (entry: JournalEntry) => recoveryOf(entry, true)
+
+test('V1 a journal ends at the longest seal of a majority, once two of three keepers hold that much', () => {
+  const { answer, end } = recoveryOf({ ...journal, status: { kind: 'open' } }, false)
+  answer('a', { length: 3 })
+  expect(end()).toBeUndefined()
+  answer('b', { length: 5 })
+  expect(end()).toBeUndefined()
+  answer('c', { length: 5 })
+  expect(end()).toEqual({ length: 5, hash: 'hash-5' })
+})
 
 test('promises K4: a journal that was recovered whole is not cut where its last copy was when it was sealed', () => {
   const { answer, end } = givenUp(journal)

@@ -16,6 +16,7 @@ const log = pointer.key
 class Process {
   readonly bench = new Bench('c', ['a', 'b', 'd'])
   readonly #keeper: LogKeeper
+  readonly #repairs: Repairs
   /** Whether the writer of the log answers this peer. */
   reachesWriter = true
 
@@ -26,16 +27,11 @@ class Process {
     const facts: Record<LogKey, LogFacts> = { [log]: held, ...Object.fromEntries(before?.bench.facts ?? []) }
     const stored = { storeId: env.store, boots: [], logs: facts, peers: {} }
     const logs = new KeptLogs(env, stored, 'system', new Map())
-    this.#keeper = new LogKeeper(
-      env,
-      new PointerStore(env, pointer, () => {}),
-      logs,
-      new Repairs(this.bench.env, logs),
-      {
-        promised: () => {},
-        reachesWriter: () => this.reachesWriter,
-      },
-    )
+    this.#repairs = new Repairs(env, logs)
+    this.#keeper = new LogKeeper(env, new PointerStore(env, pointer, () => {}), logs, this.#repairs, {
+      promised: () => {},
+      reachesWriter: () => this.reachesWriter,
+    })
   }
 
   seal(ballot: Ballot, of = store('c'), force: Force = 'consent') {
@@ -122,6 +118,27 @@ class Process {
     this.#keeper.handle(peer('b'), { kind: 'append', ...about, ...block })
     return [toSeal, this.#answer()]
   }
+  /** The answers to two seals of an empty journal, which gets a block by a repair in between. */
+  sealAroundARepair() {
+    const about = { log: logKey('journal'), store: store('c') }
+    const seal = (n: number) => {
+      this.#keeper.handle(peer('a'), {
+        kind: 'seal',
+        ...about,
+        order: 1,
+        ballot: ballot(n),
+        registry: false,
+        force: 'consent',
+      })
+      return this.#answer()
+    }
+    this.#keeper.admitted()
+    const first = seal(1)
+    this.#repairs.fill(peer('a'), { kind: 'fill', ...about, upTo: 1, hash: '', source: peer('b') })
+    this.#repairs.fetched({ kind: 'fetched', log: about.log, from: 0, id: 0, proofs: [Uint8Array.of(1)] })
+    this.#answer()
+    return [first, seal(2)]
+  }
   #answer() {
     this.bench.settle()
     return this.bench.sent.splice(0)[0]?.message
@@ -191,4 +208,11 @@ test('keeper K8: of what comes before the process is admitted the question is ke
   const [before, answers] = new Process().appBeforeAdmission()
   expect(before).toBe(0)
   expect(answers).toMatchObject([{ length: 0 }])
+})
+
+test('K4 a repair does not change the answer to a seal: its blocks are reported beside it', () => {
+  expect(new Process().sealAroundARepair()).toMatchObject([
+    { length: 0 },
+    { length: 0, filled: { length: 1 } },
+  ])
 })
