@@ -7,6 +7,7 @@
 // Q4 A caller or keeper tells facts only about itself, and its doubts about the receiver, who can refute them.
 // Q5 A relay can make up what it passes on. So it has to be a host, and commands about members need an admin.
 
+import { generationOf } from './generation.ts'
 import { type PeerId, peerOfBoot, type StoreId } from './ids.ts'
 import type { Pointer, Successor } from './log-types.ts'
 import { compareFacts } from './membership/facts.ts'
@@ -100,7 +101,7 @@ function isOwnBusiness(parts: Parts, from: PeerId, message: MeshMessage): boolea
     case 'pingAck':
       return !message.ok // Q4: it could keep a dead peer alive.
     case 'pointer':
-      return isHarmless(parts, message.pointer)
+      return isHarmless(parts, from, message.pointer)
     case 'sealed':
       return message.accepted === undefined || isOfHost(parts, message.accepted.successor) // Q3
     case 'fetch': {
@@ -130,13 +131,13 @@ function isOfAnother(
 }
 
 /** Q3. No signature covers the rescues, so only hosts can tell of a new one. */
-function isHarmless(parts: Parts, pointer: Pointer): boolean {
+function isHarmless(parts: Parts, from: PeerId, pointer: Pointer): boolean {
   const known = parts.pointers.current
-  if (known === undefined) return false
-  return (
-    pointer.term <= known.term ||
-    (pointer.rescues.length === known.rescues.length && isOfHost(parts, pointer))
-  )
+  // The only host may have lost its store.
+  if (known === undefined) return parts.env.door.roleOf(from) === 'keep' && isOfHost(parts, pointer)
+  const isRescued =
+    pointer.rescues.length !== known.rescues.length || generationOf(pointer.term) !== generationOf(known.term)
+  return pointer.term <= known.term || (!isRescued && isOfHost(parts, pointer))
 }
 
 const isOfHost = ({ env }: Parts, successor: Successor): boolean =>

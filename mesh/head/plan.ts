@@ -21,6 +21,7 @@ import {
 } from '../placement/keepers.ts'
 import { whyNoHome } from '../placement/why.ts'
 import { tolerance } from '../quorum.ts'
+import { roleIn } from '../registry/access.ts'
 import { sameClass } from '../registry/class.ts'
 import type { Follower } from '../registry/follower.ts'
 import { isBeforeChange } from '../registry/keys.ts'
@@ -50,6 +51,7 @@ export class Plan {
       name: entry.name,
       labels: entry.labels,
       canKeep: entry.canKeep,
+      onlyKeeps: roleIn(state, entry.peer) === 'keep',
       leaving: entry.leaving,
       ...this.#presence(entry.peer, entry.store, patienceMs),
       load: kept.get(entry.store) ?? 0,

@@ -10,6 +10,8 @@ export interface KeeperCandidate {
   readonly name: string
   readonly labels: Readonly<Record<string, string>>
   readonly canKeep: boolean
+  /** Its role never lets it be head. */
+  readonly onlyKeeps?: boolean
   /** Present, or expected back. A keeper that is not live is replaced as soon as somebody can take its place. */
   readonly live: boolean
   /**

@@ -20,7 +20,10 @@ function ableOf(candidates: readonly KeeperCandidate[], current: readonly Keeper
     if (!canKeepNow(candidate)) continue
     if (!byPeer.has(candidate.peer) || isOf(candidate, current)) byPeer.set(candidate.peer, candidate)
   }
-  return [...byPeer.values()]
+  const able = [...byPeer.values()]
+  // With a single keeper that cannot be head, the loss of either peer would stop the mesh.
+  const hosts = able.filter(({ onlyKeeps }) => !onlyKeeps)
+  return able.length === 2 && hosts.length === 1 ? hosts : able
 }
 
 /**
@@ -57,6 +60,8 @@ export function registryKeepersNeedChange(
     if (candidate === undefined) return `the store of registry keeper ${keeper.peer} is gone`
     if (candidate.leaving) return `registry keeper ${keeper.peer} is leaving`
     if (!candidate.canKeep) return `registry keeper ${keeper.peer} declines to keep`
+    if (current.length === 1 && candidate.onlyKeeps && able.some(({ onlyKeeps }) => !onlyKeeps))
+      return `the only registry keeper ${keeper.peer} cannot be head`
     if (candidate.live) present += 1
   }
   if (tolerance(sizeFor(able.length)) <= tolerance(current.length, present)) return false

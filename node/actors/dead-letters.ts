@@ -267,7 +267,7 @@ export class DeadLetters {
         kind: kindOf({ alarm, workflow }),
         ...nameOf(target),
         method,
-        args: decodeUser(args, makeRef) as readonly unknown[],
+        args: argumentsIn(args, makeRef),
         from: from && nameOf(from),
         ...(alarm !== undefined && { alarm }),
         ...(workflow && { workflow: workflow[0] }),
@@ -319,6 +319,16 @@ export class DeadLetters {
     outside(() => call('retryWith', [mesh.boot])).catch(() => {
       this.#offered = undefined
     })
+  }
+}
+
+/** Any member can leave a letter. If its arguments are unreadable, it shows their bytes, and hides no other letter. */
+function argumentsIn(bytes: Uint8Array, makeRef: MakeRef): readonly unknown[] {
+  try {
+    const args = decodeUser(bytes, makeRef)
+    return Array.isArray(args) ? args : [bytes]
+  } catch {
+    return [bytes]
   }
 }
 

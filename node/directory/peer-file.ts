@@ -6,7 +6,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { list, object, optional, text } from '../../checkpoint/shapes.ts'
 import type { PeerId } from '../../mesh/ids.ts'
-import type { RegistryState } from '../../mesh/registry/types.ts'
+import type { PeerEntry, RegistryState } from '../../mesh/registry/types.ts'
 import { DataDirectoryError } from '../api/errors.ts'
 import { DAMAGED, readCheckedFile, readSmallFile, writeCheckedFile } from '../transport/checked-file.ts'
 import {
@@ -67,8 +67,12 @@ const MOST_PEERS = 16
 
 export function meshOf({ meshId, peers }: RegistryState, self: PeerId): OwnMesh {
   const others = [...peers.values()].filter(({ peer }) => peer !== self)
-  return { id: meshId, addresses: others.slice(0, MOST_PEERS).flatMap(({ addresses }) => addresses) }
+  return { id: meshId, addresses: others.slice(0, MOST_PEERS).flatMap(ownAddresses) }
 }
+
+/** Only that peer can answer at these. At any other, a caller could have a stranger pass for a host (doorkeeper D2). */
+const ownAddresses = ({ peer, addresses }: PeerEntry): readonly string[] =>
+  addresses.filter((address) => address.endsWith(`/p2p/${peer}`))
 
 /** Reads `identity.key`, repairs it from the record of a member, or creates it. Throws if neither is possible. */
 export async function identityIn(

@@ -1,9 +1,10 @@
 // Changes the secret, expels members, and changes their roles. mesh/registry/access.ts has the rules.
 
-import type { PeerId } from '../../mesh/ids.ts'
+import { type PeerId, peerId } from '../../mesh/ids.ts'
 import type { Keeper } from '../../mesh/log-types.ts'
 import { isLive } from '../../mesh/membership/facts.ts'
 import { isCalled, knownNames, knownPeers, shortId } from '../../mesh/peer-names.ts'
+import { goesOnAlone } from '../../mesh/placement/keepers.ts'
 import { majority } from '../../mesh/quorum.ts'
 import { isExpelled, isOpenInvite, memberOf, missingVotes, roleIn } from '../../mesh/registry/access.ts'
 import { allows, type Role } from '../../mesh/registry/roles.ts'
@@ -98,12 +99,16 @@ async function checkUnneeded(driver: MeshDriver, peer: PeerId, otherWay = ''): P
 }
 
 function findPeer(driver: MeshDriver, target: string): PeerId {
+  if (memberOf(driver.registry!, peerId(target))) return peerId(target) // Another may have that as its name.
   const named = knownPeers(driver).filter((each) => isCalled(each, target))
   const all = [...new Set(named.map(({ peer }) => peer as PeerId))]
   const [peer, ...others] = all.filter((each) => memberOf(driver.registry!, each))
   if (peer === undefined && all.some((each) => isExpelled(driver.registry!, each)))
     throw new NotNeededError(`${target} was expelled before`)
-  if (peer === undefined) throw new BadInputError(`the mesh has no peer ${target}. "mesh members" lists them`)
+  if (peer === undefined)
+    throw new BadInputError(
+      `the mesh has no peer ${target}. "mesh members" lists them. If it was forgotten and has the secret, "mesh rotate" keeps it out`,
+    )
   if (others.length > 0)
     throw new BadInputError(
       `${target} can mean several peers: name one of ${[peer, ...others].map(shortId).join(', ')}`,
@@ -111,15 +116,19 @@ function findPeer(driver: MeshDriver, target: string): PeerId {
   return peer
 }
 
-/** Says why the mesh would stand still without the peer; empty if every log has a majority of other keepers here. */
+/** Says why the mesh would stand still without the peer; empty if every log has enough other keepers here. */
 function whyNeeded(driver: MeshDriver, peer: PeerId): string {
   const { registry, pointer } = driver
   const live = driver.members().filter((member) => isLive(member.liveness) && member.peer !== peer)
   const isHere = ({ store }: Keeper): boolean => live.some(({ description }) => description.store === store)
+  const goesOn = (keepers: readonly Keeper[]): boolean => {
+    const alone = goesOnAlone(keepers, pointer!.keepers)
+    return alone ? isHere(alone) : keepers.filter(isHere).length >= majority(keepers.length)
+  }
   const needy = [pointer!, ...registry!.journals.values()]
     .map(({ keepers }) => keepers)
     .filter((keepers) => keepers.some((keeper) => keeper.peer === peer))
-    .filter((keepers) => keepers.filter(isHere).length < majority(keepers.length))
+    .filter((keepers) => !goesOn(keepers))
   if (needy.length === 0) return ''
   const nameOf = knownNames(driver)
   const missing = needy.flat().filter((keeper) => keeper.peer !== peer && !isHere(keeper))

@@ -1,6 +1,7 @@
 // Each role does what it may, and tries what the next one may, on real peers. The hostile peer is a node whose own checks
 // are switched off, and whose driver and links the test uses directly.
 
+import { readFileSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
 import { encode } from '../../checkpoint/records/codec.ts'
@@ -221,6 +222,19 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
   })
 })
 
+test('a caller cannot hide the dead letters with one that is unreadable', async () => {
+  const [a, b] = await meshWith('call')
+  const args = Uint8Array.of(255)
+  const work = { origin: {}, target: 'Counter/c', method: 'fail', args, init: args, attempts: 1, cause: '' }
+  await withFrames(
+    ({ method }) => (method === 'adopt' ? { method: 'keep', args: encode([work]) } : {}),
+    async () => {
+      await counterAt(b).send.fail()
+      await soon(async () => expect(await a.deadLetters()).toMatchObject([{ args: [args] }]))
+    },
+  )
+})
+
 test('a host manages actors, and cannot decide who belongs', async () => {
   const a = await start({ name: 'a' })
   const audit: string[] = []
@@ -322,6 +336,36 @@ test('senders Q3: a host that was away takes over from keepers alone, who never 
   expect(performance.now() - began).toBeLessThan(insideOf(d).driver.settings.leaveTimeoutMs / 2)
 })
 
+test('a server that had left takes the registry back from a keeper, and outlives it', async () => {
+  const [a, b] = await meshWith('keep')
+  await counterAt(a).increment()
+  await a.leave()
+  const again = await start({ dataDir: a.dataDir })
+  await counterAt(again).increment()
+  await soon(() => expect(insideOf(again).driver.pointer!.keepers).toMatchObject([{ peer: a.peerId }]))
+  await b.close()
+  expect(await counterAt(again).increment()).toBe(3)
+})
+
+describe('a host that has lost its store', () => {
+  test('senders Q3: gets it back from keepers alone', async () => {
+    const [a] = await meshWith('keep', 'keep')
+    await counterAt(a).increment()
+    await a.close()
+    rmSync(join(a.dataDir, 'store'), { recursive: true })
+    expect(await counterAt(await start({ dataDir: a.dataDir, joinTimeoutMs: 20_000 })).increment()).toBe(2)
+  })
+
+  test('has no address on its disk at which a caller could show it a false host', async () => {
+    const [a, b] = await meshWith('call')
+    const own = `/ip4/127.0.0.1/tcp/1/p2p/${b.peerId}`
+    insideOf(b).driver.describe({ addresses: [own, '/ip4/127.0.0.2/tcp/2'] })
+    const stored = () => readFileSync(join(a.dataDir, 'peer.json'), 'utf8')
+    await soon(() => expect(stored()).toContain(own))
+    expect(stored()).not.toContain('127.0.0.2')
+  })
+})
+
 describe('a mesh whose only admin is gone', () => {
   test('gets one from most of its hosts', async () => {
     const [a, b, c] = await meshWith('host', 'host')
@@ -341,6 +385,14 @@ describe('a mesh whose only admin is gone', () => {
     const owner = await start({ dataDir: b.dataDir, secret: secretOf(a) })
     expect(await counterAt(c).increment()).toBe(2)
     await owner.invite()
+  })
+
+  test('gets a new one that has the secret and the addresses of the keepers', async () => {
+    const [a, b, c] = await meshWith('keep', 'keep')
+    await counterAt(a).increment()
+    await a.close()
+    const owner = await start({ secret: secretOf(a), join: [b, c].flatMap(addressesOf) })
+    expect(await counterAt(owner).increment()).toBe(2)
   })
 
   test('gets one after a rescue, and from a backup', async () => {

@@ -347,7 +347,24 @@ describe('an expulsion', () => {
     await endsAtOnce(b)
   })
 
-  test('of one of two peers needs force, and then the other continues with its copies', async () => {
+  test('of the second of two peers needs no force', async () => {
+    const [a, b] = await meshWith('host')
+    const names = [...'0123456789abcdefghij']
+    const increment = () => Promise.all(names.map((name) => a.actor(Counter, name).increment()))
+    await increment()
+    expect(b.status().actorsHere).toBeGreaterThan(0)
+    await a.expel('b')
+    expect(await increment()).toEqual(names.map(() => 2))
+  })
+
+  test('finds a peer by its ID, although another has taken that as its name', async () => {
+    const [a, b] = await meshWith('call')
+    await start({ name: b.peerId, invite: await a.invite({ role: 'call' }) })
+    await insideOf(a).driver.catchUp()
+    expect(await a.expel(b.peerId)).toMatchObject({ peer: { peerId: b.peerId } })
+  })
+
+  test('of the first of two peers needs force, and then the other continues with its copies', async () => {
     const [a, b] = await meshWith('admin')
     const names = ['1', '2', '3', '4', '5', '6']
     for (const name of names) await a.actor(Counter, name).increment()
