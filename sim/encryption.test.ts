@@ -51,6 +51,8 @@ async function fill(at: ActorMesh): Promise<void> {
   const done = [
     runtime.ref(Named, 'made', `${MARKER} first`).all(),
     runtime.create(Named, 'created', { init: [`${MARKER} first`] }),
+    // With options of its own, it has an entry in the registry, which holds its first arguments.
+    runtime.create(Named, 'apart', { init: [`${MARKER} first`], options: { spread: 'peer' } }),
     at.send(from!, 'full', 'add', [`${MARKER} token`]),
     at.send(from!, 'full', 'arm', [`${MARKER} alarm`, 60_000]),
     at.send(from!, 'full', 'post', [`${MARKER} sent`, 'Ledger', 'other']),

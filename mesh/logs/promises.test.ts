@@ -51,6 +51,10 @@ class Process {
     this.#keeper.handle(peer('a'), { kind: 'accept', log, store: store('c'), ballot, successor })
     return this.#answer()
   }
+  confirm() {
+    this.#keeper.handle(peer('a'), { kind: 'confirm', log, store: store('c'), round: 1 })
+    return this.#answer()
+  }
   /** The writer asks what is held here. */
   hear(): void {
     const nothing = { class: 'registry', order: 3, from: 0, proofs: [], length: 0, commit: 0 } as const
@@ -215,4 +219,12 @@ test('K4 a repair does not change the answer to a seal: its blocks are reported 
     { length: 0 },
     { length: 0, filled: { length: 1 } },
   ])
+})
+
+test('keeper K1: the writer of a sealed log gets no confirmation, also after a restart of the keeper', () => {
+  const keeper = new Process()
+  expect(keeper.confirm()).toMatchObject({ kind: 'confirmed' })
+  keeper.seal(ballot(1))
+  for (const each of [keeper, new Process(keeper)])
+    expect(each.confirm()).toMatchObject({ kind: 'logSealed' })
 })
