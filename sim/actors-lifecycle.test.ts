@@ -6,7 +6,7 @@ import type { MeshMessage } from '../mesh/messages.ts'
 import { isHalted } from '../mesh/registry/endings.ts'
 import type { DeactivateReason } from '../node/api/actor.ts'
 import type { ActorMesh, SentFrame } from './actor-mesh.ts'
-import { code, meshOf, watch } from './actor-stage.ts'
+import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
 import { Ledger, SyncedLedger } from './ledger.ts'
 
 const IDLE_MS = 2000
@@ -80,6 +80,7 @@ test('passive P2: a late copy of a call that threw gets the old answer after a p
   const at = await meshOf(5, { idleMs: IDLE_MS })
   const [zero, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
+  await asleep(at, 'a') // so that only the next call is a reason for another snapshot
   let late: SentFrame | undefined
   at.onFrame = (sent) => {
     if (sent.from === three && sent.frame.kind === 'call') late ??= sent
@@ -494,25 +495,28 @@ test.each([2, 3, 4])(
   },
 )
 
-test('apply A1: delete while the host is cut off: the name is not free before the host is recovered', async () => {
-  const at = await meshOf(5)
-  const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
-  await at.place('a', one, 'old')
-  const boot = at.boot(one)
-  at.split([one], at.others(one))
-  const write = watch(at.send(one, 'a', 'add', ['lost']))
-  await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', 60_000), 60_000)
-  expect(at.registry(zero).boots.get(boot)?.status).toBe('dead')
-  expect(write.settled).toBe(false)
-  await at.mesh.until('two knows it', () => !at.isNamed('a', two))
-  await at.call(two, 'a', 'add', 'new')
-  at.mesh.network.heal()
-  await at.mesh.until('the old host has a new boot', () => {
-    const { driver } = at.mesh.peers.get(one)!
-    return driver.boot !== boot && driver.admitted
-  })
-  expect(await at.tokens(one, 'a')).toEqual(['new'])
-})
+test.each(LEDGER_KINDS)(
+  'apply A1: delete while the host is cut off: the name is not free before the host is recovered, %s',
+  async (_, types) => {
+    const at = await meshOf(5, { types })
+    const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
+    await at.place('a', one, 'old')
+    const boot = at.boot(one)
+    at.split([one], at.others(one))
+    const write = watch(at.send(one, 'a', 'add', ['lost']))
+    await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', 60_000), 60_000)
+    expect(at.registry(zero).boots.get(boot)?.status).toBe('dead')
+    expect(write.settled).toBe(false)
+    await at.mesh.until('two knows it', () => !at.isNamed('a', two))
+    await at.call(two, 'a', 'add', 'new')
+    at.mesh.network.heal()
+    await at.mesh.until('the old host has a new boot', () => {
+      const { driver } = at.mesh.peers.get(one)!
+      return driver.boot !== boot && driver.admitted
+    })
+    expect(await at.tokens(one, 'a')).toEqual(['new'])
+  },
+)
 
 test.each([3, 5, 6])(
   'apply A7, outgoing-call C3: a caller that has not heard of a deletion reaches the new actor, and never the deleted one, seed %i',

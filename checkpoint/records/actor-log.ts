@@ -197,7 +197,7 @@ export class ActorLog implements RecordSource {
   #released = false
   /** The number of changes of the call table that the newest snapshot contains. */
   #callsWritten = -1
-  /** The same for {@link unrecorded}; -1 if the snapshot has none of it. */
+  /** The same for {@link unrecorded}, which only the snapshot of a sleeping actor contains. */
   #unrecordedWritten = 0
   /** About the size of the state. Grows with each change, until a snapshot measures it. */
   #stateBytes: number
@@ -452,11 +452,10 @@ export class ActorLog implements RecordSource {
       isAsleep && this.unrecorded !== undefined && this.unrecorded.size > 0
         ? this.unrecorded.toData()
         : undefined
-    const hasUnrecorded = isAsleep || (this.unrecorded?.size ?? 0) === 0
     const snapshot: Snapshot = {
       head,
       calls: this.calls.changes,
-      unrecorded: hasUnrecorded ? (this.unrecorded?.changes ?? 0) : -1,
+      unrecorded: this.unrecorded?.changes ?? 0,
       // Keepers of encrypted records must not learn which methods were called.
       folded: cipher === undefined ? foldedOf(pending) : [],
       tags: this.#tags(this.wakeAt),
