@@ -551,3 +551,22 @@ test('activation H3: an actor whose move waits for a step does not fall asleep a
     expect(await at.tokens(to, 'a')).toEqual(tokens)
   }
 })
+
+test('a new keeper asks for each block of an archive once, also if the first answer comes twice', async () => {
+  const { at, zero, one } = await stage({ settings: { catchUpBytes: 600 } })
+  for (const name of namesOf('m', 40)) await at.call(one, name, 'add', tokenOf(name))
+  await at.mesh.until('there is an archive', () =>
+    archives(at).some(({ archive }) => archive!.whole.length === 3),
+  )
+  const { network, peers, clock } = at.mesh
+  const asked: string[] = []
+  network.trace = (from, to, message) => {
+    if (message.kind === 'fetch' && message.id === 0) asked.push(`${from} ${message.log} ${message.from}`)
+    if (message.kind === 'fetched' && message.from === 0)
+      clock.set(0, () => peers.get(to)!.driver.message(from, at.boot(from), message))
+  }
+  at.mesh.kill(archives(at)[0]!.keepers.find(({ peer }) => peer !== zero && peer !== one)!.peer)
+  await clock.run(10_000)
+  expect(asked.length).toBeGreaterThan(10)
+  expect(asked).toEqual([...new Set(asked)])
+})

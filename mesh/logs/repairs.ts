@@ -54,10 +54,13 @@ export class Repairs {
       if (message.from + message.proofs.length >= repair.upTo) this.#drop(log) // K14
       return
     }
+    if (message.from === log.length) repair.asked = this.#env.now // a slow disk is no reason to ask again
     this.#env.ingest(message.log, message.proofs, (length) => {
+      const before = log.length
       if (length !== null) log.length = Math.max(log.length, length)
       if (log.repair !== repair || length === null) return
-      if (soundLength(log) < repair.upTo) return this.#ask(log)
+      // If a second copy of an answer led to a question too, every repeat would stay until the end, and cause more.
+      if (soundLength(log) < repair.upTo) return length > before ? this.#ask(log) : undefined
       log.repair = undefined
       for (const to of repair.waiting) this.#report(log, to)
     })
