@@ -137,3 +137,13 @@ test('what cannot be present is refused, and leaves the last value', async () =>
   await ada.seen()
   expect(await room.view()).toBe('none: Ada')
 })
+
+test('a watch creates no actor of a type without shards either', async () => {
+  class Hall extends Room {
+    static override readonly options = { ...Room.options, spread: 'peer' }
+  }
+  const mesh = await createTestMesh({ actors: { Hall }, peers: 3 })
+  onTestFinished(() => mesh.close())
+  await mesh.actor(Hall, 'x').watch.view().fresh()
+  expect((await mesh.node.actors()).actors).toEqual([])
+})
