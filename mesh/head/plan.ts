@@ -138,12 +138,18 @@ export class Plan {
   }
 
   /** The archives that should have other keepers, with those. */
-  *rekeeping(state: RegistryState): Iterable<readonly [LogKey, readonly Keeper[]]> {
+  *rekeeping(
+    state: RegistryState,
+    ofRegistry: readonly Keeper[],
+  ): Iterable<readonly [LogKey, readonly Keeper[]]> {
     let candidates: KeeperCandidate[] | undefined
     for (const { key, class: spec, archive } of state.journals.values()) {
       if (archive === undefined) continue
       candidates ??= this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
-      const next = archiveKeepers(candidates, spec, archive.wanted, key)
+      // A second peer that has no whole copy yet keeps its place only while it is here.
+      const alone = goesOnAlone(archive.wanted, ofRegistry)
+      const isOnlyCopy = alone !== undefined && archive.whole.length === 1 && archive.whole[0] === alone.store
+      const next = archiveKeepers(candidates, spec, isOnlyCopy ? [alone] : archive.wanted, key)
       const isWanted = ({ store }: Keeper): boolean => archive.wanted.some((each) => each.store === store)
       if (next.length !== archive.wanted.length || !next.every(isWanted)) yield [key, next]
     }

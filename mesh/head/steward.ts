@@ -426,7 +426,7 @@ export class Steward {
     const { env, head, plan, membership } = this.#parts
     const isEarly = env.now - head.startedAt < env.settings.keeperLostAfterMs
     if (isEarly && [...state.peers.keys()].some((peer) => !membership.get(peer))) return
-    for (const [journal, keepers] of plan.rekeeping(state))
+    for (const [journal, keepers] of plan.rekeeping(state, head.keepers))
       this.#issue(`rekeep ${journal}`, { kind: 'rekeep', journal, keepers })
   }
 

@@ -18,7 +18,7 @@ import type { MembershipSettings } from './types.ts'
  * ticks and gossip add about 0.1 s. The other way round: a peer is declared dead only after 2.5 P + min = 1.7 s in
  * which neither itself answered anybody nor its refutation got out, several times the stalls of several hundred
  * milliseconds that a busy two-core machine shows; and a peer that stalls itself judges nobody (health.ts).
- * Nobody can confirm in a mesh of two, where a death could not be recovered from anyway: max, 2 s, applies.
+ * Nobody can confirm in a mesh of two: max, 2 s, applies.
  *
  * Traffic: 5 pings and 5 pongs a second sent per peer, in any size of mesh.
  */
