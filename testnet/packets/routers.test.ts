@@ -199,6 +199,8 @@ test.skipIf(!canLosePackets())(
     await whole()
     await server.kill('SIGTERM') // It leaves, so nobody misses it.
     await server.start()
+    // The homes were a mesh of two with a cut, so one has replaced the other. Its calls expire until it has heard that.
+    await whole()
     await underLoad(desktop, ledgers, whole)
   },
   300_000,
