@@ -1,22 +1,26 @@
-// Prints the last line of a test run for programs: `N passed, 0 failed`. Test files that did not load, and uncaught
-// errors, count as failed.
+// Prints the last lines of a test run for programs: `failed: …` for each failure, and `N passed, 0 failed`. Test files
+// that did not load, and uncaught errors, count as failed.
 
 import type { Reporter, TestModule } from 'vitest/node'
 
+type Errors = readonly { readonly message: string }[]
+
 export class CountReporter implements Reporter {
-  onTestRunEnd(modules: readonly TestModule[], unhandled: readonly unknown[]): void {
-    let passed = 0
-    let failed = unhandled.length
-    for (const module of modules) {
-      let failedHere = 0
-      for (const { state } of [...module.children.allTests()].map((test) => test.result())) {
-        if (state === 'passed') passed++
-        else if (state === 'failed') failedHere++
-      }
-      // A file that fails without a failing test did not load, or one of its hooks failed.
-      failed += failedHere === 0 && module.state() === 'failed' ? 1 : failedHere
-    }
+  onTestRunEnd(modules: readonly TestModule[], unhandled: Errors): void {
+    const passed = modules.flatMap((module) => [...module.children.allTests('passed')])
+    const failed = [...unhandled.map((error) => line('uncaught', [error])), ...modules.flatMap(failuresOf)]
     // Comes after the summary of the default reporter.
-    process.stdout.write(`\n${passed} passed, ${failed} failed\n`)
+    process.stdout.write(`\n${failed.join('')}${passed.length} passed, ${failed.length} failed\n`)
   }
 }
+
+function failuresOf(module: TestModule): readonly string[] {
+  const file = module.relativeModuleId
+  const tests = [...module.children.allTests('failed')]
+  // A file that fails without a failing test did not load, or one of its hooks failed.
+  if (tests.length === 0 && module.state() === 'failed') return [line(file, module.errors())]
+  return tests.map((test) => line(`${file} > ${test.fullName}`, test.result().errors))
+}
+
+const line = (what: string, errors: Errors = []): string =>
+  `failed: ${what}: ${errors[0]?.message.split('\n')[0] ?? ''}\n`
