@@ -108,6 +108,7 @@ export default defineConfig({
   test: {
     reporters: ['default', new CountReporter()],
     pool: 'forks',
+    setupFiles: ['test/property-seed.ts'],
     sequence: { sequencer: LongestFirst },
     // For the hundreds of programs and threads that tests start, too: most of a start is loading and compiling.
     env: { NODE_COMPILE_CACHE: join(import.meta.dirname, 'node_modules/.cache/compiled') },
