@@ -2,7 +2,7 @@
 // `npx node --expose-gc bench/actor-memory.ts`
 
 import { Actor } from '../node/api/actor.ts'
-import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import type { ActorOptions } from '../node/api/actor-options.ts'
 import { RuntimeMesh } from '../testnet/in-process/test-support/runtime-mesh.ts'
 
 const ACTORS = Number(process.argv[2] ?? 10_000)
@@ -10,7 +10,7 @@ const AT_A_TIME = 500
 const IDLE_MS = 60_000
 
 class Cell extends Actor<{ value: number; name: string }> {
-  static readonly options: ActorOptionsInput = { idleMs: IDLE_MS }
+  static readonly options: ActorOptions = { idleMs: IDLE_MS }
   override state = { value: 0, name: '' }
   set(value: number): number {
     this.state.value = value

@@ -1,8 +1,10 @@
 // `mesh backup`: writes the whole mesh, as of one moment, into one file.
 
+import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { printable } from '../node/printable.ts'
 import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
+import { confirm } from './helpers/confirm.ts'
 
 interface Options extends CommonOptions {
   readonly peer: boolean
@@ -10,9 +12,10 @@ interface Options extends CommonOptions {
 
 export const backupCommand: CommandSpec = {
   usage: 'backup <file>',
-  summary: 'Write a backup of the whole mesh, as of one moment, while it runs.',
+  summary: 'Write a backup of the whole mesh, while it runs.',
   details:
     'Any peer can do it. The file has every actor with its alarms and sends, and the key-value store. Encrypted data stays encrypted. The secret of the mesh and the identities of its peers are not in it. "mesh restore" makes a new mesh from it, or gives one actor its state back.',
+  destroys: true,
   options: (command) => {
     command.option(
       '--peer',
@@ -23,6 +26,7 @@ export const backupCommand: CommandSpec = {
   async run(run) {
     const file = resolve(run.io.cwd, argument(run, 0))
     const { dataDir, peer } = run.options<Options>()
+    if (existsSync(file)) await confirm(run, `overwrites ${file}`)
     if (peer) {
       const client = run.services.control(dataDir)
       await client.send('POST /v1/backup-peer', { file })

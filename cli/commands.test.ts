@@ -86,8 +86,8 @@ test('peers have unique names, and whole IDs only with --verbose', async () => {
       ' it waits for shop…aaaaAAAA, which is away, and for everybody else who keeps its copies, as long as\n that takes\n',
   )
   expect((await cli(['actors', '--verbose'], { node })).out).toContain(two)
-  for (const text of ['shop…bbbbBBBB', 'bbbbBBBB', two]) await cli(['stop', `Probe/${text}`], { node })
-  expect(node.asked).toEqual(Array(3).fill(`stop Probe/${two}`))
+  for (const text of ['shop…bbbbBBBB', 'bbbbBBBB', two]) await cli(['restart', `Probe/${text}`], { node })
+  expect(node.asked).toEqual(Array(3).fill(`restart Probe/${two}`))
   node.onCall = () => {
     throw Object.assign(new Error(`${one} is away`), { code: 'ACTOR_UNAVAILABLE' })
   }
@@ -176,16 +176,41 @@ test('restart', async () => {
   expect(node.asked).toEqual(['restart Counter/a'])
 })
 
-test('kill and delete', async () => {
+test('the options of restart and delete reach the node', async () => {
   const node = await fakeNode()
-  expect((await cli(['kill', 'Counter/a'], { node })).out).toBe('Counter/a is killed, and starts again\n')
-  const { out } = await cli(['kill', 'Counter/a', '--no-restart', '--json'], { node })
-  expect(JSON.parse(out)).toEqual({ killed: 'Counter/a', restart: false })
-  expect((await cli(['delete', 'Counter/a'], { node })).out).toBe('Counter/a is deleted\n')
-  expect(node.asked).toEqual(['kill Counter/a', 'kill Counter/a for good', 'delete Counter/a'])
+  await cli(['restart', '--force', 'Counter/a'], { node })
+  const { out } = await cli(['delete', 'Counter/a', '--force', '--keep-name', '--yes', '--json'], { node })
+  expect(JSON.parse(out)).toEqual({ deleted: 'Counter/a' })
+  expect((await cli(['delete', 'Counter/a', '-y'], { node })).out).toBe('Counter/a is deleted\n')
+  expect(node.asked).toEqual([
+    'restart Counter/a force',
+    'delete Counter/a force keepName',
+    'delete Counter/a',
+  ])
 })
 
-test('history, restore and fork', async () => {
+test.each([
+  ['delete', 'A/a'],
+  ['rewind', 'A/a', '3'],
+  ['restore', 'a.backup', 'A/a'],
+  ['backup', import.meta.filename],
+  ['expel', 'shop-2'],
+  ['kv', 'delete', 'key'],
+])('mesh %s asks a person before it destroys something, and a script has to say --yes', async (...argv) => {
+  const node = await fakeNode()
+  expect(await cli(argv, { node, input: 'y' })).toMatchObject({
+    code: 2,
+    err: expect.stringContaining('add --yes'),
+  })
+  for (const input of ['', 'n', 'yesterday'])
+    expect((await cli(argv, { node, isInteractive: true, input })).err).toMatch(
+      /Proceed\? .*nothing was done/,
+    )
+  expect(node.asked).toEqual([])
+  expect((await cli(argv, { node, isInteractive: true, input: 'y' })).code).not.toBe(2)
+})
+
+test('history, rewind and fork', async () => {
   const node = await fakeNode()
   const { out } = await cli(['history', 'Counter/a', '--limit', '7', '--before', '9'], { node })
   expect(out.split('\n').map((line) => line.replaceAll(/ +/g, ' '))).toEqual([
@@ -200,7 +225,7 @@ test('history, restore and fork', async () => {
   expect(JSON.parse((await cli(['history', 'Counter/a', '--json'], { node })).out)).toMatchObject({
     records: [{ record: 8 }, { record: 7 }],
   })
-  expect((await cli(['restore', 'Counter/a', '8'], { node })).out).toBe(
+  expect((await cli(['rewind', 'Counter/a', '8', '-y'], { node })).out).toBe(
     'Counter/a has its state of record 8 again, as record 9\n',
   )
   expect((await cli(['fork', 'Counter/a', 'b'], { node })).out).toBe('Counter/b is a copy of Counter/a\n')
@@ -208,20 +233,19 @@ test('history, restore and fork', async () => {
   expect(node.asked).toEqual([
     'history Counter/a {"limit":7,"before":9}',
     'history Counter/a {"limit":50}',
-    'restore Counter/a 8',
+    'rewind Counter/a 8',
     'fork Counter/a b undefined',
     'fork Counter/a b 3',
   ])
 })
 
-test('create, stop, leave, invite and reports', async () => {
+test('create, leave, invite and reports', async () => {
   const node = await fakeNode()
   const created = await cli(['create', 'Counter/new', '3', 'x', '--options', '{"keepers":5}'], { node })
   expect(created.out).toBe('Counter/new is created\n')
   expect((await cli(['create', 'Counter/new', '--options', '5'], { node })).err).toContain(
     'is not a JSON object',
   )
-  expect((await cli(['stop', 'Counter/visits'], { node })).out).toBe('Counter/visits is stopped\n')
   expect((await cli(['invite'], { node })).out).toBe(
     `MESH_INVITE=mesh2-fake-invite mesh node --data-dir ${node.dataDir}-3\n`,
   )
@@ -250,21 +274,21 @@ test('create, stop, leave, invite and reports', async () => {
   )
   expect((await cli(['reports', '--all'], { node })).out).toContain('Counter/a: recovered, at record 7')
   expect((await cli(['leave'], { node })).out).toBe('shop-1 has left the mesh\n')
-  expect(node.asked).toEqual(['create Counter/new [3,"x"] {"keepers":5}', 'stop Counter/visits', 'leave'])
+  expect(node.asked).toEqual(['create Counter/new [3,"x"] {"keepers":5}', 'leave'])
 })
 
-test('rescue and recover do nothing, and say so, until the loss is accepted', async () => {
+test('a rescue does nothing, and says so, until the loss is accepted', async () => {
   const node = await fakeNode()
   const asked = await cli(['rescue'], { node })
   expect(asked.code).toBe(2)
   expect(asked.out).toContain('1 of the 1 peer that kept the registry are not here: shop-2')
   expect(asked.out).toContain('Nothing was done. To proceed: mesh rescue --accept-loss')
-  const boot = await cli(['recover', 'shop-2'], { node })
+  const boot = await cli(['rescue', 'shop-2'], { node })
   expect(boot.code).toBe(2)
   expect(boot.out).toContain('1 actor concerned: Counter/visits')
-  expect(boot.out).toContain('To proceed: mesh recover')
+  expect(boot.out).toContain('To proceed: mesh rescue')
   expect((await cli(['rescue', '--accept-loss'], { node })).code).toBe(0)
-  expect((await cli(['recover', 'shop-2', '--accept-loss'], { node })).code).toBe(0)
+  expect((await cli(['rescue', 'shop-2', '--accept-loss'], { node })).code).toBe(0)
   expect(node.asked).toEqual(['rescue false', 'recover shop-2 false', 'rescue true', 'recover shop-2 true'])
 })
 
@@ -288,7 +312,7 @@ test('backup, and one actor restored from it', async () => {
   expect((await cli(['backup', 'a.backup'], { node, cwd: '/backups' })).out).toBe(
     '/backups/a.backup: 2 actors as of 1970-01-01T00:00:00.000Z, 1000 bytes\n',
   )
-  expect((await cli(['restore', 'a.backup', 'Counter/a'], { node, cwd: '/backups' })).out).toBe(
+  expect((await cli(['restore', 'a.backup', 'Counter/a', '-y'], { node, cwd: '/backups' })).out).toBe(
     'Counter/a has its state from /backups/a.backup again\n',
   )
   const ofPeer = () => cli(['backup', '--peer', 'a.peer'], { node, cwd: '/backups' })
@@ -310,17 +334,15 @@ test.each([
   ['invite'],
   ['leave'],
   ['create', 'A/a'],
-  ['stop', 'A/a'],
-  ['kill', 'A/a'],
   ['restart', 'A/a'],
   ['delete', 'A/a'],
   ['history', 'A/a'],
   ['backup', 'a.backup'],
-  ['restore', 'A/a', '3'],
+  ['rewind', 'A/a', '3'],
   ['restore', 'a.backup', 'A/a'],
   ['fork', 'A/a', 'b'],
   ['rescue'],
-  ['recover', 'shop-2'],
+  ['rescue', 'shop-2'],
   ['call', 'A/a', 'm'],
 ])('without a node: mesh %s exits 3 and says how to start one', async (...argv) => {
   const { code, out, err } = await cli([...argv, '--data-dir', tempDir()])
@@ -336,8 +358,8 @@ test.each([
   [['call', 'Counter', 'm'], 'write <type>/<name>'],
   [['call', 'A/a', 'm', '{n: 1}'], 'is not valid JSON'],
   [['call', 'A/a', 'm', '--timeout', 'soon'], 'not a duration'],
-  [['stop', 'A/'], 'write <type>/<name>'],
-  [['restore', 'A/a', '0'], 'is not a record'],
+  [['delete', 'A/'], 'write <type>/<name>'],
+  [['rewind', 'A/a', '0'], 'is not a record'],
   [['restore', 'a.backup', 'a'], 'write <type>/<name>'],
   [['history', 'A/a', '--limit', 'all'], 'is not a limit'],
   [['node', '--labels', 'zone'], 'not name=value'],
@@ -357,7 +379,7 @@ test.each([
 test('help lists every command and the exit codes, and exits 0', async () => {
   const { code, out } = await cli(['--help'])
   expect(code).toBe(0)
-  for (const { summary } of await loadCommands()) expect(out).toContain(summary)
+  for (const { summary } of await loadCommands()) expect(out.replaceAll(/\s+/g, ' ')).toContain(summary)
   expect(out).toMatch(/Exit codes:\n +0 {2}done/)
   expect((await cli([])).code).toBe(2)
   expect((await cli(['--version'])).out).toMatch(/^\d+\.\d+\.\d+\n$/)

@@ -1,45 +1,59 @@
-// The table of commands, in the order that `mesh help` lists them. A command is loaded only when it is needed.
+// The table of commands, in the groups and the order of `mesh help`. A command is loaded only when it is needed.
 
 import type { CommandSpec } from './helpers/command.ts'
 
-const COMMANDS: Readonly<Record<string, () => Promise<CommandSpec>>> = {
-  node: async () => (await import('./node.ts')).nodeCommand,
-  invite: async () => (await import('./invite.ts')).inviteCommand,
-  invites: async () => (await import('./invites.ts')).invitesCommand,
-  status: async () => (await import('./status.ts')).statusCommand,
-  top: async () => (await import('./top.ts')).topCommand,
-  dash: async () => (await import('./dash.ts')).dashCommand,
-  members: async () => (await import('./members.ts')).membersCommand,
-  wait: async () => (await import('./wait.ts')).waitCommand,
-  actors: async () => (await import('./actors.ts')).actorsCommand,
-  explain: async () => (await import('./explain.ts')).explainCommand,
-  state: async () => (await import('./state.ts')).stateCommand,
-  'dead-letters': async () => (await import('./dead-letters.ts')).deadLettersCommand,
-  call: async () => (await import('./call.ts')).callCommand,
-  create: async () => (await import('./create.ts')).createCommand,
-  stop: async () => (await import('./stop.ts')).stopCommand,
-  kill: async () => (await import('./kill.ts')).killCommand,
-  restart: async () => (await import('./restart.ts')).restartCommand,
-  delete: async () => (await import('./delete.ts')).deleteCommand,
-  history: async () => (await import('./history.ts')).historyCommand,
-  backup: async () => (await import('./backup.ts')).backupCommand,
-  restore: async () => (await import('./restore.ts')).restoreCommand,
-  fork: async () => (await import('./fork.ts')).forkCommand,
-  kv: async () => (await import('./kv.ts')).kvCommand,
-  reports: async () => (await import('./reports.ts')).reportsCommand,
-  recover: async () => (await import('./recover.ts')).recoverCommand,
-  rescue: async () => (await import('./rescue.ts')).rescueCommand,
-  leave: async () => (await import('./leave.ts')).leaveCommand,
-  role: async () => (await import('./role.ts')).roleCommand,
-  expel: async () => (await import('./expel.ts')).expelCommand,
-  rotate: async () => (await import('./rotate.ts')).rotateCommand,
-  testnet: async () => (await import('./testnet.ts')).testnetCommand,
-  chaos: async () => (await import('./chaos.ts')).chaosCommand,
-  doctor: async () => (await import('./doctor.ts')).doctorCommand,
+const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<CommandSpec>>>>> = {
+  'Run a peer': {
+    node: async () => (await import('./node.ts')).nodeCommand,
+    leave: async () => (await import('./leave.ts')).leaveCommand,
+    doctor: async () => (await import('./doctor.ts')).doctorCommand,
+  },
+  'Look at the mesh': {
+    status: async () => (await import('./status.ts')).statusCommand,
+    dash: async () => (await import('./dash.ts')).dashCommand,
+    top: async () => (await import('./top.ts')).topCommand,
+    reports: async () => (await import('./reports.ts')).reportsCommand,
+    wait: async () => (await import('./wait.ts')).waitCommand,
+  },
+  'Look at actors': {
+    actors: async () => (await import('./actors.ts')).actorsCommand,
+    explain: async () => (await import('./explain.ts')).explainCommand,
+    state: async () => (await import('./state.ts')).stateCommand,
+    history: async () => (await import('./history.ts')).historyCommand,
+  },
+  'Change actors and data': {
+    call: async () => (await import('./call.ts')).callCommand,
+    create: async () => (await import('./create.ts')).createCommand,
+    restart: async () => (await import('./restart.ts')).restartCommand,
+    rewind: async () => (await import('./rewind.ts')).rewindCommand,
+    fork: async () => (await import('./fork.ts')).forkCommand,
+    delete: async () => (await import('./delete.ts')).deleteCommand,
+    'dead-letters': async () => (await import('./dead-letters.ts')).deadLettersCommand,
+    kv: async () => (await import('./kv.ts')).kvCommand,
+  },
+  Members: {
+    members: async () => (await import('./members.ts')).membersCommand,
+    invite: async () => (await import('./invite.ts')).inviteCommand,
+    role: async () => (await import('./role.ts')).roleCommand,
+    expel: async () => (await import('./expel.ts')).expelCommand,
+    'rotate-secret': async () => (await import('./rotate-secret.ts')).rotateSecretCommand,
+  },
+  'Backups and lost disks': {
+    backup: async () => (await import('./backup.ts')).backupCommand,
+    restore: async () => (await import('./restore.ts')).restoreCommand,
+    rescue: async () => (await import('./rescue.ts')).rescueCommand,
+  },
+  'Try it on this machine': {
+    testnet: async () => (await import('./testnet.ts')).testnetCommand,
+    chaos: async () => (await import('./chaos.ts')).chaosCommand,
+  },
 }
 
 /** Loads the command of this name. Any other word needs all of them: for the help, or to suggest a name. */
-export function loadCommands(name = ''): Promise<readonly CommandSpec[]> {
-  const wanted = Object.hasOwn(COMMANDS, name) ? [COMMANDS[name]!] : Object.values(COMMANDS)
-  return Promise.all(wanted.map((load) => load()))
+export function loadCommands(wanted = ''): Promise<readonly CommandSpec[]> {
+  const all = Object.entries(GROUPS).flatMap(([group, commands]) =>
+    Object.entries(commands).map(([name, load]) => ({ group, name, load })),
+  )
+  const named = all.find(({ name }) => name === wanted)
+  return Promise.all((named ? [named] : all).map(async ({ group, load }) => ({ ...(await load()), group })))
 }

@@ -1,4 +1,4 @@
-// `mesh create`: creates an actor before its first call, or again after it was stopped.
+// `mesh create`: creates an actor before its first call.
 
 import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { UsageError } from './helpers/errors.ts'
@@ -17,8 +17,8 @@ function parseOptions(text: string): Readonly<Record<string, unknown>> {
 
 export const createCommand: CommandSpec = {
   usage: 'create <actor> [init...]',
-  summary: 'Create an actor. Also works after it was stopped.',
-  details: `<actor> is <type>/<name>. The first call creates an actor, too, but not one that was stopped. The init arguments go to its constructor; each is JSON, a bare word is a string. The node must have the actor's class (--actors).
+  summary: 'Create an actor with arguments or options of its own.',
+  details: `<actor> is <type>/<name>. The first call creates an actor, too, but not after "mesh delete --keep-name". The init arguments go to its constructor; each is JSON, a bare word is a string. The node must have the actor's class (--actors).
 
   mesh create Counter/visits
   mesh create Trainer/big --options '{"resources":{"gpu":2}}'`,

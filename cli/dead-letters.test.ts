@@ -27,7 +27,7 @@ test('dead-letters: lists them with their causes, and retries or drops those tha
   expect(out).not.toContain('\u001b')
   expect(out.length).toBeLessThan(600)
   expect((await run('retry', '3')).out).toBe('retried 1 dead letter\n')
-  expect((await run('drop', '--all')).out).toBe('dropped 2 dead letters\n')
+  expect((await run('drop', '--all', '--yes')).out).toBe('dropped 2 dead letters\n')
   for (const wrong of [['drop'], ['drop', '3', '--all'], ['retry', 'x'], ['burn', '3']])
     expect((await run(...wrong)).code).toBe(2)
   expect(node.asked).toEqual(['retry 3', 'drop 3,4'])

@@ -2,6 +2,7 @@
 
 import type { AnswerOf } from '../node/control/routes.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
+import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
 import { count, wrap } from './helpers/output.ts'
 import { parseActor, parseCount } from './helpers/parse.ts'
@@ -21,6 +22,7 @@ export const deadLettersCommand: CommandSpec = {
 
 A workflow continues at its failed step.
 Without an operation, it lists them with their causes, the oldest first.`,
+  destroys: true,
   options: (command) => {
     command
       .option('--actor <actor>', 'only those to or from <type>/<name>')
@@ -42,6 +44,8 @@ Without an operation, it lists them with their causes, the oldest first.`,
     const ids = all
       ? (await list()).map(({ id }) => id)
       : words.map((word) => parseCount(word, `dead-letters ${how}`, 1, Number.MAX_SAFE_INTEGER))
+    if (how === 'drop' && ids.length > 0)
+      await confirm(run, `deletes ${count(ids.length, 'dead letter')}, which will never run`)
     await control.send(`POST /v1/dead-letters/${how}`, { ids })
     const done = how === 'retry' ? 'retried' : 'dropped'
     run.print({ [done]: ids }, () => `${done} ${count(ids.length, 'dead letter')}\n`)

@@ -1,16 +1,26 @@
-// `mesh delete`: ends an actor and forgets it.
+// `mesh delete`: deletes an actor with its state.
 
-import { argument, type CommandSpec } from './helpers/command.ts'
+import type { DeleteOptions } from '../node/api/actor-options.ts'
+import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
+import { confirm } from './helpers/confirm.ts'
 import { findActor } from './helpers/peers.ts'
 
 export const deleteCommand: CommandSpec = {
   usage: 'delete <actor>',
-  summary: 'End an actor with its state, and free its name.',
+  summary: 'Delete an actor with its state.',
   details:
-    '<actor> is <type>/<name>. It is no longer listed, and the next call makes a new actor of this name.',
+    '<actor> is <type>/<name>. Its running calls end first. The next call makes a new actor of this name.',
+  destroys: true,
+  options: (command) => {
+    command
+      .option('--force', 'interrupt its running calls')
+      .option('--keep-name', 'later calls fail, until "mesh create" makes a new actor')
+  },
   async run(run) {
+    const { dataDir, force, keepName } = run.options<CommonOptions & DeleteOptions>()
     const { type, name } = await findActor(run, argument(run, 0))
-    await run.services.control(run.options().dataDir).send('POST /v1/delete', { type, name })
+    await confirm(run, `deletes ${type}/${name} with its state, its history and its alarms`)
+    await run.services.control(dataDir).send('POST /v1/delete', { type, name, force, keepName })
     run.print({ deleted: `${type}/${name}` }, () => `${type}/${name} is deleted\n`)
     return undefined
   },

@@ -1,11 +1,11 @@
-// `mesh invite`: prints the command with which another peer joins.
+// `mesh invite`: prints the command with which another peer joins. Also lists and withdraws invites.
 
 import { isAbsolute, relative } from 'node:path'
 import type { Role } from '../mesh/registry/roles.ts'
 import { DEFAULT_INVITE, MAX_INVITE_USES } from '../node/api/membership.ts'
-import type { CommandSpec, CommonOptions } from './helpers/command.ts'
+import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { inviteCommandLine, nextDataDir } from './helpers/node-text.ts'
-import { count, duration } from './helpers/output.ts'
+import { count, duration, table } from './helpers/output.ts'
 import { parseCount, parseLongDuration, parseRole } from './helpers/parse.ts'
 
 interface Options extends CommonOptions {
@@ -14,11 +14,58 @@ interface Options extends CommonOptions {
   readonly expires?: number
 }
 
+const listCommand: CommandSpec = {
+  usage: 'list',
+  summary: 'List the open invites.',
+  options: (command) => {
+    command.option('--all', 'also invites that are used up or have expired', false)
+  },
+  async run(run) {
+    const { dataDir, all, verbose } = run.options<CommonOptions & { readonly all: boolean }>()
+    const client = run.services.control(dataDir)
+    const invites = (await client.send('GET /v1/invites')).filter(({ status }) => all || status === 'open')
+    run.print(invites, () =>
+      invites.length === 0
+        ? `There is no ${all ? '' : 'open '}invite. "mesh invite" makes one\n`
+        : table(
+            invites,
+            [
+              { title: 'id', value: ({ id }) => id },
+              { title: 'status', value: ({ status }) => status },
+              { title: 'role', value: ({ role }) => role },
+              { title: 'uses', value: ({ uses, usedBy }) => `${usedBy.length} of ${uses}` },
+              {
+                title: 'expires in',
+                value: ({ status, expiresAt }) => (status === 'open' ? duration(expiresAt - Date.now()) : ''),
+              },
+              { title: 'made by', value: ({ by }) => by.name },
+              { title: 'used by', value: ({ usedBy }) => usedBy.map(({ name }) => name).join(', ') },
+            ],
+            { isWide: verbose },
+          ),
+    )
+    return undefined
+  },
+}
+
+const withdrawCommand: CommandSpec = {
+  usage: 'withdraw <id>',
+  summary: 'End an invite.',
+  details:
+    'The ID of an invite is its first part: mesh2-<ID>-…. Peers that have joined with it stay members; "mesh expel" removes one.',
+  async run(run) {
+    await run.services.control(run.options().dataDir).send('POST /v1/withdraw', { id: argument(run, 0) })
+    run.print({ withdrawn: true }, () => 'The invite is withdrawn\n')
+    return undefined
+  },
+}
+
 export const inviteCommand: CommandSpec = {
   usage: 'invite',
-  summary: 'Print the command that adds another peer.',
+  summary: 'Print the command that adds a peer; list or withdraw invites.',
   details:
-    'Run it on an admin. If this peer was started with --actors, the command has the same module. Whoever has the invite can join, so treat it like a password. "mesh invites" lists and withdraws invites.',
+    'Run it on an admin. If this peer was started with --actors, the command has the same module. Whoever has the invite can join, so treat it like a password.',
+  subcommands: [listCommand, withdrawCommand],
   options: (command) => {
     command
       .option('--role <role>', 'what the peer may do: call, keep, host or admin (default: host)', parseRole)

@@ -18,8 +18,8 @@ test('put, get, keys and delete, for people and for programs', async () => {
   })
   expect((await run('keys', 'a/')).out).toBe('a/1\na/2\n')
   expect(JSON.parse((await run('keys', '--json')).out)).toEqual(['a/1', 'a/2'])
-  expect(await run('delete', 'a/1')).toMatchObject({ code: 0, out: 'deleted\n' })
-  expect(await run('delete', 'a/1')).toMatchObject({ code: 1, out: 'no such key\n' })
+  expect(await run('delete', '--yes', 'a/1')).toMatchObject({ code: 0, out: 'deleted\n' })
+  expect(await run('delete', '--yes', 'a/1')).toMatchObject({ code: 1, out: 'no such key\n' })
   expect(await run('get', 'a/1')).toMatchObject({ code: 1, out: 'no such key\n' })
   expect(await run('get', 'a/1', '--json')).toMatchObject({ code: 1, out: 'null\n' })
 })
@@ -37,8 +37,8 @@ test('a swap that does not fit changes nothing and exits 1', async () => {
     out: 'not put: it has version 1\n',
   })
   expect(await run('put', 'k', '2', '--if-version', '1')).toMatchObject({ code: 0 })
-  expect(await run('delete', 'k', '--if-version', '1')).toMatchObject({ code: 1 })
-  expect(await run('delete', 'k', '--if-version', '2')).toMatchObject({ code: 0 })
+  expect(await run('delete', '--yes', 'k', '--if-version', '1')).toMatchObject({ code: 1 })
+  expect(await run('delete', '--yes', 'k', '--if-version', '2')).toMatchObject({ code: 0 })
 })
 
 test.each([

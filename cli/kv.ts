@@ -5,6 +5,7 @@ import type { ControlClient } from '../node/control/client.ts'
 import type { KvWatchLine } from '../node/control/wire.ts'
 import { printable } from '../node/printable.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
+import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
 import { EXIT, type ExitCode } from './helpers/exit-codes.ts'
 import { parseArgument, parseCount } from './helpers/parse.ts'
@@ -30,6 +31,7 @@ export const kvCommand: CommandSpec = {
   watch <key>          print the value and every change, until Ctrl-C; "" with --prefix means all keys
 
 Put -- before a value that starts with a dash and is not a number.`,
+  destroys: true,
   options: (command) => {
     command
       .option('--if-version <n>', 'put, delete: only if the key has this version, else exit with 1', (text) =>
@@ -99,6 +101,7 @@ const refused = (current: KvEntry | null): string =>
 
 async function remove(control: ControlClient, [key = '']: readonly string[], run: Run) {
   const { ifVersion } = run.options<Options>()
+  await confirm(run, `deletes the key ${key} with its value`)
   const { deleted } = await control.send('POST /v1/kv/delete', { key, ifVersion })
   const missing = ifVersion === undefined ? 'no such key' : 'not deleted: no such key, or another version'
   run.print({ deleted }, () => `${deleted ? 'deleted' : missing}\n`)

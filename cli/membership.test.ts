@@ -1,4 +1,4 @@
-// `mesh invite`, `invites`, `role`, `rotate` and `expel`, against real nodes.
+// `mesh invite`, `role`, `rotate-secret` and `expel`, against real nodes.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -28,19 +28,20 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
   await start('c', ofB)
   await start('d', ofB)
   const id = ofB.slice(6, 14)
-  expect((await mesh('d', 'invites')).out).toMatch(
+  expect((await mesh('d', 'invite', 'list')).out).toMatch(
     new RegExp(`\n${id} +open +host +2 of 3 +1 h 59 min +b +c, d\n$`),
   )
-  expect(JSON.parse((await mesh('d', 'invites', '--all', '--json')).out)).toHaveLength(2)
-  expect(await mesh('a', 'invites', '--withdraw', id)).toMatchObject({ code: 0 })
-  expect((await mesh('a', 'invites')).out).toContain('no open invite')
+  expect(JSON.parse((await mesh('d', 'invite', 'list', '--all', '--json')).out)).toHaveLength(2)
+  expect(await mesh('a', 'invite', 'withdraw', id)).toMatchObject({ code: 0 })
+  expect((await mesh('a', 'invite', 'list')).out).toContain('no open invite')
+  expect(await cli(['invite', '--data-dir', join(dir, 'a'), 'list'])).toMatchObject({ code: 0 })
   for (const argv of [
-    ['invites', '--withdraw', id],
+    ['invite', 'withdraw', id],
     ['invite', '--expires', '30'],
     ['invite', '--role', 'king'],
     ['role', 'a', 'host'],
-    ['expel', 'a'],
-    ['expel', 'x'],
+    ['expel', '--yes', 'a'],
+    ['expel', '--yes', 'x'],
   ])
     expect(await mesh('a', ...argv), argv.join(' ')).toMatchObject({ code: 2, out: '' })
 
@@ -48,8 +49,8 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
   await nodes[3]!.leave()
   expect((await mesh('a', 'role', 'd', 'call')).out).toBe('d has the role call.\n')
   expect((await mesh('a', 'members')).out).toMatch(/\nd .* left .* call /)
-  expect((await mesh('a', 'rotate')).out).toMatch(/has a new secret.*The admins are a, b\./s)
-  const said = (await mesh('a', 'expel', 'b')).out.replaceAll(/\s+/g, ' ')
+  expect((await mesh('a', 'rotate-secret')).out).toMatch(/has a new secret.*The admins are a, b\./s)
+  const said = (await mesh('a', 'expel', '--yes', 'b')).out.replaceAll(/\s+/g, ' ')
   for (const words of [
     'b is expelled',
     'actors, unencrypted',

@@ -1,4 +1,4 @@
-// `mesh rescue` and `mesh recover` with real processes whose disks are lost for good.
+// `mesh rescue` with real processes whose disks are lost for good.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { createTestnet } from '../testnet/testnet.ts'
@@ -59,7 +59,7 @@ test('mesh rescue: three of five peers are gone for good, and the other two cont
   await add('ledger-0', 'together')
 })
 
-test('mesh recover: a lost peer has one keeper left, and its actors continue from that', async () => {
+test('mesh rescue <peer>: a lost peer has one keeper left, and its actors continue from that', async () => {
   const net = await createTestnet(7, { teardown: onTestFinished, peer: () => ({ control: true }) })
   for (const each of NAMES) await net.call(0, 'Ledger', each, 'add', ['before'], 60_000)
   const views = await net.settled()
@@ -70,7 +70,7 @@ test('mesh recover: a lost peer has one keeper left, and its actors continue fro
   const second = keepers.find((index) => index !== host)!
   const at = net.peers.findIndex(({ index }) => index !== host && !keepers.includes(index))
   const name = `peer-${host}`
-  const recover = (...flags: string[]) => cli(['recover', name, ...flags, '--data-dir', net.peer(at).dir])
+  const recover = (...flags: string[]) => cli(['rescue', name, ...flags, '--data-dir', net.peer(at).dir])
   for (const flags of [[], ['--accept-loss']]) {
     const early = await recover(...flags)
     expect(early.code).toBe(1)
@@ -80,7 +80,7 @@ test('mesh recover: a lost peer has one keeper left, and its actors continue fro
   await Promise.all([net.kill(host), net.kill(second)])
   await net.noticed(host)
   await net.waitUntil('some peer says what to do', async (now) =>
-    answering(now).some(({ seen: { status } }) => status.warnings.join().includes('mesh recover')),
+    answering(now).some(({ seen: { status } }) => status.warnings.join().includes('mesh rescue')),
   )
   expect((await recover()).code).toBe(2)
   const done = await recover('--accept-loss')

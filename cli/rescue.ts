@@ -1,7 +1,9 @@
-// `mesh rescue`: continues although a majority of the registry's copies is gone for good.
+// `mesh rescue`: continues although most copies of the registry, or of a lost peer's actors, are gone for good.
 
-import type { RescueOutcome } from '../node/api/node.ts'
-import type { CommandSpec, CommonOptions } from './helpers/command.ts'
+import { isShard, parseActorKey } from '../mesh/ids.ts'
+import { withNames } from '../mesh/peer-names.ts'
+import type { ActorsRescue, RegistryRescue } from '../node/api/node.ts'
+import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { count, wrap } from './helpers/output.ts'
 import { type NameOf, peerNames } from './helpers/peers.ts'
@@ -11,23 +13,44 @@ interface Options extends CommonOptions {
   readonly acceptLoss: boolean
 }
 
+/** Before the loss is accepted, the command names at most this many actors. */
+const MAX_NAMED = 20
+
 export const rescueCommand: CommandSpec = {
-  usage: 'rescue',
-  summary: 'Continue without a majority of the registry that is lost for good.',
-  details: `For when the disks of most peers that kept the registry are gone. First start every peer that still has its disk: the mesh continues from the longest copy among them. Without --accept-loss the command only says what it would do. Run it on one peer only: two rescues that do not know of each other make two meshes, which can never be merged.`,
+  usage: 'rescue [peer]',
+  summary: 'Continue although a majority of the disks is gone for good.',
+  details: `"mesh status" says when you need it, and in which form. First start every peer that still has its disk. Without --accept-loss, the command only says what would be lost.
+
+With a peer, the actors of that lost peer continue from the copies that are left. Give its name, its ID, or one of its starts.
+
+Without one, the registry continues from its longest copy, and then all actors. Run that on one peer only: two rescues that do not know of each other make two meshes, which can never be merged.`,
   options: (command) => {
-    command.option('--accept-loss', 'do it, and lose the changes that only the missing peers have', false)
+    command.option('--accept-loss', 'do it, and lose the changes that only the missing disks have', false)
   },
   async run(run) {
-    const { dataDir, acceptLoss } = run.options<Options>()
-    const outcome = await run.services.control(dataDir).send('POST /v1/rescue', { acceptLoss })
-    const nameOf = await peerNames(run, [outcome.holder, ...outcome.keepers])
-    run.print(outcome, () => describe(outcome, nameOf))
-    return outcome.done ? undefined : EXIT.usage
+    const [peer] = run.args
+    const { done } = await (typeof peer === 'string' ? rescueActors(run, peer) : rescueRegistry(run))
+    return done ? undefined : EXIT.usage
   },
 }
 
-function describe(outcome: RescueOutcome, nameOf: NameOf): string {
+async function rescueRegistry(run: Run): Promise<RegistryRescue> {
+  const { dataDir, acceptLoss } = run.options<Options>()
+  const outcome = await run.services.control(dataDir).send('POST /v1/rescue-registry', { acceptLoss })
+  const nameOf = await peerNames(run, [outcome.holder, ...outcome.keepers])
+  run.print(outcome, () => registryText(outcome, nameOf))
+  return outcome
+}
+
+async function rescueActors(run: Run, target: string): Promise<ActorsRescue> {
+  const { dataDir, acceptLoss } = run.options<Options>()
+  const outcome = await run.services.control(dataDir).send('POST /v1/rescue-actors', { target, acceptLoss })
+  const nameOf = await peerNames(run, [outcome.peer])
+  run.print(outcome, () => actorsText(outcome, nameOf))
+  return outcome
+}
+
+function registryText(outcome: RegistryRescue, nameOf: NameOf): string {
   const { holder, keepers, missing, records, done, reports } = outcome
   const copy = `the copy of ${nameOf(holder.peerId)}, which has ${count(records, 'record')} of the newest term`
   if (done)
@@ -41,5 +64,22 @@ function describe(outcome: RescueOutcome, nameOf: NameOf): string {
     'Nothing was done. To proceed: mesh rescue --accept-loss',
   ]
     .map((line) => wrap(line))
+    .join('')
+}
+
+function actorsText({ boot, peer, actors, waitingFor, done, reports }: ActorsRescue, nameOf: NameOf): string {
+  if (done) return describeReports(reports, nameOf, true)
+  const more = actors.length > MAX_NAMED ? `, and ${actors.length - MAX_NAMED} more` : ''
+  const named = actors.slice(0, MAX_NAMED).join(', ')
+  const shards = actors.map(parseActorKey).filter(isShard).length
+  const unnamed = shards > 0 ? ` and all others of ${count(shards, 'shard')}` : ''
+  return [
+    `${nameOf(peer.peerId)}${waitingFor === '' ? ' is to be recovered with loss' : `: ${waitingFor}`}`,
+    `${count(actors.length - shards, 'actor')}${unnamed} concerned${actors.length > 0 ? `: ${named}${more}` : ''}`,
+    'Each would continue from its last record on a keeper that is here. Later calls are lost, acknowledged or not.',
+    'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
+    `Nothing was done. To proceed: mesh rescue ${boot} --accept-loss`,
+  ]
+    .map((line) => wrap(withNames(line, nameOf)))
     .join('')
 }

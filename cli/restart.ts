@@ -1,16 +1,20 @@
 // `mesh restart`: starts an actor again with its state, also one that has used up its restarts.
 
-import { argument, type CommandSpec } from './helpers/command.ts'
+import type { RestartOptions } from '../node/api/actor-options.ts'
+import { argument, type CommandSpec, type CommonOptions } from './helpers/command.ts'
 import { findActor } from './helpers/peers.ts'
 
 export const restartCommand: CommandSpec = {
   usage: 'restart <actor>',
-  summary: 'Start an actor again with its state, also one that is halted.',
-  details:
-    '<actor> is <type>/<name>. Its running calls end first, and its earlier failures are forgotten. If a call hangs, use `mesh kill`.',
+  summary: 'Start an actor again with its state, also one that hangs or is halted.',
+  details: '<actor> is <type>/<name>. Its running calls end first, and its earlier failures are forgotten.',
+  options: (command) => {
+    command.option('--force', 'interrupt its running calls; this counts as a failed start')
+  },
   async run(run) {
     const { type, name } = await findActor(run, argument(run, 0))
-    await run.services.control(run.options().dataDir).send('POST /v1/restart', { type, name })
+    const { dataDir, force } = run.options<CommonOptions & RestartOptions>()
+    await run.services.control(dataDir).send('POST /v1/restart', { type, name, force })
     run.print({ restarted: `${type}/${name}` }, () => `${type}/${name} starts again with its state\n`)
     return undefined
   },

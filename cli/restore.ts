@@ -1,10 +1,10 @@
-// `mesh restore`: gives an actor an earlier state, or restores a whole mesh or one actor from a backup.
+// `mesh restore`: brings back what a backup has, or one actor of it.
 
 import { resolve } from 'node:path'
 import { restoreBackup } from '../node/on-demand.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
+import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'
-import { parseRecord } from './helpers/parse.ts'
 import { findActor } from './helpers/peers.ts'
 import { readKeys } from './helpers/secret-files.ts'
 
@@ -13,15 +13,14 @@ interface Options extends CommonOptions {
 }
 
 export const restoreCommand: CommandSpec = {
-  usage: 'restore <what> [which]',
-  summary: 'Make a mesh from a backup, or go back to an earlier state of one actor.',
+  usage: 'restore <backup> [actor]',
+  summary: 'Restore a backup, or one actor of it.',
   details: `"mesh restore <backup>" fills an empty --data-dir. A backup of a mesh becomes the first peer of a new mesh. A backup of a peer (mesh backup --peer) becomes that peer again.
 
 "mesh restore <backup> <actor>" gives one actor of the running mesh the state that it has in the backup.
 
-"mesh restore <actor> <record>" gives an actor the state that it had at an earlier record. "mesh history" lists the records.
-
-<actor> is <type>/<name>. Its state is written as a new record: nothing is erased, and calls that were answered stay answered.`,
+<actor> is <type>/<name>. Its state is written as a new record, and calls that were answered stay answered.`,
+  destroys: true,
   options: (command) => {
     command.option(
       '--encryption-key-file <file>',
@@ -29,13 +28,13 @@ export const restoreCommand: CommandSpec = {
     )
   },
   async run(run) {
-    const which = run.args[1]
-    if (typeof which !== 'string') return restoreAll(run)
+    const actor = run.args[1]
+    if (typeof actor !== 'string') return restoreAll(run)
     if (run.options<Options>().encryptionKeyFile !== undefined)
       throw new UsageError(
         'for one actor, the running node uses its own keys. Leave --encryption-key-file out',
       )
-    return /^\d+$/.test(which) ? restoreRecord(run, which) : restoreActor(run, which)
+    return restoreActor(run, actor)
   },
 }
 
@@ -58,23 +57,9 @@ async function restoreActor(run: Run, actor: string): Promise<undefined> {
   const { type, name } = await findActor(run, actor)
   const backup = resolve(run.io.cwd, argument(run, 0))
   const { dataDir } = run.options<CommonOptions>()
+  await confirm(run, `replaces the state of ${type}/${name} by that in ${backup}`)
   await run.services.control(dataDir).send('POST /v1/restore-actor', { file: backup, type, name })
   const key = `${type}/${name}`
   run.print({ restored: key, backup }, () => `${key} has its state from ${backup} again\n`)
-  return undefined
-}
-
-async function restoreRecord(run: Run, text: string): Promise<undefined> {
-  const record = parseRecord(text)
-  const { type, name } = await findActor(run, argument(run, 0))
-  const { dataDir } = run.options<CommonOptions>()
-  const { record: written } = await run.services
-    .control(dataDir)
-    .send('POST /v1/restore', { type, name, record })
-  const key = `${type}/${name}`
-  run.print(
-    { restored: key, record, written },
-    () => `${key} has its state of record ${record} again, as record ${written}\n`,
-  )
   return undefined
 }

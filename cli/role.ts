@@ -3,7 +3,7 @@
 import { argument, type CommandSpec } from './helpers/command.ts'
 import { count, wrap } from './helpers/output.ts'
 import { parseRole } from './helpers/parse.ts'
-import { rotationText } from './rotate.ts'
+import { rotationText } from './rotate-secret.ts'
 
 export const roleCommand: CommandSpec = {
   usage: 'role <peer> <role>',

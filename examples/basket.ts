@@ -1,10 +1,10 @@
 // The actor for basket.test.ts. It is ordinary app code, without anything for tests.
 
 // In an app: from 'actor-mesh'
-import { Actor, type ActorOptionsInput } from '../node/index.ts'
+import { Actor, type ActorOptions } from '../node/index.ts'
 
 export class Basket extends Actor<{ items: string[] }> {
-  static readonly options: ActorOptionsInput = { readOnly: ['items'] }
+  static readonly options: ActorOptions = { readOnly: ['items'] }
   override state = { items: [] as string[] }
 
   /** Returns the present number of items. */

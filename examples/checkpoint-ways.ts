@@ -5,7 +5,7 @@
 //   node examples/checkpoint-ways.ts
 
 // In an app: from 'actor-mesh'
-import { Actor, type ActorClass, type ActorOptionsInput, type MeshNode } from '../node/index.ts'
+import { Actor, type ActorClass, type ActorOptions, type MeshNode } from '../node/index.ts'
 import { isProgram, type LocalMesh, print, startLocalMesh } from './local-mesh.ts'
 
 interface Sum {
@@ -32,7 +32,7 @@ export class OnDisks extends Actor<Sum> {
 
 /** 2. "…and sync it across the cluster": it is also synced there, so it survives a power failure of all machines. */
 export class OnSyncedDisks extends OnDisks {
-  static readonly options: ActorOptionsInput = { durability: 'synced' }
+  static readonly options: ActorOptions = { durability: 'synced' }
 }
 
 /** Gives an actor the node on which it runs, because several share this process. An app has only one. */
@@ -52,7 +52,7 @@ export class InKv extends Actor<Record<string, never>> {
 
 /** 4. "Write the state to an actor placed on the head node": this actor follows the head, and is as durable as any other. */
 export class SavedSums extends Actor<{ sums: Record<string, Sum> }> {
-  static readonly options: ActorOptionsInput = { home: 'head', readOnly: ['load'] }
+  static readonly options: ActorOptions = { home: 'head', readOnly: ['load'] }
   override state = { sums: {} as Record<string, Sum> }
   load(name: string): Sum {
     return this.state.sums[name] ?? NOTHING

@@ -6,7 +6,7 @@
 //   mesh node --actors examples/immortal-actor.ts     to run it on peers of your own
 
 // In an app: from 'actor-mesh'
-import { Actor, type ActorOptionsInput } from '../node/index.ts'
+import { Actor, type ActorOptions } from '../node/index.ts'
 import { isProgram, print, startLocalMesh } from './local-mesh.ts'
 
 interface MyState {
@@ -16,7 +16,7 @@ interface MyState {
 
 export class ImmortalActor extends Actor<MyState> {
   // These are the defaults: restart for ever, retry a call until its time-out. A retried call takes effect once.
-  static readonly options: ActorOptionsInput = { maxRestarts: -1, maxTaskRetries: -1 }
+  static readonly options: ActorOptions = { maxRestarts: -1, maxRetries: -1 }
 
   override state = { processed: 0, total: 0 }
 

@@ -9,7 +9,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import {
   Actor,
   ActorDiedError,
-  type ActorOptionsInput,
+  type ActorOptions,
   type ActorRef,
   ActorUnavailableError,
   type MeshNode,
@@ -51,7 +51,7 @@ export class Worker extends Actor<WorkerState> {
 
 /** Is not started again after the loss of its host, which is Ray's default. */
 export class MortalWorker extends Worker {
-  static readonly options: ActorOptionsInput = { maxRestarts: 0, maxTaskRetries: 0 }
+  static readonly options: ActorOptions = { maxRestarts: 0, maxRetries: 0 }
 }
 
 /** Ray's controller, method by method. */
@@ -132,13 +132,15 @@ export async function main(): Promise<{
     controller.createWorkers(PARTS.length)
     await controller.performTaskWithFaultTolerance(3, PARTS)
     const origin = await during(controller.performTaskWithFaultTolerance(3, PARTS), () =>
-      node.killActor('MortalWorker', 'generation-1-0', { restart: false }),
+      node.deleteActor('MortalWorker', 'generation-1-0', { force: true, keepName: true }),
     )
     print(`as in the origin: ${origin?.join(' ')}`)
 
     const workers = PARTS.map((_, i) => node.actor(Worker, `worker-${i}`))
     await performTask(workers, PARTS)
-    const here = await during(performTask(workers, PARTS), () => node.killActor('Worker', 'worker-0'))
+    const here = await during(performTask(workers, PARTS), () =>
+      node.restartActor('Worker', 'worker-0', { force: true }),
+    )
     print(`without any of it: ${here.join(' ')}`)
     return { origin: origin ?? [], here }
   } finally {

@@ -5,10 +5,10 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { afterEach, expect, test, vi } from 'vitest'
 import type { MeshNode, NodeOptions } from './api/node.ts'
-import { Actor, type ActorOptionsInput, createNode } from './index.ts'
+import { Actor, type ActorOptions, createNode } from './index.ts'
 
 class Probe extends Actor<{ starts: number }> {
-  static readonly options: ActorOptionsInput = { daemon: true, readOnly: ['read'] }
+  static readonly options: ActorOptions = { daemon: true, readOnly: ['read'] }
   override state = { starts: 0 }
   protected override onActivate(): void {
     this.state.starts++

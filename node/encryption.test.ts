@@ -251,7 +251,7 @@ test('after a change of the key, the old one opens nothing in any log, and the n
   const again = a.actor(Vault, 'v').with({ timeoutMs: 45_000 })
   expect(await again.said()).toEqual(said)
   expect((await a.kv.get(mark('kv')))?.value).toBe(1)
-  await again.restore({ record: early!.record })
+  await again.rewind({ record: early!.record })
   expect(await again.said()).toEqual(said.slice(0, 4))
   await expect(a.restoreActor(backup, 'Vault', 'v')).rejects.toMatchObject({
     code: 'BAD_INPUT',

@@ -58,7 +58,7 @@ test('an actor with a state does not end because a worker cannot load its module
   const actor = node.actor(Fragile, 'x')
   expect(await actor.post('here')).toBe('posted')
   vi.stubEnv('HOSTILE_MODULE', 'broken')
-  await failure(actor.with({ retries: 0 }).exit())
+  await failure(actor.with({ maxRetries: 0 }).exit())
   await expect
     .poll(() => actor.status()?.cause, { timeout: 20_000 })
     .toMatch(/hostile\.ts can't be loaded in a worker: RangeError: not today/)

@@ -35,10 +35,12 @@ export type {
 export { Actor } from './api/actor.ts'
 export type { ActorPage, ActorQuery } from './api/actor-list.ts'
 export type {
-  ActorOptionsInput,
+  ActorOptions,
   CheckpointPolicy,
   CreateOptions,
+  DeleteOptions,
   InstanceOptions,
+  RestartOptions,
   RetryOptions,
 } from './api/actor-options.ts'
 export type { CallOptions, CallSession, Durability } from './api/call-options.ts'
@@ -105,7 +107,7 @@ export type {
   HistoryOptions,
   HistoryPromised,
   HistoryRecord,
-  RestoreOptions,
+  RewindOptions,
 } from './api/history.ts'
 export type { ActorExplained, ActorState, CallsNow, StateOptions } from './api/inspection.ts'
 export type {
@@ -129,7 +131,8 @@ export type {
 export type {
   ActorHere,
   ActorRecovered,
-  AlarmOutcome,
+  ActorsRescue,
+  AlarmFailure,
   BackupOutcome,
   Daemon,
   EncryptionStatus,
@@ -139,15 +142,13 @@ export type {
   MissingLink,
   NodeEvents,
   NodeOptions,
-  NodeSettings,
   NodeStatus,
-  RecoverOutcome,
+  RegistryRescue,
   RelayedLink,
-  RescueOutcome,
   ResourceStatus,
-  Restored,
-  SendOutcome,
-  WorkflowOutcome,
+  RestoreOutcome,
+  SendFailure,
+  WorkflowFailure,
 } from './api/node.ts'
 export type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './api/schedule-types.ts'
 export { snapshot } from './api/snapshot.ts'

@@ -186,7 +186,7 @@ describe.each([
     const { records } = await actor.history()
     expect(records.filter(({ method }) => method === 'add')).toHaveLength(3)
     const [, second] = records
-    await actor.restore({ record: second!.record })
+    await actor.rewind({ record: second!.record })
     expect(await actor.add(10)).toBe(13)
     await actor.fork(`copy of ${type.name}`)
     expect(await here(`copy of ${type.name}`).add(1)).toBe(14)
@@ -206,7 +206,7 @@ describe.each([
     expect(await actor.look()).toEqual({ total: 1, seen: [['a', 1]], starts: [true] })
     expect(await actor.add('c', 2)).toBe(3)
     const { records } = await actor.history()
-    await actor.restore({ record: records[1]!.record })
+    await actor.rewind({ record: records[1]!.record })
     expect(await actor.look()).toMatchObject({ total: 1, seen: [['a', 1]] })
   })
 
@@ -225,7 +225,7 @@ describe.each([
 test('a state in its own fields survives the thread', async () => {
   const actor = node.actor(Fields, 'lost')
   await actor.add('a', 5)
-  await failure(actor.with({ retries: 0 }).exit())
+  await failure(actor.with({ maxRetries: 0 }).exit())
   expect(await actor.look()).toEqual({ total: 5, seen: [['a', 5]], starts: [true] })
 })
 
@@ -246,7 +246,7 @@ describe('the end of a worker affects only its actor, which continues from its l
   test('an endless loop is noticed, and the call is retried as often as allowed', async () => {
     const actor = isolated('loop')
     await actor.add(5)
-    const error = await answering(failure(actor.with({ retries: 0 }).spin()))
+    const error = await answering(failure(actor.with({ maxRetries: 0 }).spin()))
     expect(error).toBeInstanceOf(ActorUnavailableError)
     expect((error as ActorUnavailableError).message).toContain('did not answer for 500 ms')
     expect((error as ActorUnavailableError).executed).toBe('unknown')
@@ -261,7 +261,7 @@ describe('the end of a worker affects only its actor, which continues from its l
   ] as const)('%s', async (how, cause) => {
     const actor = isolated(`crash-${how}`)
     await actor.add(5)
-    const error = await answering(failure(actor.with({ retries: 0 }).crash(how)))
+    const error = await answering(failure(actor.with({ maxRetries: 0 }).crash(how)))
     expect(String(error)).toContain(cause)
     expect(error).toBeInstanceOf(ActorUnavailableError)
     expect(await actor.add(1)).toBe(6)
@@ -319,7 +319,7 @@ test('passivated and stopped actors leave no thread behind, and onDeactivate may
   await isolated('short').add(1)
   expect(threads()).toBeGreaterThan(before)
   const ends = await plain('ends').add(0)
-  await node.stopActor('Isolated', 'short')
+  await node.deleteActor('Isolated', 'short', { keepName: true })
   await expect.poll(threads).toBe(before)
   expect(await plain('ends').add(0)).toBe(ends + 1)
 })

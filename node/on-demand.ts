@@ -1,7 +1,7 @@
 // The exports that need libp2p or hypercore. They load them at their first call, so that a module which only defines
 // actors is imported at once.
 
-import type { MeshNode, NodeOptions, Restored } from './api/node.ts'
+import type { MeshNode, NodeOptions, RestoreOutcome } from './api/node.ts'
 import { importNative } from './platform/native.ts'
 
 /**
@@ -26,6 +26,6 @@ export async function restoreBackup(
   backup: string,
   dataDir: string,
   options?: Pick<NodeOptions, 'encryption'>,
-): Promise<Restored> {
+): Promise<RestoreOutcome> {
   return (await importNative(() => import('./peer/restoring.ts'))).restoreBackup(backup, dataDir, options)
 }

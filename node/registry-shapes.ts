@@ -18,7 +18,7 @@ import type { ActorKey, BootId, LogKey, PeerId } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
 import type { Placement } from '../mesh/placement/occupancy.ts'
 import { ROLES } from '../mesh/registry/roles.ts'
-import type { ActorOptions, ShardMember } from '../mesh/registry/types.ts'
+import type { GroupOptions, ShardMember } from '../mesh/registry/types.ts'
 import { MAX_AMOUNT } from '../mesh/resources.ts'
 import { MAX_TEXT } from './transport/limits.ts'
 
@@ -80,7 +80,7 @@ const placement = object<Placement>({
   home: optional(oneOf('head')),
   peer: optional(peer),
 })
-export const actorOptions = object<ActorOptions>({
+export const actorOptions = object<GroupOptions>({
   maxRestarts: integer(-1),
   class: journalClass,
   labels,

@@ -116,7 +116,7 @@ test('trials B1 B2: a call that ends its hosts is set aside, even if its caller 
   deadly.is = (what) => what === 'deadly'
   const answers: string[] = []
   await until(at, 'it is set aside', () => {
-    const call = at.runtimes.get(zero)!.call('Ledger', 'a', 'add', ['deadly'], { retries: 0 })
+    const call = at.runtimes.get(zero)!.call('Ledger', 'a', 'add', ['deadly'], { maxRetries: 0 })
     void code(call).then((answer) => answers.push(answer))
     return answers.includes('SET_ASIDE')
   })
@@ -147,7 +147,7 @@ test('trials B1 B2: a call that is abandoned, and repeated only after its actor 
   deadly.is = (what) => what === 'deadly'
   const answers: string[] = []
   for (let n = 0; n < 4; n++) {
-    const call = code(at.runtimes.get(zero)!.call('Ledger', 'a', 'add', ['deadly'], { retries: 0 }))
+    const call = code(at.runtimes.get(zero)!.call('Ledger', 'a', 'add', ['deadly'], { maxRetries: 0 }))
     const seen = watch(call)
     await until(at, 'it is answered', () => seen.settled)
     answers.push(await call)

@@ -63,13 +63,13 @@ test('guarantees G3: the host dies while it restores an earlier record: the rest
       if ((from === one || to === one) && left-- === 0) at.mesh.clock.set(0, () => at.mesh.kill(one))
       return true
     }
-    const outcome = await code(at.mesh.await(ref(at, zero, 'a').restore({ record: earlier.record }), 90_000))
+    const outcome = await code(at.mesh.await(ref(at, zero, 'a').rewind({ record: earlier.record }), 90_000))
     if (at.mesh.peers.has(one)) at.mesh.kill(one)
     at.onFrame = () => true
     const tokens = await at.tokens(zero, 'a')
     if (outcome === 'BAD_INPUT') expect(tokens).toEqual(['a1', 'a2', 'a3'])
     else expect([Number(outcome) > target.record, tokens.length < 3, tokens[0]]).toEqual([true, true, 'a1'])
-    const restores = (await history(at, zero)).records.filter(({ kind }) => kind === 'restore')
+    const restores = (await history(at, zero)).records.filter(({ kind }) => kind === 'rewind')
     expect(restores.length).toBeLessThanOrEqual(1)
     if (outcome !== 'BAD_INPUT') restored++
   }
@@ -99,7 +99,7 @@ test.each([
     for (const spy of spies) spy.mockRestore()
     await at.mesh.await(fork())
     expect(await at.tokens(reader, 'copy')).toEqual(['a1'])
-    expect(await code(at.mesh.await(ref(at, reader, 'a').restore(undefined as never)))).toBe('BAD_INPUT')
+    expect(await code(at.mesh.await(ref(at, reader, 'a').rewind(undefined as never)))).toBe('BAD_INPUT')
   },
 )
 

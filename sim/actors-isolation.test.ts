@@ -124,7 +124,7 @@ test('a call without retries fails with the reason why the thread ended, and ano
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
   const runtime = at.runtimes.get(zero)!
-  const call = runtime.call('Ledger', 'a', 'slowly', ['t', 'SyncedLedger', 'o', 20], { retries: 0 })
+  const call = runtime.call('Ledger', 'a', 'slowly', ['t', 'SyncedLedger', 'o', 20], { maxRetries: 0 })
   const seen = watch(call)
   await at.mesh.clock.run(40)
   expect(seen.settled).toBe(false)

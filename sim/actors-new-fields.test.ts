@@ -2,15 +2,15 @@
 
 import { expect, test } from 'vitest'
 import { Actor, type ActorClass } from '../node/api/actor.ts'
-import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import type { ActorOptions } from '../node/api/actor-options.ts'
 import { meshOf } from './actor-stage.ts'
 import { SyncedLedger } from './ledger.ts'
 
-const KEPT: ActorOptionsInput = { history: { records: 20 }, readOnly: ['all'] }
+const KEPT: ActorOptions = { history: { records: 20 }, readOnly: ['all'] }
 
 class Post extends Actor<Record<string, unknown>> {
   static readonly actorName = 'Ledger'
-  static readonly options: ActorOptionsInput = KEPT
+  static readonly options: ActorOptions = KEPT
   override state: Record<string, unknown> = { title: '' }
   set(field: string, value: unknown): void {
     this.state[field] = value
@@ -27,10 +27,10 @@ class LikedPost extends Post {
   override state: Record<string, unknown> = { title: '', likes: 0 }
 }
 class LocalPost extends LikedPost {
-  static override readonly options: ActorOptionsInput = { ...KEPT, reads: 'local' }
+  static override readonly options: ActorOptions = { ...KEPT, reads: 'local' }
 }
 class IsolatedPost extends LikedPost {
-  static override readonly options: ActorOptionsInput = { ...KEPT, isolation: { worker: import.meta.url } }
+  static override readonly options: ActorOptions = { ...KEPT, isolation: { worker: import.meta.url } }
 }
 class MigratedPost extends LikedPost {
   static readonly version = 1
@@ -40,7 +40,7 @@ class MigratedPost extends LikedPost {
 }
 class OwnPost extends Actor {
   static readonly actorName = 'Ledger'
-  static readonly options: ActorOptionsInput = KEPT
+  static readonly options: ActorOptions = KEPT
   #fields = { title: '', likes: 0 }
   all(): object {
     return this.#fields
@@ -72,7 +72,7 @@ test.each(
   const whole = { title: 'old', likes: 0 }
   expect(await at.call(from, 'a', 'all')).toEqual(whole)
   const ref = runtime.ref('Ledger', 'a')
-  await at.mesh.await(ref.restore({ record: 2 }))
+  await at.mesh.await(ref.rewind({ record: 2 }))
   expect(await at.call(from, 'a', 'all')).toEqual(whole)
   await at.mesh.await(ref.fork('b', { record: 2 }))
   expect(await at.call(from, 'b', 'all')).toEqual(whole)
@@ -86,7 +86,7 @@ test('a field that a method has deleted or emptied stays so after a start, a res
   const { record } = (await at.mesh.await(ref.history())).records[0]!
   await at.mesh.await(runtime.kill('Ledger', 'a', true))
   expect(await at.call(from, 'a', 'all')).toStrictEqual({ title: undefined })
-  await at.mesh.await(ref.restore({ record }))
+  await at.mesh.await(ref.rewind({ record }))
   await at.mesh.await(ref.fork('b'))
   expect(await at.call(from, 'b', 'all')).toStrictEqual({ title: undefined })
 })

@@ -14,7 +14,7 @@ async function withActor() {
 }
 
 describe('outgoing-call C8: a call is on its way to a host that is lost', () => {
-  async function lost(isUnsent: boolean, retries: number) {
+  async function lost(isUnsent: boolean, maxRetries: number) {
     const { at, caller, host } = await withActor()
     at.mesh.network.isUnsent = () => isUnsent
     let isSuspect = false
@@ -22,7 +22,7 @@ describe('outgoing-call C8: a call is on its way to a host that is lost', () => 
       isSuspect ||= frame.kind === 'call' && frame.lost !== undefined
       return true
     }
-    const call = at.runtimes.get(caller)!.call('Ledger', 'a', 'add', ['second'], { retries })
+    const call = at.runtimes.get(caller)!.call('Ledger', 'a', 'add', ['second'], { maxRetries })
     at.mesh.kill(host)
     const error = await at.mesh.await(call).then(
       () => undefined,
@@ -49,7 +49,7 @@ describe('outgoing-call C8: a call is on its way to a host that is lost', () => 
       if (frame.kind === 'call' && ++frames === 2) queueMicrotask(() => at.mesh.kill(host))
       return frame.kind === 'call' || frames > 2
     }
-    const call = at.runtimes.get(caller)!.call('Ledger', 'a', 'add', ['second'], { retries: 0 })
+    const call = at.runtimes.get(caller)!.call('Ledger', 'a', 'add', ['second'], { maxRetries: 0 })
     await expect(at.mesh.await(call)).rejects.toMatchObject({ executed: 'unknown' })
     frames = 3
     expect(await at.tokens(caller, 'a')).toEqual(['first', 'second'])

@@ -100,7 +100,9 @@ test('a call without retries does not go through other peers to a dead host', as
   at.mesh.kill(host)
   at.mesh.kill(keeper)
   await at.mesh.clock.run(3000)
-  const call = at.runtimes.get(caller)!.call('Ledger', 'a', 'add', ['a1'], { retries: 0, timeoutMs: 60_000 })
+  const call = at.runtimes
+    .get(caller)!
+    .call('Ledger', 'a', 'add', ['a1'], { maxRetries: 0, timeoutMs: 60_000 })
   await at.mesh.clock.run(3000)
   await at.mesh.start(keeper)
   await at.mesh.await(call)

@@ -3,7 +3,7 @@
 import { beforeEach, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { Actor, type ActorClass } from '../node/api/actor.ts'
-import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
 import { SyncedLedger } from './ledger.ts'
@@ -21,7 +21,7 @@ beforeEach(() => {
 /** Its start fails after the token `throw`, and hangs after `hang`. */
 class Touchy extends Actor<{ tokens: string[] }> {
   static readonly actorName = 'Ledger'
-  static readonly options: ActorOptionsInput = {}
+  static readonly options: ActorOptions = {}
   override state = { tokens: [] as string[] }
   protected override async onActivate(): Promise<void> {
     if (await meet(this.state.tokens)) this.state.tokens = ['stale']
@@ -69,7 +69,7 @@ test('an actor whose start throws can be looked at, forked and restored, and the
   await at.mesh.await(ref.fork('evidence'))
   const copy = await at.mesh.await(runtime.inspection.state(at.key('evidence'), undefined))
   expect(copy.state).toEqual(seen.state)
-  await at.mesh.await(ref.restore({ record: 2 }))
+  await at.mesh.await(ref.rewind({ record: 2 }))
   expect(await at.mesh.await(waiting, 500)).toEqual({ tokens: ['good'] })
   await at.mesh.await(runtime.delete('Ledger', 'evidence'))
 })
@@ -78,8 +78,8 @@ test('no code of a sleeping actor sees the state that a fork copies or a restore
   const { at, from, ref } = await spoiled('throw', Touchy, IDLE_MS)
   await asleep(at)
   await at.mesh.await(ref.fork('earlier', { record: 2 }))
-  expect(await code(at.mesh.await(ref.restore({ record: 99 })))).toBe('BAD_INPUT')
-  await at.mesh.await(ref.restore({ record: 2 }))
+  expect(await code(at.mesh.await(ref.rewind({ record: 99 })))).toBe('BAD_INPUT')
+  await at.mesh.await(ref.rewind({ record: 2 }))
   expect(await at.tokens(from, 'a')).toEqual(['good'])
   expect(badStarts).toBe(0)
 })
@@ -89,14 +89,14 @@ test.each([
   { where: 'in a thread of its own', options: { isolation: { worker: import.meta.url } } },
 ])('repairs F2: a start that hangs is interrupted by a restore, $where', async ({ options }) => {
   class Hanging extends Touchy {
-    static override readonly options: ActorOptionsInput = options
+    static override readonly options: ActorOptions = options
   }
   const { at, from, runtime, ref, kill } = await spoiled('hang', Hanging)
   await at.mesh.await(ref.fork('twin'))
   await kill()
   const waiting = at.send(from, 'a', 'all')
   await at.mesh.until('it hangs', () => badStarts === 2)
-  await at.mesh.await(ref.restore({ record: 2 }))
+  await at.mesh.await(ref.rewind({ record: 2 }))
   hanging.resolve()
   expect(await at.mesh.await(waiting, 500)).toEqual({ tokens: ['good'] })
   await kill()
@@ -106,12 +106,12 @@ test.each([
 
 test('a restore restarts an actor that has used up its restarts', async () => {
   class Limited extends Touchy {
-    static override readonly options: ActorOptionsInput = { maxRestarts: 1 }
+    static override readonly options: ActorOptions = { maxRestarts: 1 }
   }
   const { at, from, ref, kill } = await spoiled('throw', Limited)
   await kill()
   expect(await code(at.mesh.await(at.send(from, 'a', 'all', [], 3000)))).toBe('ACTOR_UNAVAILABLE')
-  await at.mesh.await(ref.restore({ record: 2 }))
+  await at.mesh.await(ref.rewind({ record: 2 }))
   expect(await at.tokens(from, 'a')).toEqual(['good'])
 })
 
@@ -124,7 +124,7 @@ test('a restore migrates the earlier state if the present one cannot be migrated
     }
   }
   class Keeping extends Touchy {
-    static override readonly options: ActorOptionsInput = { history: { records: 10 } }
+    static override readonly options: ActorOptions = { history: { records: 10 } }
   }
   Object.assign(Newer, { options: Keeping.options })
   const { at, types, from } = await spoiled('odd', Keeping)
@@ -133,7 +133,7 @@ test('a restore migrates the earlier state if the present one cannot be migrated
   await at.mesh.await(Promise.all(at.ids.map((id) => at.mesh.start(id))))
   expect(await code(at.mesh.await(at.send(from, 'a', 'all', [], 15_000)))).toBe('ACTOR_UNAVAILABLE')
   const runtime = at.runtimes.get(from)!
-  const record = await at.mesh.await(runtime.ref('Ledger', 'a').restore({ record: 2 }))
+  const record = await at.mesh.await(runtime.ref('Ledger', 'a').rewind({ record: 2 }))
   const { state } = await at.mesh.await(runtime.inspection.state(at.key('a'), record))
   expect(state).toEqual({ tokens: ['good', 'migrated'] })
   await at.mesh.await(runtime.kill('Ledger', 'a', true))
@@ -151,7 +151,7 @@ test('a restore works while the constructor throws', async () => {
   const { at, from, ref, kill } = await spoiled('odd', Unmade)
   isBroken = true
   await kill()
-  await at.mesh.await(ref.restore({ record: 2 }))
+  await at.mesh.await(ref.rewind({ record: 2 }))
   isBroken = false
   expect(await at.tokens(from, 'a')).toEqual(['good'])
 })
@@ -181,7 +181,7 @@ test.each(['throw', 'hang'])(
     }
     const { at, from, ref } = await spoiled(token, Own)
     await code(at.call(from, 'a', 'add', ''))
-    await at.mesh.await(ref.restore({ record: 2 }))
+    await at.mesh.await(ref.rewind({ record: 2 }))
     expect(await at.tokens(from, 'a')).toEqual(['good'])
   },
 )
@@ -198,7 +198,7 @@ test('a restore interrupts an alarm that hangs on the present state, and the ala
   const { at, from, runtime } = await spoiled('hang', Ringing)
   await at.call(from, 'a', 'arm')
   await at.mesh.until('it hangs', () => badStarts === 1)
-  await at.mesh.await(runtime.ref('Ledger', 'a').restore({ record: 2 }))
+  await at.mesh.await(runtime.ref('Ledger', 'a').rewind({ record: 2 }))
   hanging.resolve()
   await at.mesh.clock.run(1000)
   expect([await at.tokens(from, 'a'), badStarts]).toEqual([['good', 'rung'], 1])
@@ -209,12 +209,12 @@ test('repairs F1: a restore takes effect once, although its answer is lost and t
   await kill()
   const ref = runtime.ref('Ledger', 'a')
   at.onFrame = ({ frame }) => !(frame.kind === 'answer' && frame.answer.kind === 'result')
-  const restoring = ref.restore({ record: 3 })
+  const restoring = ref.rewind({ record: 3 })
   await at.mesh.clock.run(4000)
   at.onFrame = () => true
   await at.mesh.await(restoring)
   const { records } = await at.mesh.await(ref.history())
-  expect(records.filter(({ kind }) => kind === 'restore')).toHaveLength(1)
+  expect(records.filter(({ kind }) => kind === 'rewind')).toHaveLength(1)
 })
 
 test('repairs F3: calls and a restore keep their order while a sleeping actor starts', async () => {
@@ -227,7 +227,7 @@ test('repairs F3: calls and a restore keep their order while a sleeping actor st
   const { at, from, ref } = await spoiled('odd', Drowsy, IDLE_MS)
   pause = () => new Promise((resolve) => void at.mesh.clock.set(300, resolve))
   await asleep(at)
-  await at.mesh.await(Promise.all([ref.add!('before'), ref.restore({ record: 2 }), ref.add!('after')]))
+  await at.mesh.await(Promise.all([ref.add!('before'), ref.rewind({ record: 2 }), ref.add!('after')]))
   expect(await at.tokens(from, 'a')).toEqual(['good', 'after'])
 })
 
@@ -256,7 +256,7 @@ test('repairs F1: a restore that waited for a start is left to the object, also 
   const restored = vi.fn()
   const calls = Promise.all([
     ref.slowly!('slow'),
-    ref.restore({ record: 2 }).then(restored),
+    ref.rewind({ record: 2 }).then(restored),
     ref.add!('after'),
   ])
   await at.mesh.clock.run(2000)
@@ -271,7 +271,7 @@ test('jobs J2: an interrupted method that returns after all does not give its ob
   const { at, from, runtime, ref } = await spoiled('hang', Dawdling)
   await at.call(from, 'a', 'arm')
   await at.mesh.until('it hangs', () => badStarts === 1)
-  await at.mesh.await(runtime.ref('Ledger', 'a').restore({ record: 2 }))
+  await at.mesh.await(runtime.ref('Ledger', 'a').rewind({ record: 2 }))
   const calls = Promise.all([ref.slowly!('first'), ref.add!('second')])
   await at.mesh.clock.run(500)
   hanging.resolve()

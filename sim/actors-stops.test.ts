@@ -22,7 +22,7 @@ async function stop(at: ActorMesh, id: PeerId, how: How): Promise<number> {
   return at.mesh.clock.now - began
 }
 
-const STRICT = { maxRestarts: 0, maxTaskRetries: 0 }
+const STRICT = { maxRestarts: 0, maxRetries: 0 }
 
 /** A mesh with an actor on each peer, named like it, which no crash would leave running. */
 async function strictMesh(peers: number) {

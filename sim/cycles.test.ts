@@ -4,7 +4,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { Actor } from '../node/api/actor.ts'
-import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import type { ActorOptions } from '../node/api/actor-options.ts'
 import { ActorMesh } from './actor-mesh.ts'
 
 const NAMES = ['a', 'b', 'c', 'd', 'e'] as const
@@ -12,7 +12,7 @@ const CENTS = 100
 
 class Purse extends Actor<{ cents: number }> {
   static readonly actorName = 'Ledger'
-  static readonly options: ActorOptionsInput = { readOnly: ['cents'] }
+  static readonly options: ActorOptions = { readOnly: ['cents'] }
   override state = { cents: CENTS }
   /** Each actor on the way passes the money on. */
   async give(cents: number, way: readonly string[]): Promise<void> {

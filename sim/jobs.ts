@@ -1,12 +1,12 @@
 // An actor whose methods take simulated time, for tests of time limits and of planned stops.
 
 import type { PeerId } from '../mesh/ids.ts'
-import { Actor, type ActorOptionsInput } from '../node/index.ts'
+import { Actor, type ActorOptions } from '../node/index.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 
 /** `begun`: the names of the jobs whose method has begun, each time. `aborted`: of those that got a signal. */
-export async function meshWithJobs(peers: number, own: ActorOptionsInput = {}, more: ActorMeshOptions = {}) {
+export async function meshWithJobs(peers: number, own: ActorOptions = {}, more: ActorMeshOptions = {}) {
   const begun: string[] = []
   const aborted: string[] = []
   const pause = (ms: number): Promise<void> =>
@@ -14,7 +14,7 @@ export async function meshWithJobs(peers: number, own: ActorOptionsInput = {}, m
 
   class Jobs extends Actor<{ done: string[] }> {
     static readonly actorName = 'Ledger'
-    static readonly options: ActorOptionsInput = { readOnly: ['done', 'slowly'], ...own }
+    static readonly options: ActorOptions = { readOnly: ['done', 'slowly'], ...own }
     override state = { done: [] as string[] }
 
     /** Does not heed its signal. */

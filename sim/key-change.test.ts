@@ -145,7 +145,7 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
     }
     const last = at.runtimes.get(keyed[0]!)!
     expect(await at.mesh.await(last.kv.get('k'))).toMatchObject({ value: 'v' })
-    await at.mesh.await(last.ref(Kept, 'rest-1').restore({ record: records[1]!.record }))
+    await at.mesh.await(last.ref(Kept, 'rest-1').rewind({ record: records[1]!.record }))
     expect(await at.tokens(caller, 'rest-1')).toEqual(['one', 'two'])
     expect(status()).toEqual({ keyId: NEW.keyId, stage: 'settled', actorsLeft: 0, detail: '' })
   },

@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import { MAX_LINES } from '../checkpoint/records/key-table.ts'
 import type { PeerId } from '../mesh/ids.ts'
-import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { CallOptions } from '../node/api/call-options.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
@@ -15,7 +15,7 @@ const DAY_MS = 24 * 60 * MINUTE_MS
 const KEY = { idempotencyKey: 'k' }
 const inSession = (n: number, floor = 1): CallOptions => ({ session: { id: 's', n, floor } })
 
-async function stage(options: ActorOptionsInput = {}, idleMs = 0) {
+async function stage(options: ActorOptions = {}, idleMs = 0) {
   /** What has happened in methods, also in runs that did not count. */
   const steps: string[] = []
   const callIds: string[] = []
@@ -405,7 +405,7 @@ describe('a key', () => {
       () => at.mesh.clock.run(5000),
       () => at.move('a', target),
       () => at.mesh.kill(target),
-      () => at.mesh.await(ref.restore({ record })),
+      () => at.mesh.await(ref.rewind({ record })),
     ]) {
       await happen()
       expect([await call(other, KEY, 'put', 'x'), await call(other, inSession(1), 'put', 'y')]).toEqual([
@@ -482,7 +482,7 @@ describe('a key', () => {
     for (const how of [KEY, { session }]) {
       const ref = runtime.ref('Ledger', 'a').with(how)
       const items = runtime.iterate('Ledger', 'a', 'items', [], how)[Symbol.asyncIterator]()
-      const uses = [ref.send.put!('x'), items.next(), ref.restore({ record: 1 }), ref.fork('copy')].map(code)
+      const uses = [ref.send.put!('x'), items.next(), ref.rewind({ record: 1 }), ref.fork('copy')].map(code)
       expect(await end(Promise.all(uses))).toBe(JSON.stringify(Array(4).fill('BAD_INPUT')))
     }
     expect([steps, at.entry('copy')]).toEqual([[], undefined])

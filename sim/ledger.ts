@@ -3,7 +3,7 @@
 
 import { hash } from 'node:crypto'
 import { Actor } from '../node/api/actor.ts'
-import type { ActorOptionsInput, CheckpointPolicy } from '../node/api/actor-options.ts'
+import type { ActorOptions, CheckpointPolicy } from '../node/api/actor-options.ts'
 
 /** `life` distinguishes incarnations: it is the epoch in which the first state was made. */
 export interface LedgerState {
@@ -26,7 +26,7 @@ export interface Relayed extends Seen {
 }
 
 export class Ledger extends Actor<LedgerState> {
-  static readonly options: ActorOptionsInput = {
+  static readonly options: ActorOptions = {
     readOnly: ['all', 'watch'],
     retry: { attempts: 2, delayMs: 200 },
   }
@@ -151,12 +151,12 @@ export class Ledger extends Actor<LedgerState> {
 
 /** A ledger that survives power failures. */
 export class SyncedLedger extends Ledger {
-  static override readonly options: ActorOptionsInput = { ...Ledger.options, durability: 'synced' }
+  static override readonly options: ActorOptions = { ...Ledger.options, durability: 'synced' }
 }
 
 /** A ledger on every peer. */
 export class DaemonLedger extends Ledger {
-  static override readonly options: ActorOptionsInput = { ...Ledger.options, daemon: true }
+  static override readonly options: ActorOptions = { ...Ledger.options, daemon: true }
 }
 
 /** A ledger that keeps its state in its own field, which happens to have the same name. */

@@ -2,7 +2,7 @@
 // functions on a plain object tell what any answer must be (swarm/nested-work.ts).
 
 import { Actor } from '../node/api/actor.ts'
-import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import type { ActorOptions } from '../node/api/actor-options.ts'
 import { seededRandom } from '../testnet/random.ts'
 
 interface Item {
@@ -151,7 +151,7 @@ export function* linesOf(state: NestedState): Generator<string> {
 export const NESTED_TYPES = ['Nested', 'LocalNested'] as const
 
 /** The classes of one process. `pause` resolves after a moment of its time. */
-export function nestedClasses(options: ActorOptionsInput, pause: () => Promise<void>) {
+export function nestedClasses(options: ActorOptions, pause: () => Promise<void>) {
   async function* pagesOf(state: NestedState): AsyncGenerator<Found> {
     let lines: string[] = []
     for (const line of linesOf(state)) {
@@ -164,7 +164,7 @@ export function nestedClasses(options: ActorOptionsInput, pause: () => Promise<v
   }
 
   class Nested extends Actor<NestedState> {
-    static readonly options: ActorOptionsInput = { ...options, readOnly: ['read', 'readSlowly', 'present'] }
+    static readonly options: ActorOptions = { ...options, readOnly: ['read', 'readSlowly', 'present'] }
     override state = firstState()
 
     change(step: number, throws: boolean): Found {
@@ -204,7 +204,7 @@ export function nestedClasses(options: ActorOptionsInput, pause: () => Promise<v
     }
   }
   class LocalNested extends Nested {
-    static override readonly options: ActorOptionsInput = { ...Nested.options, reads: 'local' }
+    static override readonly options: ActorOptions = { ...Nested.options, reads: 'local' }
   }
   return [Nested, LocalNested]
 }

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { ActorRef } from '../node/api/actor.ts'
 import { Actor } from '../node/api/actor.ts'
-import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import type { ActorOptions } from '../node/api/actor-options.ts'
 import { ActorError } from '../node/api/errors.ts'
 import { ActorMesh } from './actor-mesh.ts'
 
@@ -22,7 +22,7 @@ interface Held {
 
 class Account extends Actor<Held> {
   static readonly actorName = 'Ledger'
-  static readonly options: ActorOptionsInput = { readOnly: ['get'] }
+  static readonly options: ActorOptions = { readOnly: ['get'] }
   override state: Held = { values: new Map(), inbox: [] }
 
   add(key: string, by: number): number {

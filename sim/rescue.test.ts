@@ -239,7 +239,7 @@ describe('mesh rescue', () => {
   })
 })
 
-describe('mesh recover', () => {
+describe('mesh rescue', () => {
   const giveUp = (on: ActorMesh, at: PeerId, boot: BootId) =>
     on.mesh.await(driver(on, at).command({ kind: 'acceptLoss', boot, refusal: null }))
   const reported = (on: ActorMesh, name: string): string =>

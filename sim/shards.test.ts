@@ -7,7 +7,7 @@ import type { RegistryTable } from '../mesh/registry/state.ts'
 import type { JournalEntry } from '../mesh/registry/types.ts'
 import { BLOCKS } from '../node/actors/messages/journal-questions.ts'
 import type { Runtime } from '../node/actors/runtime.ts'
-import type { ActorOptionsInput } from '../node/api/actor-options.ts'
+import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { Workflow } from '../node/api/workflow-types.ts'
 import { encryptionStatus } from '../node/encryption-key.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
@@ -42,7 +42,7 @@ class Member extends Ledger {
   }
 }
 
-const typesWith = (options: ActorOptionsInput) => [
+const typesWith = (options: ActorOptions) => [
   class Changed extends Member {
     static override readonly actorName = 'Ledger'
     static override readonly options = { ...Ledger.options, ...options }
@@ -347,7 +347,7 @@ test('releaser E2: a method that hangs does not keep its shard from moving', asy
   await at.call(zero, 'hangs', 'add', 'h1')
   void at.runtimes
     .get(zero)!
-    .call('Ledger', 'hangs', 'hang', [], { retries: 0 })
+    .call('Ledger', 'hangs', 'hang', [], { maxRetries: 0 })
     .catch(() => {})
   await at.mesh.clock.run(100)
   const before = at.mesh.clock.now
@@ -399,7 +399,7 @@ test('a member that gets an entry before its first record is acknowledged keeps 
 })
 
 test('changed options of a class reach its sleepers once all hosts have them', async () => {
-  let options: ActorOptionsInput = {}
+  let options: ActorOptions = {}
   const { at } = await stage({ types: () => typesWith(options) }, 3)
   const names = await fill(at)
   options = { durability: 'synced' }
@@ -434,7 +434,7 @@ test('a change of the key reaches the states, arguments and histories in archive
   expect(await at.call(zero, 'b', 'word')).toBe('mine')
   const ref = runtimeOf(at).ref('Ledger', 'b')
   const { record } = (await at.mesh.await(ref.history())).records.findLast(({ restorable }) => restorable)!
-  await at.mesh.await(ref.restore({ record: record + 1 }))
+  await at.mesh.await(ref.rewind({ record: record + 1 }))
   expect(await at.tokens(zero, 'b')).toEqual(['x'])
 })
 

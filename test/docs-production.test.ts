@@ -10,7 +10,9 @@ const read = (path: string): string => readFileSync(new URL(`../${path}`, import
 async function unknownFlags(command: string, text: string): Promise<readonly string[]> {
   const { out } = await cli([command, '--help'])
   expect(out).toContain(`Usage: mesh ${command} `)
-  return (text.match(/--[a-z][a-z-]*/g) ?? []).filter((flag) => !out.includes(`\n  ${flag} `))
+  return (text.match(/--[a-z][a-z-]*/g) ?? []).filter(
+    (flag) => !new RegExp(`^  (-., )?${flag} `, 'm').test(out),
+  )
 }
 
 test.each(['mesh.service', 'compose.yaml', 'kubernetes.yaml'])(
@@ -25,7 +27,7 @@ test.each(['mesh.service', 'compose.yaml', 'kubernetes.yaml'])(
 
 test('the commands in production.md exist, with their flags', async () => {
   const lines = [
-    ...read('docs/operating/production.md').matchAll(/(?:^|`|-- |mesh-\d )mesh ([a-z]+)([^`&|#\n]*)/gm),
+    ...read('docs/operating/production.md').matchAll(/(?:^|`|-- |mesh-\d )mesh ([a-z][a-z-]*)([^`&|#\n]*)/gm),
   ]
   expect(lines.length).toBeGreaterThan(10)
   for (const [line, command, rest] of lines) expect(await unknownFlags(command!, rest!), line).toEqual([])

@@ -195,7 +195,7 @@ test('a graceful leave hands every actor over without a restart', async () => {
 test('a stopped actor is gone, and its name can be used again', async () => {
   const net = await createTestnet(3, { teardown: onTestFinished })
   expect(await net.call(0, 'Counter', 'a', 'increment', [5])).toBe(5)
-  await net.stopActor(1, 'Counter', 'a')
+  await net.deleteActor(1, 'Counter', 'a', { keepName: true })
   await expect(net.call(2, 'Counter', 'a', 'value')).rejects.toMatchObject({ code: 'ACTOR_DIED' })
   await net.createActor(0, 'Counter', 'a')
   expect(await net.call(2, 'Counter', 'a', 'increment', [1])).toBe(1)

@@ -18,7 +18,7 @@ test('the host is killed: the history continues, and an earlier state can be res
 
   await mesh.send('POST /v1/fork', { ...name, as: 'b', record: 3 })
   const restoring = mesh
-    .send('POST /v1/restore', { type: 'Ledger', name: 'a', record: 3 })
+    .send('POST /v1/rewind', { type: 'Ledger', name: 'a', record: 3 })
     .catch((error: Error) => error.message)
   await net.kill(host)
   // If it was not done before the kill, the record may be gone with its journal. Then nothing was changed.
@@ -31,7 +31,7 @@ test('the host is killed: the history continues, and an earlier state can be res
   await net.call(from.index, 'Ledger', 'b', 'add', ['other'])
   expect(await tokens('a')).toEqual(held)
   const { records } = await mesh.send('POST /v1/history', name)
-  expect(records.filter(({ kind }) => kind === 'restore').length).toBeLessThanOrEqual(1)
+  expect(records.filter(({ kind }) => kind === 'rewind').length).toBeLessThanOrEqual(1)
   await expect(mesh.send('POST /v1/fork', { ...name, as: 'b' })).rejects.toThrow(
     'because an actor has this name',
   )
@@ -76,8 +76,8 @@ test('history-carrier C1: a promised history survives a kill, rolls and a leave,
   expect(promised).toEqual({ from: 1 })
   const adds = records.filter(({ method }) => method === 'add').toReversed()
   expect(adds).toHaveLength(tokens.length)
-  await mesh.send('POST /v1/restore', { type: 'KeptLedger', name: 'a', record: adds[1]!.record })
+  await mesh.send('POST /v1/rewind', { type: 'KeptLedger', name: 'a', record: adds[1]!.record })
   expect(await net.call(caller(), 'KeptLedger', 'a', 'tokens')).toEqual(['0', '1'])
-  await mesh.send('POST /v1/restore', { type: 'KeptLedger', name: 'a', record: adds.at(-1)!.record })
+  await mesh.send('POST /v1/rewind', { type: 'KeptLedger', name: 'a', record: adds.at(-1)!.record })
   expect(await net.call(caller(), 'KeptLedger', 'a', 'tokens')).toEqual(tokens)
 })

@@ -2,6 +2,7 @@
 // survive). Requests carry an ID and get one answer. Events and load reports need no request.
 
 import type { Report } from '../mesh/registry/types.ts'
+import type { DeleteOptions } from '../node/api/actor-options.ts'
 import { BadInputError, type Executed } from '../node/api/errors.ts'
 import type { MemberStatus, NodeEvents, NodeOptions, NodeStatus } from '../node/api/node.ts'
 import type { GroupStatus } from '../node/api/status.ts'
@@ -74,8 +75,8 @@ export interface PeerRequests {
     readonly request: { readonly type: string; readonly name: string }
     readonly response: undefined
   }
-  stopActor: {
-    readonly request: { readonly type: string; readonly name: string }
+  deleteActor: {
+    readonly request: { readonly type: string; readonly name: string; readonly options: DeleteOptions }
     readonly response: undefined
   }
   load: { readonly request: LoadPlan; readonly response: undefined }

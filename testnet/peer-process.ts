@@ -129,8 +129,8 @@ const handlers: {
     await running().createActor(type, name)
     return undefined
   },
-  stopActor: async ({ type, name }) => {
-    await running().stopActor(type, name)
+  deleteActor: async ({ type, name, options }) => {
+    await running().deleteActor(type, name, options)
     return undefined
   },
   load: async (plan) => {

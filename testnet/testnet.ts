@@ -15,6 +15,7 @@ import { basename, join } from 'node:path'
 import { defaultMeshSettings } from '../mesh/settings.ts'
 import { NOT_METHODS } from '../node/actors/call/ref.ts'
 import type { ActorClass, ActorRef, AnyActor } from '../node/api/actor.ts'
+import type { DeleteOptions } from '../node/api/actor-options.ts'
 import type { CallOptions } from '../node/api/call-options.ts'
 import { entryUrl } from '../node/entries.ts'
 import type { OperationEvent } from './chaos/workload.ts'
@@ -305,8 +306,8 @@ export class Testnet {
   createActor(index: number, type: string, name: string): Promise<undefined> {
     return this.peer(index).request('createActor', { type, name })
   }
-  stopActor(index: number, type: string, name: string): Promise<undefined> {
-    return this.peer(index).request('stopActor', { type, name })
+  deleteActor(index: number, type: string, name: string, options: DeleteOptions = {}): Promise<undefined> {
+    return this.peer(index).request('deleteActor', { type, name, options })
   }
 
   /** Starts a load from within a peer, which is reported to `onLoad`. */

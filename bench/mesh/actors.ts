@@ -1,10 +1,10 @@
 // The measured actors.
 
-import { Actor, type ActorOptionsInput, type Workflow } from '../../node/index.ts'
+import { Actor, type ActorOptions, type Workflow } from '../../node/index.ts'
 
 /** Answers a remote call without a change, and without asking the keepers to confirm the host. */
 export class Echo extends Actor {
-  static readonly options: ActorOptionsInput = { readOnly: ['echo'], reads: 'local' }
+  static readonly options: ActorOptions = { readOnly: ['echo'], reads: 'local' }
   echo(data: Uint8Array): Uint8Array {
     return data
   }
@@ -12,7 +12,7 @@ export class Echo extends Actor {
 
 /** The same, after the keepers have confirmed the host. */
 export class CertainEcho extends Actor {
-  static readonly options: ActorOptionsInput = { readOnly: ['echo'] }
+  static readonly options: ActorOptions = { readOnly: ['echo'] }
   echo(data: Uint8Array): Uint8Array {
     return data
   }
@@ -29,7 +29,7 @@ export class Cell extends Actor<{ count: number; data: Uint8Array<ArrayBufferLik
 }
 
 export class SyncedCell extends Cell {
-  static readonly options: ActorOptionsInput = { durability: 'synced' }
+  static readonly options: ActorOptions = { durability: 'synced' }
 }
 
 const CART_LINES = 20
@@ -51,7 +51,7 @@ export class Cart extends Actor {
 
 /** Reads the same state, and answers as `Echo` does. */
 export class ReadCart extends Cart {
-  static readonly options: ActorOptionsInput = { readOnly: ['total'], reads: 'local' }
+  static readonly options: ActorOptions = { readOnly: ['total'], reads: 'local' }
   total(): number {
     return this.state.lines.reduce((sum, { cents, quantity }) => sum + cents * quantity, 0)
   }
@@ -59,11 +59,11 @@ export class ReadCart extends Cart {
 
 /** Is passivated soon after each call. */
 export class Sleeper extends Cell {
-  static readonly options: ActorOptionsInput = { idleMs: 1000 }
+  static readonly options: ActorOptions = { idleMs: 1000 }
 }
 
 export class SyncedCounter extends Actor<{ count: number }> {
-  static readonly options: ActorOptionsInput = { durability: 'synced' }
+  static readonly options: ActorOptions = { durability: 'synced' }
   override state = { count: 0 }
   increment(): number {
     return ++this.state.count
@@ -72,7 +72,7 @@ export class SyncedCounter extends Actor<{ count: number }> {
 
 /** Runs workflows whose steps do nothing. */
 export class Stepper extends Actor {
-  static readonly options: ActorOptionsInput = { durability: 'synced', readOnly: ['isDone'] }
+  static readonly options: ActorOptions = { durability: 'synced', readOnly: ['isDone'] }
   start(steps: number): void {
     this.workflows.start('steps', this._steps, steps)
   }
@@ -86,7 +86,7 @@ export class Stepper extends Actor {
 
 /** Shows its last 50 posts. */
 export class Wall extends Actor {
-  static readonly options: ActorOptionsInput = { readOnly: ['view'] }
+  static readonly options: ActorOptions = { readOnly: ['view'] }
   override state = { count: 0, posts: [] as { text: string }[] }
   post(bytes: number): void {
     const text = ''.padEnd(bytes, `${++this.state.count} `)

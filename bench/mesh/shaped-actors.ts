@@ -1,13 +1,13 @@
 // States as apps have them: long lists, large tables, deep nesting. `fill(from, to)` adds items, and the other methods
 // get the number of their call.
 
-import { Actor, type ActorOptionsInput } from '../../node/index.ts'
+import { Actor, type ActorOptions } from '../../node/index.ts'
 
 /** Spreads the numbers of calls over a container. */
 const placeOf = (n: number, size: number): number => (n * 7919) % size
 
 export class Counter extends Actor {
-  static readonly options: ActorOptionsInput = { readOnly: ['count'] }
+  static readonly options: ActorOptions = { readOnly: ['count'] }
   override state = { count: 0 }
   increment(): number {
     return ++this.state.count
@@ -34,7 +34,7 @@ const search = (messages: readonly Message[], n: number): number => {
 const MOST_APPENDED = 500
 
 export class Chat extends Actor {
-  static readonly options: ActorOptionsInput = { readOnly: ['search', 'searchPlain'] }
+  static readonly options: ActorOptions = { readOnly: ['search', 'searchPlain'] }
   override state = { messages: [] as Message[], size: 0, answer: '' }
   fill(from: number, to: number): void {
     for (let id = from; id < to; id++) this.state.messages.push(messageOf(id))
@@ -76,7 +76,7 @@ const rowOf = () => ({ hits: 0, note: 'x'.repeat(80) })
 type Row = ReturnType<typeof rowOf>
 
 export class MapTable extends Actor {
-  static readonly options: ActorOptionsInput = { readOnly: ['look'] }
+  static readonly options: ActorOptions = { readOnly: ['look'] }
   override state = { rows: new Map<string, Row>() }
   fill(from: number, to: number): void {
     for (let id = from; id < to; id++) this.state.rows.set(`key-${id}`, rowOf())

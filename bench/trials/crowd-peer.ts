@@ -45,7 +45,7 @@ export async function start(options: Omit<NodeOptions, 'actors'>): Promise<void>
   node = await createNode({ ...options, actors: { User } })
   node.on('peer:lost', () => losses++)
   node.on('fenced', () => losses++)
-  node.on('actor:started', () => starts++)
+  node.on('actor:activated', () => starts++)
 }
 
 export const peerId = (): string => node.peerId

@@ -15,6 +15,10 @@ export interface CommandSpec {
   /** The name and its arguments, as commander reads them: `call <actor> <method> [args...]`. */
   readonly usage: string
   readonly summary: string
+  /** Its heading in the help. */
+  readonly group?: string
+  /** It can destroy data. So it has the option --yes, and calls `confirm` first. */
+  readonly destroys?: true
   /** Additional text for `mesh help <command>`. */
   readonly details?: string
   /** `mesh <command> <subcommand>`. Without a subcommand, `run` is called. */

@@ -1,6 +1,7 @@
 // Everything that commands use of their process, so that tests can replace it.
 
 import { createInterface } from 'node:readline'
+import { isatty } from 'node:tty'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
 import type { ControlClient } from '../../node/control/client.ts'
 import { exitNow } from '../../node/platform/exit.ts'
@@ -18,6 +19,8 @@ export interface Io {
   readonly isTty: boolean
   /** The same for stderr. */
   readonly isErrTty: boolean
+  /** A person can see a question on stderr, and answer it. */
+  readonly isInteractive: boolean
   readonly env: Readonly<Record<string, string | undefined>>
   readonly cwd: string
   /** Calls the listener at SIGINT and SIGTERM instead of the default action. Returns the function that ends that. */
@@ -48,6 +51,7 @@ export function processIo(): Io {
     },
     isTty: process.stdout.isTTY === true,
     isErrTty: process.stderr.isTTY === true,
+    isInteractive: isatty(0) && isatty(2),
     env,
     cwd: process.cwd(),
     onSignal(listener) {

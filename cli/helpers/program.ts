@@ -17,7 +17,7 @@ export async function parseAndRun(
   const program = newProgram(io)
   for (const spec of specs) {
     addCommand(program, spec, dataDir, async (spec, command) => {
-      const given = command.opts<CommonOptions>()
+      const given = { ...command.opts<CommonOptions>(), ...givenBefore(command) }
       const options = <Options>() => given as Options
       const print: Run['print'] = (value, text) =>
         io.out(given.json ? `${JSON.stringify(value, null, 2)}\n` : text())
@@ -34,12 +34,23 @@ export async function parseAndRun(
   }
 }
 
+/** Options before the name of a subcommand count, too. Otherwise `mesh invite --data-dir a list` would ask another peer. */
+function givenBefore({ parent }: Command): Partial<CommonOptions> {
+  const given = Object.entries(parent!.opts()).filter(
+    ([name]) => parent!.getOptionValueSource(name) === 'cli',
+  )
+  return Object.fromEntries(given)
+}
+
 function newProgram(io: Io): Command {
   return new Command('mesh')
     .description('Actors that outlive the machine they run on: an embedded peer-to-peer mesh.')
     .version(version(), '--version')
     .enablePositionalOptions()
     .exitOverride()
+    .configureHelp({ subcommandTerm: (command) => command.name() })
+    .commandsGroup('More:')
+    .helpCommand('help [command]', 'Show the arguments and options of a command.')
     .configureOutput({
       writeOut: (text) => io.out(text),
       writeErr: (text) => io.err(text),
@@ -71,6 +82,8 @@ function addCommand(
     .option('--json', 'print JSON for programs', false)
     .option('--verbose', 'say more, with stack traces of errors', false)
   spec.options?.(command)
+  if (spec.destroys) command.option('-y, --yes', 'do not ask before data is destroyed', false)
+  if (spec.group !== undefined) command.helpGroup(`${spec.group}:`)
   // Options after the name of a subcommand belong to the subcommand.
   if (spec.subcommands !== undefined) command.enablePositionalOptions()
   for (const each of spec.subcommands ?? []) addCommand(command, each, dataDir, action)

@@ -23,6 +23,7 @@ export interface CliSetup {
   readonly node?: FakeNode
   readonly isTty?: boolean
   readonly isErrTty?: boolean
+  readonly isInteractive?: boolean
   readonly env?: Io['env']
   /** The first line of standard input. */
   readonly input?: string
@@ -53,6 +54,7 @@ export function startCli(argv: readonly string[], setup: CliSetup = {}): CliRun 
     readLine: async () => setup.input ?? '',
     isTty: setup.isTty ?? false,
     isErrTty: setup.isErrTty ?? false,
+    isInteractive: setup.isInteractive ?? false,
     env: setup.env ?? {},
     cwd: setup.cwd ?? process.cwd(),
     onSignal: (added) => {

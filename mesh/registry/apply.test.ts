@@ -6,10 +6,10 @@ import type { Resources } from '../resources.ts'
 import { applyIssued, neededJournals } from './apply.ts'
 import { isHalted } from './endings.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry, type RegistryTable } from './state.ts'
-import type { ActorOptions, Command, CommandResult } from './types.ts'
+import type { Command, CommandResult, GroupOptions } from './types.ts'
 
 const plain: JournalClass = { level: 'replicated', keepers: 3 }
-const options: ActorOptions = { maxRestarts: -1, class: plain, labels: {} }
+const options: GroupOptions = { maxRestarts: -1, class: plain, labels: {} }
 const key = actorKey('Counter', 'a')
 const none = new Uint8Array()
 

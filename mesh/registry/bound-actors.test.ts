@@ -4,9 +4,9 @@ import { expect, test } from 'vitest'
 import { actorKey, type BootId, bootId, logKey, peerId, storeId } from '../ids.ts'
 import { applyIssued } from './apply.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
-import type { ActorOptions, Command, CommandResult } from './types.ts'
+import type { Command, CommandResult, GroupOptions } from './types.ts'
 
-const options: ActorOptions = { maxRestarts: -1, class: { level: 'replicated', keepers: 3 }, labels: {} }
+const options: GroupOptions = { maxRestarts: -1, class: { level: 'replicated', keepers: 3 }, labels: {} }
 const actor = actorKey('Counter', 'a')
 
 class Table {
@@ -34,7 +34,7 @@ class Table {
     }
     return this.apply({ kind: 'admit', entry, previous: [] })
   }
-  create(change: Partial<ActorOptions>, home: string): CommandResult {
+  create(change: Partial<GroupOptions>, home: string): CommandResult {
     const init = new Uint8Array()
     return this.apply({
       kind: 'create',

@@ -28,10 +28,10 @@ import type { RegistryTable } from './state.ts'
 import { isWithinReach } from './storable.ts'
 import type {
   ActorEntry,
-  ActorOptions,
   Census,
   Command,
   CommandResult,
+  GroupOptions,
   LifeNumbers,
   RegistryState,
   ShardMember,
@@ -48,13 +48,13 @@ const done: CommandResult = { ok: true }
 type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
 /** False if the home of each such actor has to be chosen by itself. */
-export const canShare = ({ placement = {} }: ActorOptions): boolean =>
+export const canShare = ({ placement = {} }: GroupOptions): boolean =>
   (placement.resources ?? placement.spread ?? placement.apartFrom ?? placement.peer) === undefined
 
-const digests = new WeakMap<ActorOptions, number>()
+const digests = new WeakMap<GroupOptions, number>()
 
 /** The same for options whose actors can be in one shard. */
-export function digestOfOptions(options: ActorOptions): number {
+export function digestOfOptions(options: GroupOptions): number {
   const known = digests.get(options)
   if (known !== undefined) return known
   const { maxRestarts, labels, placement: { preferLabels = {}, home } = {} } = options
@@ -68,7 +68,7 @@ export function digestOfOptions(options: ActorOptions): number {
   return digest
 }
 
-export const fitsShard = (options: ActorOptions, shard: ActorEntry): boolean =>
+export const fitsShard = (options: GroupOptions, shard: ActorEntry): boolean =>
   digestOfOptions(options) === digestOfOptions(shard.options)
 
 /** The group in which that life of an actor is at that home; undefined if it has moved or ended. */

@@ -97,7 +97,7 @@ export interface Source {
 }
 
 /** The options of an actor, fixed when it is created. Only its key can change. */
-export interface ActorOptions {
+export interface GroupOptions {
   /** Failed starts in a row after which the actor is still started again; -1: no limit. */
   readonly maxRestarts: number
   readonly class: JournalClass
@@ -114,7 +114,7 @@ export interface ActorEntry {
   readonly key: ActorKey
   /** Higher each time the name is created again after a delete or stop. */
   readonly incarnation: number
-  readonly options: ActorOptions
+  readonly options: GroupOptions
   /** Arguments of the first activation, encoded by the caller. */
   readonly init: Uint8Array
   /** Higher after every change of home. */
@@ -243,7 +243,7 @@ export interface Report {
 /** Actors of one type that ask the same of their home and their keepers. */
 export interface AlikeActors {
   readonly type: string
-  readonly options: ActorOptions
+  readonly options: GroupOptions
   readonly version: number
   readonly count: number
 }
@@ -436,7 +436,7 @@ export type Command =
   | {
       readonly kind: 'shard'
       readonly actor: ActorKey
-      readonly options: ActorOptions
+      readonly options: GroupOptions
       readonly home: BootId | null
     }
   /** Removes a shard that has neither a home nor members. */
@@ -483,7 +483,7 @@ export type Command =
       /** Create it even if the name was stopped. A first call creates only an actor that never existed. */
       readonly again: boolean
       readonly actor: ActorKey
-      readonly options: ActorOptions
+      readonly options: GroupOptions
       readonly init: Uint8Array
       readonly home: BootId | null
       /** The home of the name's shard says so, in that epoch: no member has the name (shards S2). */
@@ -521,7 +521,7 @@ export type Command =
         /** Its older sources are needed too: it is a shard, or its type promises a history. */
         readonly keepsSources?: true
         /** For a shard whose class has changed. */
-        readonly options?: ActorOptions
+        readonly options?: GroupOptions
         /** Version of the state in the release record, if the host has read it. */
         readonly version?: number
       }[]

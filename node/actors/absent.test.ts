@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest'
 import { createTestMesh } from '../../testnet/in-process/index.ts'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
-import type { ActorOptionsInput } from '../api/actor-options.ts'
+import type { ActorOptions } from '../api/actor-options.ts'
 
 const never = (signal: AbortSignal): Promise<void> =>
   new Promise((resolve) => signal.addEventListener('abort', () => resolve()))
@@ -16,7 +16,7 @@ async function collect(items: AsyncIterable<unknown>): Promise<unknown[]> {
 }
 
 class Shelf extends Actor<{ books: string[] }> {
-  static readonly options: ActorOptionsInput = {
+  static readonly options: ActorOptions = {
     readOnly: ['list', 'later', 'cheat', 'where', 'connection', 'first', 'visit'],
   }
   static hooks: string[] = []
@@ -217,7 +217,7 @@ test('a class with its own fields or with local reads has stand-ins, too', async
     }
   }
   class Near extends Shelf {
-    static override readonly options: ActorOptionsInput = { readOnly: ['list'], reads: 'local' }
+    static override readonly options: ActorOptions = { readOnly: ['list'], reads: 'local' }
   }
   await using mesh = await createTestMesh({ actors: { Own, Near } })
   const own = mesh.node.actor(Own, 'new')
@@ -231,7 +231,7 @@ test('a class with its own fields or with local reads has stand-ins, too', async
 
 test('a stand-in runs where its actor could, and takes no resources from actors', async () => {
   class Model extends Shelf {
-    static override readonly options: ActorOptionsInput = {
+    static override readonly options: ActorOptions = {
       readOnly: ['where'],
       labels: { zone: 'x' },
       resources: { gpu: 1 },

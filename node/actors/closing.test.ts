@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorClass, DeactivateReason } from '../api/actor.ts'
 import { Actor } from '../api/actor.ts'
-import type { ActorOptionsInput } from '../api/actor-options.ts'
+import type { ActorOptions } from '../api/actor-options.ts'
 import { Counter } from './test-support/types.ts'
 
 /** Collects values in a field, and puts them into its state at its end. */
@@ -29,7 +29,7 @@ class Buffer extends Actor<{ stored: number[]; ends: string[] }> {
 }
 
 class Unwritten extends Actor<{ count: number }> {
-  static readonly options: ActorOptionsInput = { checkpoint: 'manual' }
+  static readonly options: ActorOptions = { checkpoint: 'manual' }
   override state = { count: 0 }
   add(): number {
     return ++this.state.count

@@ -10,7 +10,7 @@ import { hasMethod } from '../../mesh/abilities.ts'
 import { type ActorKey, type BootId, nameOfActor, typeOfActor } from '../../mesh/ids.ts'
 import { livingIncarnation } from '../../mesh/registry/life-numbers.ts'
 import { Actor, type ActorClass } from '../api/actor.ts'
-import type { ActorOptionsInput } from '../api/actor-options.ts'
+import type { ActorOptions } from '../api/actor-options.ts'
 import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
 import { ActorError, AgendaFullError, BadInputError, CallCancelledError, MeshError } from '../api/errors.ts'
 import { checkNames } from '../api/option-names.ts'
@@ -57,7 +57,7 @@ const sizeOf = ({ args, init }: FailedWork): number => args.length + init.length
 class DeadLetterStore extends Actor<State> implements BuiltInActor {
   static readonly actorName = DEAD_LETTERS_TYPE
   static readonly [BUILT_IN] = true
-  static readonly options: ActorOptionsInput = {
+  static readonly options: ActorOptions = {
     durability: 'synced',
     readOnly: ['list'],
     retry: { maxDelayMs: 60_000 },

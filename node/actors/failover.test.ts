@@ -178,13 +178,13 @@ describe('failover', () => {
     }
   })
 
-  test('retries: 0 fails a call whose host was lost instead of repeating it', async () => {
+  test('maxRetries: 0 fails a call whose host was lost instead of repeating it', async () => {
     const mesh = await peers('abcd')
     const { runtime } = mesh.node('a')
     await mesh.await(runtime.ref(Counter, 'x').increment(1))
     const host = mesh.hostOf('Counter/x')
     expect(host).not.toBe('a')
-    const call = runtime.ref(Counter, 'x').with({ retries: 0 }).slowly(1, 1_000_000)
+    const call = runtime.ref(Counter, 'x').with({ maxRetries: 0 }).slowly(1, 1_000_000)
     await mesh.clock.run(5)
     mesh.crash(host)
     const error = (await mesh.await(failure(call))) as ActorUnavailableError

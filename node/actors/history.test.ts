@@ -5,12 +5,12 @@ import { actorKey, peerId } from '../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorRef } from '../api/actor.ts'
 import { Actor } from '../api/actor.ts'
-import type { ActorOptionsInput } from '../api/actor-options.ts'
+import type { ActorOptions } from '../api/actor-options.ts'
 import { BadInputError, type MeshError } from '../api/errors.ts'
 import { sleep } from '../timing.ts'
 
 class Diary extends Actor<{ lines: string[] }> {
-  static readonly options: ActorOptionsInput = { readOnly: ['all'] }
+  static readonly options: ActorOptions = { readOnly: ['all'] }
   override state = { lines: [] as string[] }
   constructor(first?: string) {
     super()
@@ -157,7 +157,7 @@ describe('history', () => {
     const later = await mesh.await(diary(mesh, at!).history())
     expect(later.missing.at(-1)!.from).toBe(1)
     expect(later.records.length).toBeGreaterThan(0)
-    await expect(mesh.await(diary(mesh, at!).restore({ record: 2 }))).rejects.toThrow('is not kept')
+    await expect(mesh.await(diary(mesh, at!).rewind({ record: 2 }))).rejects.toThrow('is not kept')
   })
 
   test('names the parts that cannot be read at present', async () => {
@@ -176,7 +176,7 @@ describe('history', () => {
     await mesh.await(diary(mesh, 'a').write('one'))
     const closed = diary(mesh, 'b')
     mesh.node('b').runtime.close()
-    const asked = [closed.history(), closed.restore({ record: 1 }), closed.fork('y'), closed.all()]
+    const asked = [closed.history(), closed.rewind({ record: 1 }), closed.fork('y'), closed.all()]
     for (const { reason } of (await Promise.allSettled(asked)) as readonly PromiseRejectedResult[])
       expect(reason).toMatchObject({
         code: 'MESH_UNAVAILABLE',
@@ -195,21 +195,21 @@ describe('history', () => {
   })
 })
 
-describe('restore', () => {
+describe('rewind', () => {
   test('writes an earlier state as a new record, and erases nothing', async () => {
     const mesh = await peers('abcd')
     for (const line of ['one', 'two', 'three']) await mesh.await(diary(mesh, 'a').write(line))
-    expect(await mesh.await(diary(mesh, 'b').restore({ record: 3 }))).toBe(5)
+    expect(await mesh.await(diary(mesh, 'b').rewind({ record: 3 }))).toBe(5)
     expect(await mesh.await(diary(mesh, 'c').all())).toEqual(['one', 'two'])
     expect(await mesh.await(diary(mesh, 'c').write('other'))).toBe(3)
-    expect(await mesh.await(diary(mesh, 'b').restore({ record: 4 }))).toBe(7)
+    expect(await mesh.await(diary(mesh, 'b').rewind({ record: 4 }))).toBe(7)
     expect(await mesh.await(diary(mesh, 'c').all())).toEqual(['one', 'two', 'three'])
     const { records, unreadable } = await mesh.await(diary(mesh, 'd').history())
     expect(unreadable).toEqual([])
     expect(records.map(({ kind, method }) => `${kind} ${method}`)).toEqual([
-      'restore 4',
+      'rewind 4',
       'call write',
-      'restore 3',
+      'rewind 3',
       'call write',
       'call write',
       'call write',
@@ -224,7 +224,7 @@ describe('restore', () => {
       for (const line of ['one', 'two', 'three']) await mesh.await(diary(mesh, 'a').write(line))
       const home = host(mesh)
       const [at] = others(mesh, home)
-      const restoring = diary(mesh, at!).restore({ record: 2 })
+      const restoring = diary(mesh, at!).rewind({ record: 2 })
       const next = diary(mesh, at!).write('next')
       mesh.clock.set(seed * 2, () => mesh.crash(home))
       const outcome = await mesh.await(restoring.then(String, (error: Error) => error))
@@ -239,7 +239,7 @@ describe('restore', () => {
     const mesh = await peers('abc')
     await mesh.await(diary(mesh, 'a').write('one'))
     for (const record of [0, 3, 99, Number.NaN])
-      await expect(mesh.await(diary(mesh, 'a').restore({ record }))).rejects.toMatchObject({
+      await expect(mesh.await(diary(mesh, 'a').rewind({ record }))).rejects.toMatchObject({
         code: 'BAD_INPUT',
       })
     expect(await mesh.await(diary(mesh, 'a').all())).toEqual(['one'])
@@ -250,7 +250,7 @@ test('a state in the fields of a class can be restored and copied, too', async (
   const mesh = await peers('abc')
   const fields = mesh.node('a').runtime.ref(Fields, 'x')
   for (const line of ['one', 'two']) await mesh.await(fields.write(line))
-  await mesh.await(fields.restore({ record: 2 }))
+  await mesh.await(fields.rewind({ record: 2 }))
   expect(await mesh.await(fields.all())).toEqual(['one'])
   expect(await mesh.await(fields.write('other'))).toBe(2)
   await mesh.await(fields.fork('copy', { record: 3 }))
@@ -273,7 +273,7 @@ test('a state of an older version is migrated when it is restored or copied', as
   await mesh.untilTrue(() => mesh.registry.actors.groupOf(actor)!.home?.startsWith('b/') === true)
   const ref = mesh.node('b').runtime.ref(Dated, 'x')
   expect(await mesh.await(ref.all())).toEqual(['day of one', 'day of two'])
-  await mesh.await(ref.restore({ record: 2 }))
+  await mesh.await(ref.rewind({ record: 2 }))
   expect(await mesh.await(ref.all())).toEqual(['day of one'])
   await mesh.await(ref.fork('copy', { record: 3 }))
   for (

@@ -3,10 +3,10 @@
 import { beforeEach, expect, test } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
-import type { ActorOptionsInput } from '../api/actor-options.ts'
+import type { ActorOptions } from '../api/actor-options.ts'
 
 class Import extends Actor<{ rows: number[] }> {
-  static readonly options: ActorOptionsInput = { readOnly: ['progress', 'look'] }
+  static readonly options: ActorOptions = { readOnly: ['progress', 'look'] }
   override state = { rows: [] as number[] }
   async run(row: number, ms: number): Promise<number> {
     await pause(ms)

@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { encode } from '../../checkpoint/records/codec.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
-import type { ActorOptionsInput } from '../api/actor-options.ts'
+import type { ActorOptions } from '../api/actor-options.ts'
 import { ActorError, MeshError } from '../api/errors.ts'
 import { readFrame } from './messages/frames.ts'
 import { fromFrame, toFrame } from './messages/remote-error.ts'
@@ -11,7 +11,7 @@ import { ODD } from './test-support/odd.ts'
 const noRef = (): undefined => undefined
 
 class Odd extends Actor<{ n: number; starts: number }> {
-  static readonly options: ActorOptionsInput = { readOnly: ['look'] }
+  static readonly options: ActorOptions = { readOnly: ['look'] }
   override state = { n: 0, starts: 0 }
   constructor(what?: string) {
     super()

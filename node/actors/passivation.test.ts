@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import type { ActorKey } from '../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
-import type { ActorOptionsInput } from '../api/actor-options.ts'
+import type { ActorOptions } from '../api/actor-options.ts'
 import { ActorError } from '../api/errors.ts'
 import { Counter } from './test-support/types.ts'
 
@@ -10,7 +10,7 @@ const IDLE_MS = 1000
 let made = 0
 /** Counts the objects that were made of it. */
 class Sleeper extends Actor<{ count: number; text: string }> {
-  static readonly options: ActorOptionsInput = { idleMs: IDLE_MS, readOnly: ['peek'] }
+  static readonly options: ActorOptions = { idleMs: IDLE_MS, readOnly: ['peek'] }
   override state = { count: 0, text: '' }
   constructor() {
     super()

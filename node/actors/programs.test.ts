@@ -8,7 +8,7 @@ import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-sup
 import { seededRandom } from '../../testnet/random.ts'
 import type { ActorRef } from '../api/actor.ts'
 import { Actor } from '../api/actor.ts'
-import type { ActorOptionsInput } from '../api/actor-options.ts'
+import type { ActorOptions } from '../api/actor-options.ts'
 import { type ActorError, ActorUnavailableError, CallCancelledError } from '../api/errors.ts'
 import { waitOn } from '../api/wait.ts'
 import { Trouble } from './test-support/trouble.ts'
@@ -16,7 +16,7 @@ import { Trouble } from './test-support/trouble.ts'
 type Entry = readonly [key: string, value: number]
 
 class Account extends Actor<{ values: Map<string, number>; friend: ActorRef<Account> | null }> {
-  static readonly options: ActorOptionsInput = { readOnly: ['get'] }
+  static readonly options: ActorOptions = { readOnly: ['get'] }
   override state = { values: new Map<string, number>(), friend: null as ActorRef<Account> | null }
   add(key: string, by: number): number {
     const value = (this.state.values.get(key) ?? 0) + by

@@ -65,7 +65,7 @@ const nobody = {
   send: () => Promise.resolve(),
   status: () => undefined,
   history: never,
-  restore: never,
+  rewind: never,
   fork: never,
   watch: never,
   presence: never,

@@ -57,7 +57,7 @@ export class Refs {
     })
   }
 
-  membersOf(target: Target): Pick<Invoke, 'history' | 'restore' | 'fork'> {
+  membersOf(target: Target): Pick<Invoke, 'history' | 'rewind' | 'fork'> {
     const { history } = this
     const { mesh, clock, makeRef, directory, client, checkOpen, cipher } = this.#init
     return {
@@ -66,9 +66,9 @@ export class Refs {
         checkHost(mesh, 'reading a history')
         return history.list(await directory.entryOf(target.key), options, target.info?.history)
       },
-      restore: async ({ record }, options) => {
+      rewind: async ({ record }, options) => {
         checkOpen()
-        checkHost(mesh, 'restoring an actor')
+        checkHost(mesh, 'rewinding an actor')
         // Sent at once for a known actor, so that the calls of one caller keep their order.
         if (!mesh.registry?.actors.groupOf(target.key)) await directory.entryOf(target.key)
         return (await client().call(target, RESTORE, [record], options, 'system')) as number

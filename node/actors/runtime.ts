@@ -355,9 +355,14 @@ export class Runtime {
     return this.#client.iterate(this.#appTarget(type, name, []), method, args, checkedOptions(options))
   }
 
-  /** The name under which actors of the class are stored. Throws BadInputError. */
+  /** The name under which actors of the class are stored. */
+  nameOf(type: string | ActorClass): string {
+    return this.#types.find(type)?.name ?? String(type)
+  }
+
+  /** The same, but throws BadInputError for a name that no type can have. */
   typeName(type: string | ActorClass): string {
-    const name = this.#types.find(type)?.name ?? String(type)
+    const name = this.nameOf(type)
     checkType(name)
     return name
   }

@@ -4,11 +4,11 @@ import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { expect, onTestFinished, test } from 'vitest'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../api/actor.ts'
-import type { ActorOptionsInput } from '../api/actor-options.ts'
+import type { ActorOptions } from '../api/actor-options.ts'
 import type { BlockAppended } from '../api/channels.ts'
 
 class Chat extends Actor<{ history: string[]; last: number }> {
-  static readonly options: ActorOptionsInput = { readOnly: ['peek'] }
+  static readonly options: ActorOptions = { readOnly: ['peek'] }
   override state = { history: [] as string[], last: 0 }
   fill(bytes: number): void {
     this.state.history.push('.'.repeat(bytes))

@@ -35,7 +35,7 @@ export interface RetryOptions {
  * reaches existing actors once all hosts have it. Daemons, and actors with `resources`, `spread`, `apartFrom` or options
  * of their own, keep all of these as they were created. The other options follow the class on the actor's host.
  */
-export interface ActorOptionsInput {
+export interface ActorOptions {
   /**
    * How many starts in a row may fail before the actor is halted: it keeps its state, and its calls reject with
    * `ActorUnavailableError` until `restartActor`. The loss of the host, a kill, and an error in `onActivate` count;
@@ -43,7 +43,7 @@ export interface ActorOptionsInput {
    */
   readonly maxRestarts?: number
   /** Retries of one call after its host was lost. The call takes effect once anyway. Default -1: until the time-out. */
-  readonly maxTaskRetries?: number
+  readonly maxRetries?: number
   /** How many peers keep copies of the actor, and which ones may. Default 3. */
   readonly keepers?:
     | number
@@ -85,7 +85,7 @@ export interface ActorOptionsInput {
   /**
    * `'worker'`: each actor runs in its own worker thread. An endless loop, `process.exit` or a full heap ends only this
    * thread. The actor then starts again from its log, which counts as a failed start
-   * (`maxRestarts`), and running calls are retried (`maxTaskRetries`). The thread loads the class from its module: the
+   * (`maxRestarts`), and running calls are retried (`maxRetries`). The thread loads the class from its module: the
    * one given to `--actors`, or `worker`.
    */
   readonly isolation?:
@@ -112,7 +112,7 @@ export interface ActorOptionsInput {
   /** Other policies for some methods, by name: `{ pay: 'every-call' }`. */
   readonly checkpointPerMethod?: Readonly<Record<string, CheckpointPolicy>>
   /**
-   * How much history the mesh promises to keep for `ref.history()` and `ref.restore()`: the last `records` (1 to
+   * How much history the mesh promises to keep for `ref.history()` and `ref.rewind()`: the last `records` (1 to
    * 1,000,000), the records of the last `days` (above 0, up to 3650), or both. The promise holds until the actor is
    * stopped or deleted. These records are written again each time the actor gets another journal: after a recovery, a
    * move, and when a journal has doubled (at least 16 MiB). Default: no promise, and no copies.
@@ -122,14 +122,14 @@ export interface ActorOptionsInput {
 
 /** The options that a single actor can change. */
 export type InstanceOptions = Omit<
-  ActorOptionsInput,
+  ActorOptions,
   | 'checkpoint'
   | 'checkpointPerMethod'
   | 'daemon'
   | 'history'
   | 'idleMs'
   | 'isolation'
-  | 'maxTaskRetries'
+  | 'maxRetries'
   | 'readOnly'
   | 'reads'
   | 'retry'
@@ -141,4 +141,24 @@ export interface CreateOptions {
   readonly init?: readonly unknown[]
   /** Replace the class's options of the same names, for this actor only. */
   readonly options?: InstanceOptions
+}
+
+/** Options of `restartActor`. */
+export interface RestartOptions {
+  /**
+   * Kills the actor instead of waiting for its running calls. `onDeactivate` does not run, and a method that had not
+   * returned has changed nothing. Callers retry. It counts as a failed start (`maxRestarts`). Default false.
+   */
+  readonly force?: boolean
+}
+
+/** Options of `deleteActor`. */
+export interface DeleteOptions {
+  /** Kills the actor instead of waiting for its running calls. `onDeactivate` does not run. Default false. */
+  readonly force?: boolean
+  /**
+   * The name stays taken: calls fail with ActorDiedError until `createActor`, or a deletion without this option. The
+   * actor is listed as `stopped`, or as `dead` if it was killed, and takes about 1 KB on every peer. Default false.
+   */
+  readonly keepName?: boolean
 }

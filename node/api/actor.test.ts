@@ -34,7 +34,7 @@ describe('references', () => {
       | 'status'
       | 'history'
       | 'presence'
-      | 'restore'
+      | 'rewind'
       | 'fork'
       | 'send'
     >()
@@ -170,7 +170,7 @@ describe('this.schedule', () => {
       | 'status'
       | 'history'
       | 'presence'
-      | 'restore'
+      | 'rewind'
       | 'fork'
       | 'send'
     >()

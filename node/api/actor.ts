@@ -4,10 +4,10 @@
 
 import { fileURLToPath } from 'node:url'
 import { PACKAGE_ROOT } from '../entries.ts'
-import type { ActorOptionsInput } from './actor-options.ts'
+import type { ActorOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
 import { StateError } from './errors.ts'
-import type { ActorHistory, ForkOptions, HistoryOptions, RestoreOptions } from './history.ts'
+import type { ActorHistory, ForkOptions, HistoryOptions, RewindOptions } from './history.ts'
 import type { KeyValueStore } from './kv.ts'
 import { callOfActor } from './running-call.ts'
 import { scheduleOf } from './schedule.ts'
@@ -172,7 +172,7 @@ export interface ActorClass<A extends AnyActor = AnyActor> {
   new (...init: any[]): A
   /** Name of the type in the mesh. Default: the key under which the class is given or exported. */
   readonly actorName?: string
-  readonly options?: ActorOptionsInput
+  readonly options?: ActorOptions
   /**
    * Version of the state's shape: raise it when the shape changes. Default 0. An actor with a newer state waits for a
    * newer class.
@@ -321,7 +321,7 @@ export interface RefMembers<Ref, Present = unknown> {
    * the number of the new record; nothing is erased. Answered calls stay answered, and alarms and sends stay as they
    * are. Rejects with BAD_INPUT if the record is gone, and with MESH_UNAVAILABLE if it cannot be read now.
    */
-  readonly restore: (from: RestoreOptions) => Promise<number>
+  readonly rewind: (from: RewindOptions) => Promise<number>
   /**
    * Makes a new actor of the same type and options with this one's state, now or as of a record, but without its
    * alarms, sends and answered calls. Rejects with BAD_INPUT if an actor has that name or the record is gone. After

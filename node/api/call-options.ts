@@ -8,7 +8,7 @@ export interface CallOptions {
    */
   readonly timeoutMs?: number
   /** Retries after a lost host. The call keeps its ID, so it takes effect once. Default -1: until the time-out. */
-  readonly retries?: number
+  readonly maxRetries?: number
   /**
    * Aborting it rejects the call at once with `CALL_CANCELLED`. If the call still waits for its turn, it never runs. If
    * it is running, its `this.context.signal` is aborted, and so are those of the calls that it made. If the

@@ -108,7 +108,7 @@ export class TooManyKeysError extends MeshError {
   }
 }
 
-/** Three hosts were lost while they ran this call. It is refused for half a minute, then longer each time; `killActor` ends that. */
+/** Three hosts were lost while they ran this call. It is refused for half a minute, then longer each time; `restartActor` ends that. */
 export class SetAsideError extends MeshError {
   override name = 'SetAsideError'
   constructor(message: string) {

@@ -61,8 +61,7 @@ export interface Audit {
     | 'expel'
     | 'rotate'
     | 'delete'
-    | 'stop'
-    | 'kill'
+    | 'restart'
     | 'accept-loss'
   readonly by: PeerRef
   /** A sentence, such as `laptop expelled shop-3`. */

@@ -6,7 +6,7 @@ import type { Report } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
 import type { ActorClass, ActorClasses, ActorRef, AnyActor, AnyRef } from './actor.ts'
 import type { ActorPage, ActorQuery } from './actor-list.ts'
-import type { CreateOptions } from './actor-options.ts'
+import type { CreateOptions, DeleteOptions, RestartOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
 import type { DeadLetter, DeadLetterQuery } from './dead-letters.ts'
 import type { PeerFigures } from './figures.ts'
@@ -272,7 +272,7 @@ export interface BackupOutcome {
 }
 
 /** The result of a restore. */
-export interface Restored {
+export interface RestoreOutcome {
   /** A new mesh, or a peer that returns to its mesh. */
   readonly kind: 'mesh' | 'peer'
   /** ID of the new mesh's first peer, or of the restored peer. */
@@ -284,7 +284,7 @@ export interface Restored {
 }
 
 /** The expected or actual result of a rescue of the registry (docs/adr/0009). */
-export interface RescueOutcome {
+export interface RegistryRescue {
   readonly done: boolean
   /** The longest copy of the registry that was found: its generation, term and records, and the peer that has it. */
   readonly generation: number
@@ -298,8 +298,8 @@ export interface RescueOutcome {
   readonly reports: readonly Report[]
 }
 
-/** The expected or actual result of a recovery with accepted loss. */
-export interface RecoverOutcome {
+/** The expected or actual result of a rescue of a lost peer's actors. */
+export interface ActorsRescue {
   readonly done: boolean
   readonly boot: string
   readonly peer: PeerRef
@@ -342,11 +342,11 @@ export interface NodeEvents {
   /** For each actor that the report of a lost peer names. Of many actors, it names only some, and counts the rest. */
   readonly 'actor:recovered': ActorRecovered
   /** An actor was loaded on this peer; `restored`: with a state from a log. */
-  readonly 'actor:started': ActorHere & { readonly restored: boolean }
+  readonly 'actor:activated': ActorHere & { readonly restored: boolean }
   /** The actor left this peer's memory: nobody called it for its `idleMs`, or the peer needed the room. */
   readonly 'actor:passivated': ActorHere
   /** The actor is not on this peer any more. One that has slept for long leaves without this event. */
-  readonly 'actor:stopped': ActorHere & { readonly reason: 'moved' | 'stopped' | 'dead' }
+  readonly 'actor:left': ActorHere & { readonly reason: 'moved' | 'stopped' | 'dead' }
   /**
    * Nobody caught an error of an actor on this peer: in a timer, a callback, or a promise without a handler. The actor
    * and its running calls continue. `error` is the thrown value, or a copy if the actor runs in a worker.
@@ -358,16 +358,16 @@ export interface NodeEvents {
   /** The others considered this peer lost: it dropped its actors and continues as if newly started. */
   readonly fenced: { readonly boot: string }
   /** A one-way call by an actor on this peer, or by this app, failed. */
-  readonly 'send:failed': SendOutcome
+  readonly 'send:failed': SendFailure
   /** The method of an alarm threw, for an actor on this peer. */
-  readonly 'alarm:failed': AlarmOutcome
+  readonly 'alarm:failed': AlarmFailure
   /** A workflow of an actor on this peer has failed, and becomes a dead letter. */
-  readonly 'workflow:failed': WorkflowOutcome
+  readonly 'workflow:failed': WorkflowFailure
   readonly warning: { readonly code: string; readonly text: string }
 }
 
 /** A one-way call that failed. */
-export interface SendOutcome extends ActorName {
+export interface SendFailure extends ActorName {
   /** The actor that sent it; undefined if the app did. */
   readonly from: ActorName | undefined
   readonly method: string
@@ -380,7 +380,7 @@ export interface SendOutcome extends ActorName {
 }
 
 /** An alarm whose method threw. */
-export interface AlarmOutcome extends ActorName {
+export interface AlarmFailure extends ActorName {
   readonly id: string
   readonly method: string
   /** Counts from 1. */
@@ -391,7 +391,7 @@ export interface AlarmOutcome extends ActorName {
 }
 
 /** A workflow that has failed. It keeps its results. */
-export interface WorkflowOutcome extends ActorName {
+export interface WorkflowFailure extends ActorName {
   readonly id: string
   readonly method: string
   readonly error: unknown
@@ -466,12 +466,12 @@ export interface MeshNode {
    * BAD_INPUT if there is no such actor or record, or this peer has not the encryption key, and with MESH_UNAVAILABLE if
    * nobody who has the log answers.
    */
-  actorState(type: string, name: string, options?: StateOptions): Promise<ActorState>
+  actorState(type: ActorClass | string, name: string, options?: StateOptions): Promise<ActorState>
   /**
    * Explains in sentences whether an actor answers and what it waits for, where it lives and why, who keeps it, and what
    * to do. Rejects with BAD_INPUT if there is no such actor.
    */
-  explainActor(type: string, name: string): Promise<ActorExplained>
+  explainActor(type: ActorClass | string, name: string): Promise<ActorExplained>
   /** The sends, alarms and workflows of the whole mesh that have failed for good, oldest first. Rejects like a call. */
   deadLetters(query?: DeadLetterQuery): Promise<readonly DeadLetter[]>
   /**
@@ -508,30 +508,22 @@ export interface MeshNode {
    */
   expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome>
   /**
-   * Creates an actor before its first call, or again after it was stopped. (A call creates only an actor that never
-   * existed, so that a late call does not bring a stopped one back.) It may start at once. This peer needs the class.
+   * Creates an actor before its first call, or again after a deletion with `keepName`.
+   * It may start at once. This peer needs the class.
    * Rejects with BAD_INPUT if the actor exists or an option is impossible. Rejects with MESH_UNAVAILABLE and
    * `executed: 'unknown'` if this peer or the actor's host was cut off meanwhile.
    */
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void>
-  /** Ends an actor for good, with its state. {@link createActor} can use the name again. */
-  stopActor(type: string, name: string): Promise<void>
-  /**
-   * Interrupts an actor at once, without `onDeactivate`. It starts again from its log, which counts as a restart, and
-   * waiting calls are retried there. A method that had not returned has changed nothing. With `restart: false` the
-   * actor is dead, and its calls fail with ActorDiedError.
-   */
-  killActor(type: string, name: string, options?: { readonly restart?: boolean }): Promise<void>
   /**
    * Starts an actor again with its state, once its running calls have ended, and forgets its failures. This is how an
    * actor that is halted by `maxRestarts` continues. Rejects with BAD_INPUT if it does not exist, or has ended for good.
    */
-  restartActor(type: string, name: string): Promise<void>
+  restartActor(type: ActorClass | string, name: string, options?: RestartOptions): Promise<void>
   /**
-   * Stops an actor and forgets it. Unlike after {@link stopActor}, the next call makes a new actor. Running calls fail
-   * with ActorDiedError, and do not reach the new one.
+   * Deletes an actor with its state, once its running calls have ended. The next call makes a new actor. Calls that were
+   * waiting fail with ActorDiedError, and do not reach the new one. Rejects with BAD_INPUT if it does not exist.
    */
-  deleteActor(type: string, name: string): Promise<void>
+  deleteActor(type: ActorClass | string, name: string, options?: DeleteOptions): Promise<void>
   /**
    * Writes a backup of the whole mesh, as of one moment, into a file on this machine. {@link restoreBackup} makes a new
    * mesh from it. Running calls get three seconds to end. New calls wait only briefly, and continue while the
@@ -550,18 +542,18 @@ export interface MeshNode {
    * If it was deleted since, it also gets its alarms back. Answered calls stay answered, and sends are not restored. It
    * works even if the actor cannot start. Rejects with BAD_INPUT if the actor is not in the file.
    */
-  restoreActor(backup: string, type: string, name: string): Promise<void>
+  restoreActor(backup: string, type: ActorClass | string, name: string): Promise<void>
   /**
    * Continues without a lost majority of the registry. Run it on one peer only. Commits that no present peer has are
    * lost. Without `acceptLoss` it only returns what it would do. Rejects with NOT_NEEDED while a majority is there.
    */
-  rescue(options: { readonly acceptLoss: boolean }): Promise<RescueOutcome>
+  rescueRegistry(options: { readonly acceptLoss: boolean }): Promise<RegistryRescue>
   /**
    * Continues without a lost majority of a lost peer's journals: its actors are recovered from the copies that are
    * left. `target`: the ID or name of the peer, or one of its boots. Rejects with NOT_NEEDED if nothing needs to be
    * lost.
    */
-  recover(target: string, options: { readonly acceptLoss: boolean }): Promise<RecoverOutcome>
+  rescueActors(target: string, options: { readonly acceptLoss: boolean }): Promise<ActorsRescue>
   /**
    * Finishes the calls, sends and streams that this peer makes and runs, hands the actors over to other peers, and
    * closes, after at most `settings.leaveTimeoutMs` and a few seconds. Calls that the app makes too late reject with

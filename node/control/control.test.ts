@@ -90,17 +90,17 @@ test('a call passes its arguments and returns a readable result', async () => {
 
 test('an order without a result is answered with an empty object', async () => {
   const { client } = await serve()
-  expect(await client.send('POST /v1/stop', { type: 'Counter', name: 'visits' })).toEqual({})
+  expect(await client.send('POST /v1/delete', { type: 'Counter', name: 'visits' })).toEqual({})
 })
 
 test('the client has the types of the table, and the server refuses the same bodies', async () => {
   const { client } = await serve()
-  expectTypeOf<AnswerOf<'POST /v1/restore'>>().toEqualTypeOf<{ record: number }>()
+  expectTypeOf<AnswerOf<'POST /v1/rewind'>>().toEqualTypeOf<{ record: number }>()
   const refused = [
     // @ts-expect-error it has no body
-    client.send('POST /v1/stop'),
-    // @ts-expect-error `restart` is missing
-    client.send('POST /v1/kill', { type: 'A', name: 'a' }),
+    client.send('POST /v1/delete'),
+    // @ts-expect-error `record` is missing
+    client.send('POST /v1/rewind', { type: 'A', name: 'a' }),
     // @ts-expect-error a text is no number
     client.send('POST /v1/history', { type: 'A', name: 'a', limit: '3' }),
   ]

@@ -47,15 +47,13 @@ export type ControlledNode = Pick<
   | 'call'
   | 'actor'
   | 'createActor'
-  | 'stopActor'
-  | 'killActor'
   | 'restartActor'
   | 'deleteActor'
   | 'backup'
   | 'backupPeer'
   | 'restoreActor'
-  | 'rescue'
-  | 'recover'
+  | 'rescueRegistry'
+  | 'rescueActors'
   | 'kv'
   | 'leave'
   | 'on'
@@ -154,12 +152,16 @@ export const ROUTES = {
     ORDER_MS,
     (node, { type, name, ...options }) => node.createActor(type, name, options),
   ),
-  'POST /v1/stop': operation(actor, ORDER_MS, (node, { type, name }) => node.stopActor(type, name)),
-  'POST /v1/restart': operation(actor, ORDER_MS, (node, { type, name }) => node.restartActor(type, name)),
-  'POST /v1/kill': operation({ ...actor, restart: flag }, ORDER_MS, (node, { type, name, restart }) =>
-    node.killActor(type, name, { restart }),
+  'POST /v1/restart': operation(
+    { ...actor, force: optional(flag) },
+    ORDER_MS,
+    (node, { type, name, ...options }) => node.restartActor(type, name, options),
   ),
-  'POST /v1/delete': operation(actor, ORDER_MS, (node, { type, name }) => node.deleteActor(type, name)),
+  'POST /v1/delete': operation(
+    { ...actor, force: optional(flag), keepName: optional(flag) },
+    ORDER_MS,
+    (node, { type, name, ...options }) => node.deleteActor(type, name, options),
+  ),
   'POST /v1/explain': operation(actor, ORDER_MS, (node, { type, name }) => node.explainActor(type, name)),
 
   'POST /v1/state': operation(
@@ -176,10 +178,10 @@ export const ROUTES = {
     (node, { type, name, ...page }) => node.actor(type, name).history(page),
   ),
   /** Answers with the number of the new record. */
-  'POST /v1/restore': operation(
+  'POST /v1/rewind': operation(
     { ...actor, record: positive },
     ORDER_MS,
-    async (node, { type, name, ...from }) => ({ record: await node.actor(type, name).restore(from) }),
+    async (node, { type, name, ...from }) => ({ record: await node.actor(type, name).rewind(from) }),
   ),
   'POST /v1/fork': operation(
     { ...actor, as: filled, record: optional(positive) },
@@ -202,11 +204,13 @@ export const ROUTES = {
     node.restoreActor(file, type, name),
   ),
   /** Answers when every boot is recovered, or after half a minute with the present state. */
-  'POST /v1/rescue': operation({ acceptLoss: flag }, GIVE_UP_MS, (node, options) => node.rescue(options)),
-  'POST /v1/recover': operation(
+  'POST /v1/rescue-registry': operation({ acceptLoss: flag }, GIVE_UP_MS, (node, options) =>
+    node.rescueRegistry(options),
+  ),
+  'POST /v1/rescue-actors': operation(
     { target: filled, acceptLoss: flag },
     GIVE_UP_MS,
-    (node, { target, ...options }) => node.recover(target, options),
+    (node, { target, ...options }) => node.rescueActors(target, options),
   ),
 
   'POST /v1/kv/get': operation({ key }, ORDER_MS, async ({ kv }, { key }) => ({

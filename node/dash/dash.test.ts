@@ -137,11 +137,11 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await see('"first" → "second"')
     await page.getByRole('button', { name: 'Restore' }).nth(1).click()
     await see('Give Note/a its state of record')
-    expect(changes.filter((text) => text.includes('restore'))).toEqual([])
+    expect(changes.filter((text) => text.includes('rewind'))).toEqual([])
     await page.getByRole('button', { name: 'Yes' }).click()
     await see('"first"')
     expect(changes.join()).toMatch(
-      /call write of Note\/a.*restore record \d+ of Note\/a, asked from 127\.0\.0\.1/,
+      /call write of Note\/a.*rewind to record \d+ of Note\/a, asked from 127\.0\.0\.1/,
     )
     expect(changes.join()).not.toContain('second')
     expect(wrong).toEqual([])
@@ -186,7 +186,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
 
   test('actors come in pages, and are found by the beginning of their names', PATIENCE, async () => {
     await Promise.all(Array.from({ length: 110 }, (_, n) => node.actor(Note, `n${100 + n}`).write('')))
-    await node.stopActor('Note', 'n205')
+    await node.deleteActor('Note', 'n205', { keepName: true })
     const shown = () => page.locator('tbody a').allTextContents()
     await open('Actors')
     await page.getByRole('button', { name: 'Next page' }).click()

@@ -67,9 +67,9 @@ const READS: ReadonlySet<string> = new Set<Route>([
 /** What changes something, and is logged. */
 const CHANGES: ReadonlySet<string> = new Set<Route>([
   'POST /v1/call',
-  'POST /v1/restore',
+  'POST /v1/rewind',
   'POST /v1/fork',
-  'POST /v1/kill',
+  'POST /v1/restart',
   'POST /v1/dead-letters/retry',
   'POST /v1/dead-letters/drop',
 ])
@@ -169,9 +169,9 @@ function inWords(path: string, body: unknown, from = 'this machine'): string {
   if (route === 'dead-letters') return `dashboard: ${how} dead letters ${ids}, asked from ${from}`
   const what = {
     call: `call ${method} of`,
-    restore: `restore record ${record} of`,
+    rewind: `rewind to record ${record} of`,
     fork: `make ${as} of`,
-    kill: 'restart',
+    restart: 'restart',
   }
   return `dashboard: ${what[route as keyof typeof what]} ${type}/${name}, asked from ${from}`
 }

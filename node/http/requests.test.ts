@@ -42,7 +42,7 @@ describe.each(['attach', 'fetch'])('HTTP through %s', (way) => {
 
   it('refuses each kind of wrong request, and changes nothing', async () => {
     const { ask, mesh, errors } = await start()
-    const hidden = ['clear', '_clear', 'nothing', 'constructor', '__proto__', 'restore', 'say/more']
+    const hidden = ['clear', '_clear', 'nothing', 'constructor', '__proto__', 'rewind', 'say/more']
     const wrong: [number, string, ...Parameters<typeof ask>][] = [
       ...hidden.map((name): (typeof wrong)[0] => [404, 'NOT_FOUND', `Room/lobby/${name}`, '[]']),
       [404, 'NOT_FOUND', '__proto__/lobby/say', '[]'],
@@ -139,7 +139,7 @@ describe.each(['attach', 'fetch'])('HTTP through %s', (way) => {
     await lobby.say(ADA, 'a\nb')
     await mesh.settle()
     expect(await next()).toBe('data: ["ada: a\\nb"]')
-    await mesh.node.stopActor('Room', 'lobby')
+    await mesh.node.deleteActor('Room', 'lobby', { keepName: true })
     await mesh.settle()
     expect(await next()).toMatch(/^event: problem\ndata: .*ACTOR_DIED/)
     expect((await ask('Room/lobby/view', undefined, EVENTS)).status).toBe(410)

@@ -78,7 +78,7 @@ test('a peer without the class reads states: of a busy actor, as of a record, an
   expect((await other.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea', 'cups'] })
   expect((await other.actorState('Cart', 'ada', { record })).state).toEqual({ lines: ['tea'] })
   await expect(other.actorState('Cart', 'nobody')).rejects.toMatchObject({ code: 'BAD_INPUT' })
-  await host.stopActor('Cart', 'ada')
+  await host.deleteActor('Cart', 'ada', { keepName: true })
   expect((await other.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea', 'cups'] })
 })
 
@@ -108,7 +108,7 @@ test('explains actors that cannot start, have no home, or have ended', async () 
     'Methods of Cart that failed on host: fail 1 time (mostly RangeError).',
     expect.stringMatching(/^The last error of fail was on this actor, \d+ s ago: too many\.$/),
   ])
-  await host.stopActor('Cart', 'ada')
+  await host.deleteActor('Cart', 'ada', { keepName: true })
   await vi.waitFor(async () => {
     const first = async (type: string, name: string) => (await other.explainActor(type, name)).sentences[0]
     expect(await first('Broken', 'x')).toContain(

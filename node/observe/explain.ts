@@ -178,7 +178,7 @@ function busy(key: string, calls: CallsNow | undefined): Answering {
     const wait = waitsFor.length === 0 ? '' : ` It waits for an answer from ${some(waitsFor)}.`
     return no(
       `${key} is busy: ${method} has been running for ${roughly(forMs)}, called by ${by === key ? 'itself' : by}.${wait}${crowd}`,
-      `If ${method} hangs, "mesh kill ${key}" ends it. The actor resumes from its last change.`,
+      `If ${method} hangs, "mesh restart --force ${key}" ends it. The actor resumes from its last change.`,
     )
   }
   if (waiting > 0 && waitingMs >= LONG_MS)

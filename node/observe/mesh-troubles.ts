@@ -61,7 +61,7 @@ export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Tro
     // Accepting a loss is a command of the registry, so it needs the registry's own majority.
     const canGiveUp = lacksKeepers && missing.length === 0
     const help = canGiveUp
-      ? `. If their disks are gone for good, "mesh recover ${boot}" says what can be saved`
+      ? `. If their disks are gone for good, "mesh rescue ${boot}" says what can be saved`
       : ''
     const actors = `actors of ${nameOf(peerOfBoot(boot))}`
     if (waitingFor)
@@ -106,7 +106,7 @@ const busyPeers = (driver: MeshDriver): readonly Trouble[] =>
 
 const damagedCopies = (driver: MeshDriver): readonly Trouble[] =>
   driver.damagedCopies().map((copy) => {
-    const command = copy.class === 'registry' ? 'mesh rescue' : `mesh recover ${copy.writer}`
+    const command = copy.class === 'registry' ? 'mesh rescue' : `mesh rescue ${copy.writer}`
     const when =
       copy.holders.length > 0 ? 'If their disks are gone for good' : 'If actors wait because of that'
     // Nobody can give up the journal of a boot that is still running.

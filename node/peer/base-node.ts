@@ -1,15 +1,17 @@
 // The part of a node that needs neither files nor sockets. A real peer and a peer of a test mesh share it.
 
-import { peerId } from '../../mesh/ids.ts'
+import { type ActorKey, actorKey, peerId } from '../../mesh/ids.ts'
+import { isOver } from '../../mesh/registry/actor-table.ts'
 import type { Report } from '../../mesh/registry/types.ts'
 import type { ActorClass, ActorRef, AnyActor, AnyRef, DeactivateReason } from '../api/actor.ts'
 import type { ActorPage, ActorQuery } from '../api/actor-list.ts'
-import type { CreateOptions } from '../api/actor-options.ts'
+import type { CreateOptions, DeleteOptions, RestartOptions } from '../api/actor-options.ts'
 import type { CallOptions } from '../api/call-options.ts'
 import type { DeadLetter, DeadLetterQuery } from '../api/dead-letters.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../api/inspection.ts'
 import type { KeyValueStore } from '../api/kv.ts'
 import type { Daemon, LeaveOutcome, MemberStatus, NodeEvents, NodeStatus } from '../api/node.ts'
+import { checkNames } from '../api/option-names.ts'
 import type { GroupStatus } from '../api/status.ts'
 import { actorPage } from '../observe/actor-pages.ts'
 import type { ActorView } from '../observe/actor-view.ts'
@@ -108,11 +110,11 @@ export abstract class BaseNode {
     return this.#parts.driver.registry?.reports ?? []
   }
 
-  actorState(type: string, name: string, options?: StateOptions): Promise<ActorState> {
-    return this.#parts.actorView.state(type, name, options)
+  async actorState(type: string | ActorClass, name: string, options?: StateOptions): Promise<ActorState> {
+    return this.#parts.actorView.state(this.#parts.runtime.nameOf(type), name, options)
   }
-  explainActor(type: string, name: string): Promise<ActorExplained> {
-    return this.#parts.actorView.explain(type, name)
+  async explainActor(type: string | ActorClass, name: string): Promise<ActorExplained> {
+    return this.#parts.actorView.explain(this.#parts.runtime.nameOf(type), name)
   }
 
   deadLetters(query?: DeadLetterQuery): Promise<readonly DeadLetter[]> {
@@ -128,21 +130,25 @@ export abstract class BaseNode {
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void> {
     return this.#parts.runtime.create(type, name, options)
   }
-  stopActor(type: string, name: string): Promise<void> {
-    return this.#parts.runtime.stop(type, name)
+  async restartActor(type: string | ActorClass, name: string, options: RestartOptions = {}): Promise<void> {
+    checkNames(options, { force: true }, 'options')
+    const { runtime } = this.#parts
+    const typeName = runtime.nameOf(type)
+    return options.force ? runtime.kill(typeName, name, true) : runtime.restart(typeName, name)
   }
-  killActor(
-    type: string,
-    name: string,
-    { restart = true }: { readonly restart?: boolean } = {},
-  ): Promise<void> {
-    return this.#parts.runtime.kill(type, name, restart)
+  async deleteActor(type: string | ActorClass, name: string, options: DeleteOptions = {}): Promise<void> {
+    checkNames(options, { force: true, keepName: true }, 'options')
+    const { runtime } = this.#parts
+    const typeName = runtime.nameOf(type)
+    if (options.force) await runtime.kill(typeName, name, false)
+    else if (options.keepName) await runtime.stop(typeName, name)
+    // The kill completes an earlier deletion that waited for a call, and then the name may be a new actor's.
+    const isLeft = !options.force || this.#isOver(actorKey(typeName, name))
+    if (isLeft && !options.keepName) await runtime.delete(typeName, name)
   }
-  restartActor(type: string, name: string): Promise<void> {
-    return this.#parts.runtime.restart(type, name)
-  }
-  deleteActor(type: string, name: string): Promise<void> {
-    return this.#parts.runtime.delete(type, name)
+  #isOver(key: ActorKey): boolean {
+    const entry = this.#parts.driver.registry?.actors.get(key)
+    return entry !== undefined && (isOver(entry) || entry.status.kind === 'stopping')
   }
 
   on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void {

@@ -380,7 +380,7 @@ test('an idle actor is passivated on a real disk, with its events, and its refer
   }
   const node = await start({ name: 'a', actors: [Napper] })
   const told: string[] = []
-  for (const event of ['actor:started', 'actor:passivated', 'actor:stopped'] as const)
+  for (const event of ['actor:activated', 'actor:passivated', 'actor:left'] as const)
     node.on(event, ({ name, ...detail }) =>
       told.push([event, name, ...Object.values(detail).slice(2)].join(' ')),
     )
@@ -390,21 +390,21 @@ test('an idle actor is passivated on a real disk, with its events, and its refer
   expect(ref.status()).toMatchObject({ type: 'Napper', name: 'x', status: 'running', peer: { name: 'a' } })
   await vi.waitFor(() => expect(told).toContain('actor:passivated x'))
   expect(await ref.increment(3)).toBe(5)
-  await node.killActor('Napper', 'x')
+  await node.restartActor('Napper', 'x', { force: true })
   expect(await ref.value()).toBe(5)
   expect(ref.status()).toMatchObject({ epoch: 2, restarts: 1 })
-  await node.killActor('Napper', 'x', { restart: false })
+  await node.deleteActor('Napper', 'x', { force: true, keepName: true })
   expect(ref.status()).toMatchObject({ status: 'dead', cause: 'it was killed' })
   // If it was deleted before its host has looked, it would be reported as stopped.
-  await vi.waitFor(() => expect(told).toContain('actor:stopped x dead'))
+  await vi.waitFor(() => expect(told).toContain('actor:left x dead'))
   await node.deleteActor('Napper', 'x')
   expect(await node.hasActor(Napper, 'x')).toBe(false)
   expect((await node.actors()).actors).toEqual([])
   expect(await ref.increment(1)).toBe(1)
-  expect(told[0]).toBe('actor:started x false')
-  expect(told.filter((line) => line.startsWith('actor:stopped'))).toEqual([
-    'actor:stopped x moved',
-    'actor:stopped x dead',
+  expect(told[0]).toBe('actor:activated x false')
+  expect(told.filter((line) => line.startsWith('actor:left'))).toEqual([
+    'actor:left x moved',
+    'actor:left x dead',
   ])
 })
 
@@ -455,7 +455,7 @@ test('an actor that fits nowhere waits and says for what, and status shows offer
   const resources = { gpu: { offered: 1, used: 1 }, slots: { offered: 10, used: 0 } }
   expect(node.status()).toMatchObject({ resources, warnings: [`Trainer/b waits for a home: ${why}`] })
   expect(node.members()).toMatchObject([{ resources }])
-  await node.stopActor('Trainer', 'a')
+  await node.deleteActor('Trainer', 'a', { keepName: true })
   expect(await node.actor(Trainer, 'b').increment()).toBe(1)
   expect((await fails({ resources: { gpu: -1 } })).code).toBe('BAD_INPUT')
 })

@@ -9,7 +9,7 @@ import { namesIn } from '../../mesh/registry/actor-table.ts'
 import { journalsOf, needsRecovery } from '../../mesh/registry/recover.ts'
 import type { RegistryState } from '../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError, NotNeededError } from '../api/errors.ts'
-import type { RecoverOutcome, RescueOutcome } from '../api/node.ts'
+import type { ActorsRescue, RegistryRescue } from '../api/node.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { Fenced } from '../driver/mesh-handle.ts'
 import { missingRegistryKeepers } from '../driver/presence.ts'
@@ -20,7 +20,7 @@ import { until } from '../real-world.ts'
 /** Without a majority, a recovery first gives every keeper time to answer. After this long, the result is left to `reports`. */
 const RECOVERED_WITHIN_MS = 30_000
 
-export async function rescueMesh(driver: MeshDriver, acceptLoss: boolean): Promise<RescueOutcome> {
+export async function rescueMesh(driver: MeshDriver, acceptLoss: boolean): Promise<RegistryRescue> {
   checkHost(driver, 'a rescue')
   if (driver.members().some(({ peer, description }) => peer === driver.self && !mayLead(description)))
     throw new BadInputError(
@@ -58,7 +58,7 @@ export async function recoverBoot(
   driver: MeshDriver,
   target: string,
   acceptLoss: boolean,
-): Promise<RecoverOutcome> {
+): Promise<ActorsRescue> {
   checkHost(driver, 'accepting a loss')
   const state = driver.registry
   if (!state) throw new MeshUnavailableError('this peer has not read the registry yet. Try again in a moment')

@@ -70,22 +70,22 @@ test('a listener that fails, at once or later, appears in the log and affects no
   const { events, unheard } = source()
   const told: unknown[] = []
   const error = new Error('the pager is down')
-  events.on('actor:started', () => {
+  events.on('actor:activated', () => {
     throw error
   })
-  events.on('actor:started', async () => Promise.reject(error))
-  events.on('actor:started', (event) => told.push(event.name))
+  events.on('actor:activated', async () => Promise.reject(error))
+  events.on('actor:activated', (event) => told.push(event.name))
   events.ofActors.started?.({ actor: parseActorKey('Order/a'), incarnation: 1, epoch: 1, restored: false })
   expect(told).toEqual(['a'])
   await new Promise((resolve) => setImmediate(resolve))
-  const failure = [{ err: error }, 'a listener of actor:started failed']
+  const failure = [{ err: error }, 'a listener of actor:activated failed']
   expect(unheard).toEqual([failure, failure])
 })
 
 test('calls of a listener do not belong to the call that caused the event', () => {
   const { events } = source()
   const calls: unknown[] = []
-  events.on('actor:started', () => calls.push(runningCall()))
+  events.on('actor:activated', () => calls.push(runningCall()))
   const call = { open: true } as RunningCall
   running.run(call, () =>
     events.ofActors.started?.({ actor: parseActorKey('Order/a'), incarnation: 1, epoch: 1, restored: false }),

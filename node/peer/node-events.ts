@@ -35,8 +35,8 @@ const EVENTS: Readonly<Record<keyof NodeEvents, true>> = {
   'actor:error': true,
   'actor:passivated': true,
   'actor:recovered': true,
-  'actor:started': true,
-  'actor:stopped': true,
+  'actor:activated': true,
+  'actor:left': true,
   'alarm:failed': true,
   'workflow:failed': true,
   audit: true,
@@ -96,10 +96,10 @@ export class NodeEventSource {
       alarmFailed: ({ actor, id, method, attempt, willRetry, error }) =>
         this.emit('alarm:failed', { ...nameOf(actor), id, method, attempt, willRetry, error }),
       workflowFailed: ({ actor, ...event }) => this.emit('workflow:failed', { ...nameOf(actor), ...event }),
-      started: ({ restored, ...event }) => this.emit('actor:started', { ...here(event), restored }),
+      started: ({ restored, ...event }) => this.emit('actor:activated', { ...here(event), restored }),
       strayed: ({ error, ...event }) => this.emit('actor:error', { ...here(event), error }),
       passivated: (event) => this.emit('actor:passivated', here(event)),
-      stopped: ({ reason, ...event }) => this.emit('actor:stopped', { ...here(event), reason }),
+      stopped: ({ reason, ...event }) => this.emit('actor:left', { ...here(event), reason }),
     }
   }
 

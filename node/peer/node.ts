@@ -4,7 +4,7 @@ import { resolve } from 'node:path'
 import { type PeerHead, writeBackup } from '../../checkpoint/records/backup-file.ts'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { allows, type Role } from '../../mesh/registry/roles.ts'
-import type { DeactivateReason } from '../api/actor.ts'
+import type { ActorClass, DeactivateReason } from '../api/actor.ts'
 import { MeshUnavailableError } from '../api/errors.ts'
 import type { PeerFigures } from '../api/figures.ts'
 import type {
@@ -15,7 +15,7 @@ import type {
   RoleOutcome,
   RotateOutcome,
 } from '../api/membership.ts'
-import type { BackupOutcome, MeshNode, RecoverOutcome, RescueOutcome } from '../api/node.ts'
+import type { ActorsRescue, BackupOutcome, MeshNode, RegistryRescue } from '../api/node.ts'
 import { onBlock } from '../blocked-loop.ts'
 import type { ControlServer } from '../control/serve.ts'
 import type { DashServer } from '../dash/serve-dash.ts'
@@ -125,13 +125,14 @@ export class Node extends BaseNode implements MeshNode {
     }
     await writeBackup(resolve(file), head, [], this.#parts.runtime.backups.key)
   }
-  async restoreActor(backup: string, type: string, name: string): Promise<void> {
-    return this.#parts.runtime.backups.restoreActor(resolve(backup), type, name)
+  async restoreActor(backup: string, type: ActorClass | string, name: string): Promise<void> {
+    const { runtime } = this.#parts
+    return runtime.backups.restoreActor(resolve(backup), runtime.nameOf(type), name)
   }
-  rescue({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RescueOutcome> {
+  rescueRegistry({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RegistryRescue> {
     return rescueMesh(this.#parts.driver, acceptLoss)
   }
-  recover(target: string, { acceptLoss }: { readonly acceptLoss: boolean }): Promise<RecoverOutcome> {
+  rescueActors(target: string, { acceptLoss }: { readonly acceptLoss: boolean }): Promise<ActorsRescue> {
     return recoverBoot(this.#parts.driver, target, acceptLoss)
   }
 

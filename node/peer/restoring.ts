@@ -24,7 +24,7 @@ import { keysInUse } from '../../mesh/registry/keys.ts'
 import { restoreRegistry } from '../../mesh/registry/restored.ts'
 import { decodeRegistry } from '../../mesh/registry/state.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
-import type { NodeOptions, Restored } from '../api/node.ts'
+import type { NodeOptions, RestoreOutcome } from '../api/node.ts'
 import { STRAYS, storeIn } from '../directory/own-store.ts'
 import { ciphersOf } from '../encryption-key.ts'
 import { realRandom } from '../real-world.ts'
@@ -37,7 +37,7 @@ export async function restoreBackup(
   backup: string,
   dataDir: string,
   { encryption }: Pick<NodeOptions, 'encryption'> = {},
-): Promise<Restored> {
+): Promise<RestoreOutcome> {
   const keys = ciphersOf(encryption)
   const path = resolve(dataDir)
   await checkEmpty(path)
@@ -112,12 +112,16 @@ async function read(
   return found
 }
 
-async function comeBack(store: LogStore, self: PeerId, { at, pointer, peers }: PeerHead): Promise<Restored> {
+async function comeBack(
+  store: LogStore,
+  self: PeerId,
+  { at, pointer, peers }: PeerHead,
+): Promise<RestoreOutcome> {
   await store.persist({ pointer, peers })
   return { kind: 'peer', peerId: self, meshId: pointer.meshId, at, actors: 0 }
 }
 
-async function found(store: LogStore, self: PeerId, head: BackupHead): Promise<Restored> {
+async function found(store: LogStore, self: PeerId, head: BackupHead): Promise<RestoreOutcome> {
   const ends = new Map<LogKey, { readonly length: number; readonly hash: string }>()
   for (const [log, length] of head.logs) ends.set(log, { length, hash: await store.hash(log, length) })
   const table = decodeRegistry(head.registry)

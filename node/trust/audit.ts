@@ -43,9 +43,9 @@ export function auditOf(
     case 'delete':
       return said('delete', `deleted ${command.actor}`)
     case 'stop':
-      return said('stop', `stopped ${command.actor}`)
+      return said('delete', `deleted ${command.actor}, and kept its name`)
     case 'kill':
-      return said('kill', `killed ${command.actor}`)
+      return said(command.restart ? 'restart' : 'delete', `killed ${command.actor}`)
     case 'acceptLoss':
       return said(
         'accept-loss',

@@ -107,7 +107,7 @@ function findPeer(driver: MeshDriver, target: string): PeerId {
     throw new NotNeededError(`${target} was expelled before`)
   if (peer === undefined)
     throw new BadInputError(
-      `the mesh has no peer ${target}. "mesh members" lists them. If it was forgotten and has the secret, "mesh rotate" keeps it out`,
+      `the mesh has no peer ${target}. "mesh members" lists them. If it was forgotten and has the secret, "mesh rotate-secret" keeps it out`,
     )
   if (others.length > 0)
     throw new BadInputError(

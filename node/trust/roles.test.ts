@@ -106,7 +106,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       () => b.actorState('Counter', 'c'),
       () => b.backup(join(tempDir(), 'all')),
       () => b.deadLetters(),
-      () => b.rescue({ acceptLoss: true }),
+      () => b.rescueRegistry({ acceptLoss: true }),
       () => counterAt(b).history(),
       () => b.invite(),
       () => b.setRole('b', 'admin'),
@@ -402,7 +402,7 @@ describe('a mesh whose only admin is gone', () => {
     for (const node of [a, b]) insideOf(node).driver.stop()
     await Promise.all([a.close(), b.close()])
     await soon(() => expect(insideOf(c).driver.hearsHead).toBe(false))
-    await c.rescue({ acceptLoss: true })
+    await c.rescueRegistry({ acceptLoss: true })
     await c.setRole('c', 'admin')
     await restoreBackup(file, dataDir)
     for (const node of [c, await start({ dataDir })]) await start({ invite: await node.invite() })

@@ -373,7 +373,7 @@ describe('an expulsion', () => {
       message: expect.stringContaining('Add another peer first'),
     })
     expect(await b.expel('a', { force: true })).toMatchObject({ invited: named('b') })
-    await b.rescue({ acceptLoss: true })
+    await b.rescueRegistry({ acceptLoss: true })
     for (const name of names) expect(await b.actor(Counter, name).increment()).toBe(2)
   })
 })

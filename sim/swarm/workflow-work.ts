@@ -5,7 +5,7 @@
 import { actorKey } from '../../mesh/ids.ts'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
-import type { ActorOptionsInput } from '../../node/api/actor-options.ts'
+import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import type { Step, Workflow } from '../../node/api/workflow-types.ts'
 import { sleep } from '../../node/timing.ts'
@@ -60,7 +60,7 @@ export class WorkflowWork {
     const seen = this.#seen.bind(this)
     const isOpen = (): boolean => this.running
     class Shop extends Actor<State> {
-      static readonly options: ActorOptionsInput = {
+      static readonly options: ActorOptions = {
         readOnly: ['open', 'all'],
         retry: { attempts: Number.POSITIVE_INFINITY, delayMs: 100, maxDelayMs: 2000 },
         ...(durability === 'synced' && { durability }),

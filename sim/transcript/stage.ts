@@ -7,7 +7,7 @@ import type { ActorEntry, RegistryState } from '../../mesh/registry/types.ts'
 import type { MeshSettings } from '../../mesh/settings.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
-import type { ActorOptionsInput } from '../../node/api/actor-options.ts'
+import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { SimMesh, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { Invariants } from '../invariants.ts'
 import type { Kind } from './kinds.ts'
@@ -17,7 +17,7 @@ import { peersOf } from './wording.ts'
 
 /** The actor of every transcript. */
 class Counter extends Actor<{ count: number }> {
-  static readonly options: ActorOptionsInput = { readOnly: ['value'] }
+  static readonly options: ActorOptions = { readOnly: ['value'] }
   override state = { count: 0 }
   add(by = 1): number {
     this.state.count += by

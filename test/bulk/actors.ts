@@ -1,7 +1,7 @@
 // An actor that transfers many bytes, for tests with real processes.
 
 import { createHash } from 'node:crypto'
-import { Actor, type ActorOptionsInput } from '../../node/index.ts'
+import { Actor, type ActorOptions } from '../../node/index.ts'
 
 /** Large transfers take a while on a busy machine. */
 const timeoutMs = 120_000
@@ -16,7 +16,7 @@ function make(bytes: number): Uint8Array {
 }
 
 export class Bulk extends Actor {
-  static readonly options: ActorOptionsInput = { readOnly: ['seen'] }
+  static readonly options: ActorOptions = { readOnly: ['seen'] }
   /** Number of blocks that the running call has consumed. */
   #blocks = 0
 

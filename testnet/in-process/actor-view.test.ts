@@ -84,9 +84,9 @@ test('explains what a busy actor waits for, and names the call to end', async ()
     /^Cart\/bob is busy: ask has been running for \d s, called by test\. It waits for an answer from Cart\/ada\.$/,
   )
   expect(sentences[1]).toMatch(/^Cart\/ada is busy: ship has been running for \d s/)
-  expect(advice[0]).toContain('mesh kill Cart/ada')
+  expect(advice[0]).toContain('mesh restart --force Cart/ada')
 
-  await mesh.node.killActor('Cart', 'ada', { restart: false })
+  await mesh.node.deleteActor('Cart', 'ada', { force: true, keepName: true })
   await mesh.settle()
   const after = await mesh.node.explainActor('Cart', 'bob')
   expect([after.answers, after.sentences[0]]).toEqual([true, 'Cart/bob answers calls.'])

@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, expect, expectTypeOf, test, vi } from 'vitest'
 import { Actor, type ActorRef, type DeactivateReason } from '../../node/api/actor.ts'
-import type { ActorOptionsInput } from '../../node/api/actor-options.ts'
+import type { ActorOptions } from '../../node/api/actor-options.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { createTestMesh, type TestMeshOptions } from './index.ts'
 
@@ -149,7 +149,7 @@ test('settle waits for sends, also to new actors; returned references, streams, 
   await friend.add(5)
   const { records } = await friend.history()
   await friend.fork('copy')
-  await friend.restore({ record: records[1]!.record })
+  await friend.rewind({ record: records[1]!.record })
   const items = []
   for await (const n of friend.upTo()) items.push(n)
   expect(items).toEqual([1, 2])
@@ -163,10 +163,10 @@ test('code that takes a MeshNode works with the node of the test; what needs rea
   const node: MeshNode = mesh.node
   await node.createActor(Counter, 'a')
   expect(await node.call('Counter', 'a', 'add', [2])).toBe(2)
-  await node.killActor('Counter', 'a')
+  await node.restartActor('Counter', 'a', { force: true })
   expect(await node.actor('Counter', 'a')['add']!()).toBe(3)
   expect((await node.explainActor('Counter', 'a')).sentences.join()).toContain('peer-')
-  await node.stopActor('Counter', 'a')
+  await node.deleteActor('Counter', 'a', { keepName: true })
   expect(() => mesh.hostOf(node.actor(Counter, 'a'))).toThrow('Counter/a] has no host: it is stopped')
   await node.deleteActor('Counter', 'a')
   expect(await node.actor(Counter, 'a').add()).toBe(1)
@@ -186,7 +186,7 @@ test('code that takes a MeshNode works with the node of the test; what needs rea
 
 test('labels place actors, and a type with isolation runs without its module', async () => {
   class Model extends Counter {
-    static readonly options: ActorOptionsInput = { labels: { gpu: 'yes' }, isolation: 'worker' }
+    static readonly options: ActorOptions = { labels: { gpu: 'yes' }, isolation: 'worker' }
   }
   const peers = [{}, {}, { labels: { gpu: 'yes' } }]
   await using mesh = await createTestMesh({ actors: { Model }, peers, log: (line) => effects.push(line) })
@@ -203,7 +203,7 @@ test('labels place actors, and a type with isolation runs without its module', a
 
 test('daemons exist from the start, and their alarms run without a call', async () => {
   class Probe extends Counter {
-    static readonly options: ActorOptionsInput = { daemon: true }
+    static readonly options: ActorOptions = { daemon: true }
     protected override onActivate() {
       this.schedule.with({ id: 'daily' }).every(86_400_000, 'add')
     }

@@ -1,6 +1,6 @@
 import { beforeEach, expect, onTestFinished, test } from 'vitest'
 import { Actor } from '../../node/api/actor.ts'
-import type { ActorOptionsInput } from '../../node/api/actor-options.ts'
+import type { ActorOptions } from '../../node/api/actor-options.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { createTestMesh } from './index.ts'
 
@@ -12,7 +12,7 @@ beforeEach(() => {
 })
 
 class Mailer extends Actor<{ sent: string[] }> {
-  static readonly options: ActorOptionsInput = {}
+  static readonly options: ActorOptions = {}
   override state = { sent: [] as string[] }
   protected override onActivate() {
     if (this.context.name.startsWith('down')) throw new Error('its database is down')
@@ -112,7 +112,7 @@ test('a letter that fails again returns with its sender, and a dropped one is go
 test('outbox S6: a letter arrives after one with a higher number', async () => {
   const { mesh, node, order } = await stage()
   await mesh.actor(Mailer, 'gone').sent()
-  await node.stopActor('Mailer', 'gone')
+  await node.deleteActor('Mailer', 'gone', { keepName: true })
   await order.tell('main', 'nobody')
   await order.tell('gone', 'ada')
   await mesh.advance('5 minutes')
@@ -153,7 +153,7 @@ test.each([{ attempts: 0 }, { delayMs: Number.NaN }, { tries: 3 }, 3])(
   'the retry policy %j is refused',
   async (retry) => {
     class Wrong extends Mailer {
-      static override readonly options = { retry } as ActorOptionsInput
+      static override readonly options = { retry } as ActorOptions
     }
     await expect(stage({ Mailer: Wrong })).rejects.toThrow('Mailer.options.retry')
   },

@@ -79,7 +79,7 @@ test.each<[unknown, string]>([
 test('an actor exists from its creation to its deletion, and an absence needs a head', async () => {
   const { mesh, node } = await stage('a', 'b')
   expect([await node.hasActor(Room, 'a'), await node.hasActor('Room', 'c')]).toEqual([true, false])
-  await node.stopActor('Room', 'a')
+  await node.deleteActor('Room', 'a', { keepName: true })
   expect(await node.hasActor(Room, 'a')).toBe(true)
   await node.deleteActor('Room', 'a')
   expect(await node.hasActor(Room, 'a')).toBe(false)

@@ -43,7 +43,7 @@ test('10,000 workflows that sleep for a week are not in memory, and finish', {
   const Order = release(['wait', 'ship'], done)
   await using mesh = await createTestMesh({ actors: { Order } })
   let awake = 0
-  mesh.on('actor:started', () => awake++)
+  mesh.on('actor:activated', () => awake++)
   mesh.on('actor:passivated', () => awake--)
   await Promise.all(Array.from({ length: 10_000 }, (_, n) => mesh.actor(Order, `${n}`).place()))
   await mesh.advance('6 days')

@@ -68,14 +68,16 @@ test('forbidden actions in a call have an error code and leave the state unchang
   await expect(node.call('Counter', 'x', 'nothing', [])).rejects.toMatchObject({ code: 'UNKNOWN_METHOD' })
   await expect(node.call('Nobody', 'x', 'value', [])).rejects.toMatchObject({ code: 'UNKNOWN_TYPE' })
   await expect(node.call('Counter', '', 'value', [])).rejects.toMatchObject({ code: 'BAD_INPUT' })
-  await expect(node.stopActor('Counter', 'nobody')).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await expect(node.deleteActor('Counter', 'nobody', { keepName: true })).rejects.toMatchObject({
+    code: 'BAD_INPUT',
+  })
   expect(await counter.value()).toBe(5)
 })
 
 test('a stopped actor stays stopped until it is created again', async () => {
   const node = await start()
   await node.actor(Counter, 'x').increment(5)
-  await node.stopActor('Counter', 'x')
+  await node.deleteActor('Counter', 'x', { keepName: true })
   await expect(node.actor(Counter, 'x').value()).rejects.toMatchObject({ code: 'ACTOR_DIED' })
   await node.createActor(Counter, 'x')
   expect(await node.actor(Counter, 'x').increment()).toBe(1)

@@ -137,8 +137,8 @@ export class PeerNode extends BaseNode implements MeshNode {
   readonly backup = missing('backup')
   readonly backupPeer = missing('backupPeer')
   readonly restoreActor = missing('restoreActor')
-  readonly rescue = missing('rescue')
-  readonly recover = missing('recover')
+  readonly rescueRegistry = missing('rescueRegistry')
+  readonly rescueActors = missing('rescueActors')
 
   crash(): void {
     this.#stop()

@@ -1,13 +1,7 @@
 // What apps do with workflows, on a test mesh. Each test gives the one class here its own code.
 
 import { describe, expect, onTestFinished, test } from 'vitest'
-import {
-  Actor,
-  type ActorOptionsInput,
-  type MeshError,
-  PublicError,
-  type Workflow,
-} from '../../node/index.ts'
+import { Actor, type ActorOptions, type MeshError, PublicError, type Workflow } from '../../node/index.ts'
 import { createTestMesh, everyCrash, type TestMesh } from './index.ts'
 
 const DAY = 86_400_000
@@ -18,7 +12,7 @@ let code: Code
 let world: string[]
 
 class Job extends Actor<{ notes: string[]; inbox: string[] }> {
-  static readonly options: ActorOptionsInput = { readOnly: ['notes', 'open', 'view'] }
+  static readonly options: ActorOptions = { readOnly: ['notes', 'open', 'view'] }
   override state = { notes: [] as string[], inbox: [] as string[] }
   start(id = 'w', throws = false): boolean {
     const isNew = this.workflows.start(id, this._work, 0)

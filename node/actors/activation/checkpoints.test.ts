@@ -2,7 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
-import type { ActorOptionsInput, CheckpointPolicy } from '../../api/actor-options.ts'
+import type { ActorOptions, CheckpointPolicy } from '../../api/actor-options.ts'
 import { Counter } from '../test-support/types.ts'
 import { describeType } from '../type/type-info.ts'
 
@@ -11,7 +11,7 @@ const EVERY_MS = 1000
 const EVERY_CALLS = 5
 
 class Notes extends Actor<{ tokens: string[] }> {
-  static readonly options: ActorOptionsInput = {
+  static readonly options: ActorOptions = {
     checkpoint: { everyMs: EVERY_MS, everyCalls: EVERY_CALLS },
     checkpointPerMethod: { pay: 'every-call', timed: { everyMs: EVERY_MS } },
     readOnly: ['all'],
@@ -53,7 +53,7 @@ class Notes extends Actor<{ tokens: string[] }> {
   }
 }
 class ManualNotes extends Notes {
-  static override readonly options: ActorOptionsInput = {
+  static override readonly options: ActorOptions = {
     checkpoint: 'manual',
     readOnly: ['all'],
     idleMs: IDLE_MS,
@@ -330,7 +330,7 @@ describe("checkpoint: 'manual'", () => {
 })
 
 test('invalid policies of a type are refused at once', () => {
-  const of = (options: ActorOptionsInput) => () => {
+  const of = (options: ActorOptions) => () => {
     class Odd extends Actor {
       static readonly options = options
       go(): void {}

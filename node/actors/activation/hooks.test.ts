@@ -3,7 +3,7 @@ import type { ActorKey } from '../../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { UnknownMethodError } from '../../api/errors.ts'
 import { Counter } from '../test-support/types.ts'
 
@@ -14,7 +14,7 @@ let failing = 0
 let hang = false
 
 class Hooked extends Actor<{ starts: string[]; ends: string[]; count: number }> {
-  static readonly options: ActorOptionsInput = { idleMs: IDLE_MS, readOnly: ['all'], reads: 'local' }
+  static readonly options: ActorOptions = { idleMs: IDLE_MS, readOnly: ['all'], reads: 'local' }
   override state = { starts: [] as string[], ends: [] as string[], count: 0 }
   protected override async onActivate(restored: boolean): Promise<void> {
     seen.push(`start ${restored}`)
@@ -140,7 +140,7 @@ test('an error in onActivate is a failed start, which is retried: its change is 
 
 test('onActivate can schedule and send, which takes effect once its change is durable; onDeactivate cannot', async () => {
   class Planner extends Actor<{ rung: number }> {
-    static readonly options: ActorOptionsInput = { idleMs: IDLE_MS }
+    static readonly options: ActorOptions = { idleMs: IDLE_MS }
     override state = { rung: 0 }
     protected override async onActivate(restored: boolean): Promise<void> {
       if (restored) return

@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor, type ActorRef } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { Counter } from '../test-support/types.ts'
 import { once } from './output-gate.ts'
 
 class Loose extends Actor<{ count: number }> {
-  static readonly options: ActorOptionsInput = { checkpoint: 'manual', readOnly: ['get'] }
+  static readonly options: ActorOptions = { checkpoint: 'manual', readOnly: ['get'] }
   override state = { count: 0 }
   add(by: number): number {
     this.state.count += by
@@ -83,7 +83,7 @@ test('an unknown option is refused, however the call is made', async () => {
   const { runtime } = (await peers('a')).node('a')
   const options = { durable: true } as object
   const refusal =
-    'options.durable does not exist. The options are durability, idempotencyKey, retries, session, signal, timeoutMs'
+    'options.durable does not exist. The options are durability, idempotencyKey, maxRetries, session, signal, timeoutMs'
   expect(() => runtime.ref(Counter, 'x').with(options)).toThrow(refusal)
   expect(() => runtime.iterate('Loose', 'x', 'items', [], options)).toThrow(refusal)
   await expect(runtime.call('Counter', 'x', 'get', [], options)).rejects.toThrow(refusal)

@@ -92,7 +92,7 @@ export async function replacementIn(
   const [source, of] = decodeUser(frame.args, makeRef) as readonly unknown[]
   if (typeof source === 'number') {
     const earlier = await history.stateAt(entry, source, makeRef)
-    return { did: `#restore ${source}`, stored: presentOf(info, earlier, makeRef), alarms: [] }
+    return { did: `#rewind ${source}`, stored: presentOf(info, earlier, makeRef), alarms: [] }
   }
   const sent = unwrapped(entry.key, source, cipher)
   if (sent === undefined) throw new BadInputError(`restoring ${entry.key} needs the number of a record`)

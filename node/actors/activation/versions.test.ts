@@ -4,12 +4,12 @@ import type { ActorTable } from '../../../mesh/registry/actor-table.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { describeType } from '../type/type-info.ts'
 
 class First extends Actor<{ name: string }> {
   static readonly actorName = 'Person'
-  static readonly options: ActorOptionsInput = { readOnly: ['look'] }
+  static readonly options: ActorOptions = { readOnly: ['look'] }
   override state = { name: 'Ada Lovelace' }
   add(name: string): string {
     this.state.name += ` ${name}`
@@ -25,7 +25,7 @@ let during: () => void = () => {}
 class Third extends Actor<{ names: string[] }> {
   static readonly actorName = 'Person'
   static readonly version: number = 3
-  static readonly options: ActorOptionsInput = { readOnly: ['look'], idleMs: 1000 }
+  static readonly options: ActorOptions = { readOnly: ['look'], idleMs: 1000 }
   static migrate(state: { name: string }, fromVersion: number): { names: string[] } {
     migrations.push(fromVersion)
     during()
@@ -113,7 +113,7 @@ describe('versions of a state', () => {
 
   test('a state that is too new for this class waits, says why, and never counts as a failed start, even in a registry without versions', async () => {
     class Careful extends First {
-      static override readonly options: ActorOptionsInput = { ...First.options, maxRestarts: 1 }
+      static override readonly options: ActorOptions = { ...First.options, maxRestarts: 1 }
     }
     const mesh = await withOneHost(Careful)
     await call(mesh, 'a', 'add', 'King')

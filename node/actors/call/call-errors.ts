@@ -87,7 +87,7 @@ export function lostInStream(
 
 export function retriesUsedUp({ key }: Target, retries: number, lost: string): ActorUnavailableError {
   const why = `${lost}, and this call may be retried only ${retries} time(s)`
-  const message = `${key} was lost during the call: ${why}. The method may have run, so look at its state before you call it again, or allow more retries`
+  const message = `${key} was lost during the call: ${why}. The method may have run, so look at its state before you call it again, or raise maxRetries`
   return new ActorUnavailableError(message, why, 0, { executed: 'unknown' })
 }
 

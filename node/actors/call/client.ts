@@ -273,7 +273,7 @@ export class Client {
       // that.
       timeoutMs: Math.min(timeoutMs, leftMs),
       ...(leftMs < timeoutMs && { isForAnother: true as const }),
-      retries: options.retries ?? target.info?.maxTaskRetries ?? -1,
+      retries: options.maxRetries ?? target.info?.maxRetries ?? -1,
       signal,
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),

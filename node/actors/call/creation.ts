@@ -10,7 +10,7 @@ import { peerId } from '../../../mesh/ids.ts'
 import type { Member } from '../../../mesh/membership/types.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { hasKey } from '../../../mesh/placement/candidates.ts'
-import type { ActorOptions, RegistryState } from '../../../mesh/registry/types.ts'
+import type { GroupOptions, RegistryState } from '../../../mesh/registry/types.ts'
 import { BadInputError, UnknownTypeError } from '../../api/errors.ts'
 import { type MeshHandle, question, SilentPeer } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
@@ -180,7 +180,7 @@ export function optionsFor(
   { name: type, options, daemon }: TypeInfo,
   name: string,
   registry: RegistryState | undefined,
-): ActorOptions {
+): GroupOptions {
   if (!daemon) return options
   if (registry?.peers.has(peerId(name)) !== true)
     throw new BadInputError(

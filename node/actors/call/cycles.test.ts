@@ -4,7 +4,7 @@ import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { ReentrantCallError } from '../../api/errors.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
 import { Cycles } from './cycles.ts'
@@ -12,7 +12,7 @@ import { Waits } from './waits.ts'
 
 /** Makes payments by calls, in every way in which an actor can wait for another. */
 class Account extends Actor<{ cents: number; starts: number }> {
-  static readonly options: ActorOptionsInput = { readOnly: ['look', 'lookThrough', 'mirror'] }
+  static readonly options: ActorOptions = { readOnly: ['look', 'lookThrough', 'mirror'] }
   override state = { cents: 100, starts: 0 }
   protected override async onActivate(): Promise<void> {
     const { name } = this.context
@@ -78,7 +78,7 @@ class Account extends Actor<{ cents: number; starts: number }> {
   }
 }
 class Reader extends Account {
-  static override readonly options: ActorOptionsInput = { readOnly: ['endless'] }
+  static override readonly options: ActorOptions = { readOnly: ['endless'] }
 }
 
 type Pair = [ActorRef<Account>, ActorRef<Account>]

@@ -6,7 +6,7 @@ import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { BadInputError } from '../../api/errors.ts'
-import type { ActorHistory, ForkOptions, HistoryOptions, RestoreOptions } from '../../api/history.ts'
+import type { ActorHistory, ForkOptions, HistoryOptions, RewindOptions } from '../../api/history.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Presence, Watch } from '../../api/watch.ts'
@@ -20,7 +20,7 @@ export interface Invoke {
   presence(value: unknown, options: CallOptions): Presence
   status(): ActorStatus | undefined
   history(options?: HistoryOptions): Promise<ActorHistory>
-  restore(from: RestoreOptions, options: CallOptions): Promise<number>
+  rewind(from: RewindOptions, options: CallOptions): Promise<number>
   fork(name: string, from: ForkOptions | undefined, options: CallOptions): Promise<void>
 }
 
@@ -57,7 +57,7 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
     ['presence', (value: unknown) => invoke.presence(value, options)],
     ['status', () => invoke.status()],
     ['history', (more?: HistoryOptions) => invoke.history(more ?? {})],
-    ['restore', (from: RestoreOptions) => invoke.restore({ ...from }, options)],
+    ['rewind', (from: RewindOptions) => invoke.rewind({ ...from }, options)],
     ['fork', (name: string, from?: ForkOptions) => invoke.fork(name, from ?? {}, options)],
     ['toString', () => `[actor ${key}]`],
     ['send', makeWay('send', invoke, options)],
@@ -86,7 +86,7 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
 
 const CALL_OPTIONS: Readonly<Record<keyof CallOptions, true>> = {
   timeoutMs: true,
-  retries: true,
+  maxRetries: true,
   signal: true,
   durability: true,
   idempotencyKey: true,

@@ -3,7 +3,7 @@ import { type ActorKey, peerId } from '../../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorClass, OwnState } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { ActorError } from '../../api/errors.ts'
 import { Counter } from '../test-support/types.ts'
 import { describeType } from '../type/type-info.ts'
@@ -19,7 +19,7 @@ let broken = false
 
 /** Ray's worker, which keeps its state in fields. */
 class Worker extends Actor implements OwnState<Saved> {
-  static readonly options: ActorOptionsInput = { readOnly: ['look'], idleMs: 2000 }
+  static readonly options: ActorOptions = { readOnly: ['look'], idleMs: 2000 }
   #total = 0
   readonly #seen = new Map<string, number>()
   #weights: Float64Array = new Float64Array(3)
@@ -68,7 +68,7 @@ class Worker extends Actor implements OwnState<Saved> {
   }
 }
 class Sneaky extends Worker {
-  static override readonly options: ActorOptionsInput = { readOnly: ['look', 'sneak'] }
+  static override readonly options: ActorOptions = { readOnly: ['look', 'sneak'] }
 }
 /** As on Ray's page, the field with the state is named `state`. */
 class Page extends Actor<{ tasks: number }> implements OwnState<{ tasks: number }> {
@@ -233,7 +233,7 @@ test('only one of the methods, generators, and local reads are refused with an e
     async *items(): AsyncGenerator<number> {}
   }
   class Local extends Page {
-    static readonly options: ActorOptionsInput = { reads: 'local' }
+    static readonly options: ActorOptions = { reads: 'local' }
   }
   const says = (type: ActorClass, text: string) => expect(() => describeType(type)).toThrow(text)
   says(

@@ -7,7 +7,7 @@
 //    gets that, so the others do not wait for it. Those that sleep stay where they are, in the shard's sources.
 
 import { type ActorKey, actorKey, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
-import type { ActorEntry, ActorOptions } from '../../../mesh/registry/types.ts'
+import type { ActorEntry, GroupOptions } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { Batches } from '../../command-batches.ts'
 import { Backoff, sleep, within } from '../../timing.ts'
@@ -29,7 +29,7 @@ interface Released {
   readonly epoch: number
   readonly index: number
   readonly keepsSources?: true
-  readonly options?: ActorOptions
+  readonly options?: GroupOptions
   readonly version?: number
 }
 

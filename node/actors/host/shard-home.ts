@@ -6,7 +6,7 @@ import { type ActorKey, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import { classKey } from '../../../mesh/registry/class.ts'
 import { calledEpoch } from '../../../mesh/registry/life-numbers.ts'
 import { digestOfOptions, fitsShard, shardToRejoin } from '../../../mesh/registry/shards.ts'
-import type { ActorEntry, ActorOptions, CommandResult, ShardMember } from '../../../mesh/registry/types.ts'
+import type { ActorEntry, CommandResult, GroupOptions, ShardMember } from '../../../mesh/registry/types.ts'
 import { Debounce, NO_LIMIT_MS, within } from '../../timing.ts'
 import { asMember } from '../activation/shard-members.ts'
 import { Recent } from '../call/cancellation.ts'
@@ -35,7 +35,7 @@ export interface ShardHomeInit extends HostParts {
 }
 
 /** The options of the class here, if the shard has others, and no peer's class has any but these. */
-export function newOptionsFor({ mesh, types }: HostParts, shard: ActorEntry): ActorOptions | undefined {
+export function newOptionsFor({ mesh, types }: HostParts, shard: ActorEntry): GroupOptions | undefined {
   const info = types.find(typeOfActor(shard.key))
   if (shard.census === undefined || info === undefined || !isSharded(info) || fitsShard(info.options, shard))
     return undefined

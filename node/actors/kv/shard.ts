@@ -7,7 +7,7 @@
 //     and finds by itself which are gone.
 
 import { Actor } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { TooLargeError } from '../../api/errors.ts'
 import { BUILT_IN } from '../type/reserved.ts'
 import { checkKey, KV_SHARD_BYTES, KV_SHARD_KEYS, KV_VALUE_BYTES, sizeOf } from './limits.ts'
@@ -60,7 +60,7 @@ export interface ShardNews {
 export class KvShard extends Actor<ShardState> {
   static readonly actorName = KV_TYPE
   static readonly [BUILT_IN] = true
-  static readonly options: ActorOptionsInput = { readOnly: ['get', 'keys', 'news'] }
+  static readonly options: ActorOptions = { readOnly: ['get', 'keys', 'news'] }
   override state: ShardState = {
     revision: 0,
     bytes: 0,

@@ -2,7 +2,7 @@
 
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
-import type { ActorEntry, ActorOptions } from '../../../mesh/registry/types.ts'
+import type { ActorEntry, GroupOptions } from '../../../mesh/registry/types.ts'
 
 /**
  * Undefined if nothing is encrypted. Throws if this peer does not have the actor's key. A peer with a key never reads or
@@ -23,7 +23,7 @@ export function initOf(entry: ActorEntry, cipher: Keyring | undefined): Uint8Arr
 
 /** The options and arguments of a new actor. */
 export interface Made {
-  readonly options: ActorOptions
+  readonly options: GroupOptions
   readonly init: Uint8Array
 }
 

@@ -1,11 +1,11 @@
 // Actors with sends and alarms.
 
 import { Actor } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 
 /** Records everything that it was sent, in order. */
 export class Inbox extends Actor<{ got: string[] }> {
-  static readonly options: ActorOptionsInput = { retry: { attempts: 1 } }
+  static readonly options: ActorOptions = { retry: { attempts: 1 } }
   override state = { got: [] as string[] }
   put(text: string): number {
     this.state.got.push(text)
@@ -29,7 +29,7 @@ interface SenderState {
 }
 
 export class Sender extends Actor<SenderState> {
-  static readonly options: ActorOptionsInput = { readOnly: ['look'] }
+  static readonly options: ActorOptions = { readOnly: ['look'] }
   override state: SenderState = { sent: 0, rung: [] }
 
   async send(to: string, ...texts: string[]): Promise<number> {

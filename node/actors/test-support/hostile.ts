@@ -1,7 +1,7 @@
 // Actors whose code misuses its worker thread, which must not harm the thread that started it.
 
 import { isMainThread, parentPort } from 'node:worker_threads'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { Actor } from '../../index.ts'
 import { ODD } from './odd.ts'
 
@@ -10,7 +10,7 @@ if (!isMainThread && process.env['HOSTILE_MODULE'] === 'broken') throw new Range
 const isolation = { worker: import.meta.url }
 
 export class Hostile extends Actor<{ n: number }> {
-  static readonly options: ActorOptionsInput = { isolation }
+  static readonly options: ActorOptions = { isolation }
   #throws = 0
   override state = { n: 0 }
   /** Posts like a library that takes every worker for its own. */
@@ -51,10 +51,10 @@ export class Hostile extends Actor<{ n: number }> {
 }
 
 export class Fragile extends Hostile {
-  static override readonly options: ActorOptionsInput = { isolation, maxRestarts: 1 }
+  static override readonly options: ActorOptions = { isolation, maxRestarts: 1 }
 }
 
 /** The same class in the peer's own thread. */
 export class HostileHere extends Hostile {
-  static override readonly options: ActorOptionsInput = {}
+  static override readonly options: ActorOptions = {}
 }

@@ -1,11 +1,11 @@
 // A later version of a class that runs in a worker.
 
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { Actor } from '../../index.ts'
 
 export class Shape extends Actor<{ sizes: number[] }> {
   static readonly version = 1
-  static readonly options: ActorOptionsInput = { isolation: { worker: import.meta.url } }
+  static readonly options: ActorOptions = { isolation: { worker: import.meta.url } }
   static migrate(state: { readonly size: number }): { sizes: number[] } {
     return { sizes: [state.size] }
   }

@@ -1,10 +1,10 @@
 // The first version of a class that runs in a worker.
 
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { Actor } from '../../index.ts'
 
 export class Shape extends Actor<{ size: number }> {
-  static readonly options: ActorOptionsInput = { isolation: { worker: import.meta.url } }
+  static readonly options: ActorOptions = { isolation: { worker: import.meta.url } }
   override state = { size: 0 }
   grow(by: number): number {
     this.state.size += by

@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ActorRef, OwnState } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { Actor, type Workflow, wait } from '../../index.ts'
 
 const isolation = { worker: import.meta.url, unresponsiveMs: 500, memoryMb: 64 }
@@ -37,7 +37,7 @@ export class Plain extends Actor<{ count: number }> {
 }
 
 export class Isolated extends Actor<Kept> {
-  static readonly options: ActorOptionsInput = {
+  static readonly options: ActorOptions = {
     isolation,
     readOnly: ['get', 'sneak', 'thread', 'spin', 'hold'],
   }
@@ -168,7 +168,7 @@ export class Isolated extends Actor<Kept> {
     return [value, swapped, await kv.keys(name), records.some(({ method }) => method === 'add')]
   }
   async restoreTo(name: string, record: number): Promise<number> {
-    await this.context.actor(Plain, name).restore({ record })
+    await this.context.actor(Plain, name).rewind({ record })
     return this.context.actor(Plain, name).add(0)
   }
   async forkIt(name: string): Promise<void> {
@@ -205,12 +205,12 @@ export class Isolated extends Actor<Kept> {
 
 /** The same class in the peer's own thread. */
 export class Here extends Isolated {
-  static override readonly options: ActorOptionsInput = { readOnly: Isolated.options.readOnly! }
+  static override readonly options: ActorOptions = { readOnly: Isolated.options.readOnly! }
 }
 
 /** Ends its thread at every start. */
 export class Doomed extends Actor<{ n: number }> {
-  static readonly options: ActorOptionsInput = { isolation, maxRestarts: 2 }
+  static readonly options: ActorOptions = { isolation, maxRestarts: 2 }
   override state = { n: 0 }
   protected override onActivate(): void {
     process.exit(7)
@@ -222,7 +222,7 @@ export class Doomed extends Actor<{ n: number }> {
 
 /** The class that the module exports under this name is another one, and workers find classes by name. */
 export class Hollow extends Actor {
-  static readonly options: ActorOptionsInput = {
+  static readonly options: ActorOptions = {
     isolation: { worker: new URL('./types.ts', import.meta.url) },
   }
   get(): number {
@@ -237,7 +237,7 @@ interface Saved {
 
 /** Keeps its state in its own fields. */
 export class Fields extends Actor implements OwnState<Saved> {
-  static readonly options: ActorOptionsInput = { isolation, readOnly: ['look'] }
+  static readonly options: ActorOptions = { isolation, readOnly: ['look'] }
   #total = 0
   #seen = new Map<string, number>()
   #starts: boolean[] = []
@@ -272,12 +272,12 @@ export class Fields extends Actor implements OwnState<Saved> {
 
 /** The same class in the peer's own thread, which it cannot end alone. */
 export class FieldsHere extends Fields {
-  static override readonly options: ActorOptionsInput = { readOnly: ['look'] }
+  static override readonly options: ActorOptions = { readOnly: ['look'] }
 }
 
 /** Its workflow is cancelled from the start, and then has a step that ends its thread once. */
 export class Working extends Actor<{ notes: string[] }> {
-  static readonly options: ActorOptionsInput = { isolation: { worker: import.meta.url }, readOnly: ['notes'] }
+  static readonly options: ActorOptions = { isolation: { worker: import.meta.url }, readOnly: ['notes'] }
   override state = { notes: [] as string[] }
   begin(): void {
     this.workflows.start('work', this._work)

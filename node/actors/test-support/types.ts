@@ -1,10 +1,10 @@
 // Ordinary actors for the tests.
 
 import { Actor } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 
 export class Counter extends Actor<{ count: number; log: string[] }> {
-  static readonly options: ActorOptionsInput = { readOnly: ['peek', 'bad'] }
+  static readonly options: ActorOptions = { readOnly: ['peek', 'bad'] }
   override state = { count: 0, log: [] as string[] }
   constructor(start = 0) {
     super()

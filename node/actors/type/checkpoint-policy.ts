@@ -1,6 +1,6 @@
 // Reads a type's checkpoint policy: whether the changes of each method are written before or after the answer.
 
-import type { ActorOptionsInput, CheckpointPolicy } from '../../api/actor-options.ts'
+import type { ActorOptions, CheckpointPolicy } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 
 /** The limits after which answered changes are written. If both are Infinity, the class decides. */
@@ -13,7 +13,7 @@ export interface Relaxed {
 export type RelaxedOf = (method: string) => Relaxed | undefined
 
 /** Throws BadInputError, with class and option. */
-export function relaxedOf(type: string, input: ActorOptionsInput, methods: ReadonlySet<string>): RelaxedOf {
+export function relaxedOf(type: string, input: ActorOptions, methods: ReadonlySet<string>): RelaxedOf {
   const { checkpoint = 'every-call', checkpointPerMethod = {} } = input
   const all = relaxed(`${type}.options.checkpoint`, checkpoint)
   const own = new Map<string, Relaxed | undefined>()

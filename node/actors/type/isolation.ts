@@ -2,7 +2,7 @@
 
 import { type Fields, integer, object, optional, tryRead, where } from '../../../checkpoint/shapes.ts'
 import type { ActorClass } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { moduleOf } from './modules.ts'
@@ -21,7 +21,7 @@ const MIN_UNRESPONSIVE_MS = 250
 /** With less memory, the runtime itself would not fit. */
 const MIN_MEMORY_MB = 16
 
-const fields: Fields<Exclude<ActorOptionsInput['isolation'], 'worker' | undefined>> = {
+const fields: Fields<Exclude<ActorOptions['isolation'], 'worker' | undefined>> = {
   worker: optional(where((value) => URL.canParse(String(value)), 'a URL')),
   unresponsiveMs: optional(
     where((ms) => typeof ms === 'number' && ms >= MIN_UNRESPONSIVE_MS && ms <= 2 ** 31 - 1, 'milliseconds'),
@@ -31,7 +31,7 @@ const fields: Fields<Exclude<ActorOptionsInput['isolation'], 'worker' | undefine
 const options = object(fields)
 
 /** Throws BadInputError. */
-export function isolationOf(name: string, type: ActorClass, input: ActorOptionsInput): Isolation | undefined {
+export function isolationOf(name: string, type: ActorClass, input: ActorOptions): Isolation | undefined {
   if (input.isolation === undefined) return undefined
   const given = tryRead(options, input.isolation === 'worker' ? {} : input.isolation)
   if (given === undefined)

@@ -5,13 +5,13 @@ import { actorKey, type PeerId, peerId, peerOfBoot } from '../../../mesh/ids.ts'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import type { ActorRef } from '../../api/actor.ts'
 import { Actor } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { HistoryReach, type KeptHistory, keptHistoryOf, type Written } from './kept-history.ts'
 import { describeType } from './type-info.ts'
 
 class Logbook extends Actor<{ lines: string[] }> {
-  static readonly options: ActorOptionsInput = { history: { records: 12 }, readOnly: ['all'], idleMs: 2000 }
+  static readonly options: ActorOptions = { history: { records: 12 }, readOnly: ['all'], idleMs: 2000 }
   override state = { lines: [] as string[] }
   write(line: string): number {
     return this.state.lines.push(line)
@@ -182,8 +182,8 @@ test('an invalid option is refused, with the valid ones', () => {
     { weeks: 1 },
   ]
   for (const history of wrong)
-    expect(() => keptHistoryOf('A', { history } as ActorOptionsInput)).toThrow(BadInputError)
-  expect(() => keptHistoryOf('A', { history: { weeks: 1 } } as ActorOptionsInput)).toThrow(
+    expect(() => keptHistoryOf('A', { history } as ActorOptions)).toThrow(BadInputError)
+  expect(() => keptHistoryOf('A', { history: { weeks: 1 } } as ActorOptions)).toThrow(
     'A.options.history is {"weeks":1}: { records, days } with one of them or both',
   )
 })

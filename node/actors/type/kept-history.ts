@@ -4,7 +4,7 @@
 // as at most an hour, and a day is added. So a clock that was wrong for a while does not shorten the promise. An actor
 // with few calls therefore keeps more than was promised, which costs little.
 
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 import type { HistoryPromised } from '../../api/history.ts'
 
@@ -22,7 +22,7 @@ export interface KeptHistory {
 }
 
 /** Throws BadInputError, with class and option. */
-export function keptHistoryOf(type: string, { history }: ActorOptionsInput): KeptHistory | undefined {
+export function keptHistoryOf(type: string, { history }: ActorOptions): KeptHistory | undefined {
   if (history === undefined) return undefined
   const wrong = new BadInputError(
     `${type}.options.history is ${JSON.stringify(history)}: { records, days } with one of them or both, records a whole number from 1 to ${MOST_RECORDS}, days a number above 0 and up to ${MOST_DAYS}`,

@@ -1,10 +1,10 @@
 import { expect, test } from 'vitest'
 import { Actor } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 import { describeType } from './type-info.ts'
 
-function described(options: ActorOptionsInput) {
+function described(options: ActorOptions) {
   class Trainer extends Actor<object> {
     static readonly options = options
     override state = {}
@@ -27,7 +27,7 @@ test('the placement options of a type go into the registry unchanged, and a type
   expect(described({ labels: { zone: 'b' } })).not.toHaveProperty('placement')
 })
 
-test.each<[keyof ActorOptionsInput, unknown]>([
+test.each<[keyof ActorOptions, unknown]>([
   ['resources', { gpu: -1 }],
   ['resources', { gpu: 0.0001 }],
   ['resources', { gpu: Number.NaN }],
@@ -48,16 +48,16 @@ test.each<[keyof ActorOptionsInput, unknown]>([
   ['home', 'atlas'],
   ['daemon', 'yes'],
 ])('%s: %j is refused, with the class and the option', (option, value) => {
-  const options = { [option]: value } as ActorOptionsInput
+  const options = { [option]: value } as ActorOptions
   expect(() => described(options)).toThrow(BadInputError)
   expect(() => described(options)).toThrow(`Trainer.options.${option} is `)
 })
 
-test.each<[keyof ActorOptionsInput, unknown]>([
+test.each<[keyof ActorOptions, unknown]>([
   ['home', 'head'],
   ['spread', 'peer'],
   ['preferLabels', { disk: 'ssd' }],
 ])('a daemon with %s is refused', (option, value) => {
-  const options = { daemon: true, [option]: value } as ActorOptionsInput
+  const options = { daemon: true, [option]: value } as ActorOptions
   expect(() => described(options)).toThrow(`Trainer.options.${option} is ${JSON.stringify(value)}: a daemon`)
 })

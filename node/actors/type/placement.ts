@@ -2,11 +2,11 @@
 
 import type { Placement } from '../../../mesh/placement/occupancy.ts'
 import { isAmount, MAX_AMOUNT } from '../../../mesh/resources.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import { BadInputError } from '../../api/errors.ts'
 
 /** In the form for the registry; undefined if the type has no such option. Throws BadInputError with class and option. */
-export function placementOf(type: string, input: ActorOptionsInput): Placement | undefined {
+export function placementOf(type: string, input: ActorOptions): Placement | undefined {
   const wrong = (option: string, value: unknown, expected: string): BadInputError =>
     new BadInputError(`${type}.options.${option} is ${JSON.stringify(value)}: ${expected}`)
   const { resources, preferLabels, spread, apartFrom, home, daemon } = input

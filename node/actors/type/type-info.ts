@@ -3,10 +3,10 @@
 import { types } from 'node:util'
 import type { Ability } from '../../../mesh/abilities.ts'
 import { canShare, digestOfOptions } from '../../../mesh/registry/shards.ts'
-import type { ActorOptions } from '../../../mesh/registry/types.ts'
+import type { GroupOptions } from '../../../mesh/registry/types.ts'
 import type { ActorClass } from '../../api/actor.ts'
 import { Actor, COPY } from '../../api/actor.ts'
-import type { ActorOptionsInput, InstanceOptions } from '../../api/actor-options.ts'
+import type { ActorOptions, InstanceOptions } from '../../api/actor-options.ts'
 import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
@@ -21,7 +21,7 @@ export interface TypeInfo {
   readonly name: string
   readonly type: ActorClass
   /** The options in the form for the registry. */
-  readonly options: ActorOptions
+  readonly options: GroupOptions
   /** Version of the class's states; 0 if it has none. */
   readonly version: number
   readonly methods: ReadonlySet<string>
@@ -42,7 +42,7 @@ export interface TypeInfo {
   /** Undefined if no history is promised. */
   readonly history: KeptHistory | undefined
   /** -1: until the time-out. */
-  readonly maxTaskRetries: number
+  readonly maxRetries: number
   /** For sends and alarms whose method throws. */
   readonly retry: RetryPolicy
   /** Each peer has its own actor of this type. */
@@ -54,7 +54,7 @@ export interface TypeInfo {
 /** Methods that only the runtime calls. */
 const HOOKS: ReadonlySet<string> = new Set(['onActivate', 'onDeactivate'])
 /** Members that references have in addition to the methods of their actors. */
-const REF_MEMBERS: readonly string[] = ['with', 'status', 'presence', 'history', 'restore', 'fork']
+const REF_MEMBERS: readonly string[] = ['with', 'status', 'presence', 'history', 'rewind', 'fork']
 /** A class must have both or neither. */
 const OWN_STATE: readonly string[] = ['getState', 'loadState']
 const DEFAULT_KEEPERS = 3
@@ -103,7 +103,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     isolation: isolationOf(name, type, input),
     relaxed: relaxedOf(name, input, allMethods),
     history: keptHistoryOf(name, input),
-    maxTaskRetries: limit(name, 'maxTaskRetries', input.maxTaskRetries ?? -1, -1),
+    maxRetries: limit(name, 'maxRetries', input.maxRetries ?? -1, -1),
     retry: retryPolicyOf(`${name}.options.retry`, input.retry),
     daemon: input.daemon === true,
     idleMs: idleMsOf(name, input),
@@ -127,7 +127,7 @@ export const isSharded = ({ name, daemon, options }: TypeInfo): boolean =>
   !daemon && !isReserved(name) && canShare(options)
 
 /** The options of the shard to which an actor with these options belongs; undefined if it needs an entry of its own. */
-export const shardOptionsOf = (info: TypeInfo, options: ActorOptions): ActorOptions | undefined =>
+export const shardOptionsOf = (info: TypeInfo, options: GroupOptions): GroupOptions | undefined =>
   isSharded(info) && digestOfOptions(options) === digestOfOptions(info.options) ? info.options : undefined
 
 function checkIsActor(type: ActorClass, given: string | undefined): void {
@@ -145,7 +145,7 @@ function checkIsActor(type: ActorClass, given: string | undefined): void {
 }
 
 /** Daemons are passivated only if their type says so. */
-function idleMsOf(name: string, { idleMs, daemon }: ActorOptionsInput): number | undefined {
+function idleMsOf(name: string, { idleMs, daemon }: ActorOptions): number | undefined {
   if (idleMs !== undefined) return limit(name, 'idleMs', idleMs, 0)
   return daemon === true ? 0 : undefined
 }
@@ -154,7 +154,7 @@ function hasOwnState(
   name: string,
   methods: ReadonlySet<string>,
   generators: ReadonlySet<string>,
-  { reads }: ActorOptionsInput,
+  { reads }: ActorOptions,
 ): boolean {
   const [missing, ...more] = OWN_STATE.filter((method) => !methods.has(method))
   if (missing !== undefined) {
@@ -193,9 +193,9 @@ function versionOf(name: string, { version = 0, migrate, downgrade }: ActorClass
 }
 
 /** Every option, and whether a single actor can have its own value. */
-const OPTIONS: Readonly<Record<keyof ActorOptionsInput, 'of an actor' | 'of the class'>> = {
+const OPTIONS: Readonly<Record<keyof ActorOptions, 'of an actor' | 'of the class'>> = {
   maxRestarts: 'of an actor',
-  maxTaskRetries: 'of the class',
+  maxRetries: 'of the class',
   keepers: 'of an actor',
   durability: 'of an actor',
   labels: 'of an actor',
@@ -216,15 +216,15 @@ const OPTIONS: Readonly<Record<keyof ActorOptionsInput, 'of an actor' | 'of the 
 }
 
 /** The options of one actor that was created with its own ones. Throws BadInputError. */
-export function optionsOf({ name, type }: TypeInfo, own: InstanceOptions): ActorOptions {
+export function optionsOf({ name, type }: TypeInfo, own: InstanceOptions): GroupOptions {
   checkNames(own, OPTIONS, `${name}.options`)
   for (const option of Object.keys(own))
-    if (OPTIONS[option as keyof ActorOptionsInput] === 'of the class')
+    if (OPTIONS[option as keyof ActorOptions] === 'of the class')
       throw new BadInputError(`${name}.options.${option} can be set only for the class, not for one actor`)
   return registryOptions(name, { ...type.options, ...own })
 }
 
-function registryOptions(name: string, input: ActorOptionsInput): ActorOptions {
+function registryOptions(name: string, input: ActorOptions): GroupOptions {
   const wanted = typeof input.keepers === 'number' ? { count: input.keepers } : (input.keepers ?? {})
   const keepers = limit(name, 'keepers', wanted.count ?? DEFAULT_KEEPERS, 1)
   if (keepers > MAX_KEEPERS)

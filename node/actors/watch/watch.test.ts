@@ -8,7 +8,7 @@ import {
   runtimeMesh,
 } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor, type ActorClass } from '../../api/actor.ts'
-import type { ActorOptionsInput } from '../../api/actor-options.ts'
+import type { ActorOptions } from '../../api/actor-options.ts'
 import type { Watch, WatchState } from '../../api/watch.ts'
 import { readWatchFrame, type ToHost, type ToWatcher } from '../messages/watch-frames.ts'
 
@@ -27,7 +27,7 @@ interface Message {
 
 class Room extends Actor<{ messages: Message[]; topic: { text: string }; naps: number }> {
   static readonly actorName = 'Room'
-  static readonly options: ActorOptionsInput = { readOnly: ['view', 'count', 'atMost', 'naps', 'reused'] }
+  static readonly options: ActorOptions = { readOnly: ['view', 'count', 'atMost', 'naps', 'reused'] }
   override state = { messages: [] as Message[], topic: { text: '' }, naps: 0 }
   readonly #reused = { counts: [0] }
   protected override onActivate(): void {
@@ -59,7 +59,7 @@ class Room extends Actor<{ messages: Message[]; topic: { text: string }; naps: n
   }
 }
 
-const roomWith = (options: ActorOptionsInput): typeof Room =>
+const roomWith = (options: ActorOptions): typeof Room =>
   class extends Room {
     static override readonly options = { ...Room.options, ...options }
   }
@@ -138,7 +138,7 @@ describe('what is shown', () => {
       await mesh.untilTrue(() => seen.last?.value === 2)
       mesh.lose(['append'], host)
       room
-        .with({ retries: 0 })
+        .with({ maxRetries: 0 })
         .post('lost')
         .catch(() => {})
       await run(500)
@@ -308,7 +308,7 @@ describe('the life of the actor', () => {
     await mesh.await(room.post('second'))
     const seen = see(room.watch.count())
     await mesh.untilTrue(() => mesh.node(host).runtime.passive === 1)
-    await mesh.await(room.restore({ record }))
+    await mesh.await(room.rewind({ record }))
     await run(200)
     expect([seen.values, seen.last?.restarts]).toEqual([[2, 1], 0])
   })
@@ -411,7 +411,7 @@ describe('the end', () => {
     tap(mesh, host, ({ kind }) => [kind === 'over' ? 500 : 0])
     await mesh.await(at(host).post('second'))
     await run(50)
-    await mesh.await(at(host).restore({ record }))
+    await mesh.await(at(host).rewind({ record }))
     const late = see(room.watch.atMost(1))
     await run(1500)
     expect(early.last?.isOver).toBe(true)

@@ -89,7 +89,7 @@ export interface Calling {
 export type PlainOptions = Omit<CallOptions, 'signal'>
 
 /** Methods of a reference that are no calls of the actor's class. */
-export type RefMember = keyof Pick<Invoke, 'history' | 'restore' | 'fork'>
+export type RefMember = keyof Pick<Invoke, 'history' | 'rewind' | 'fork'>
 
 /** Questions to the agenda of a run. */
 export type Question =

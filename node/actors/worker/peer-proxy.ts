@@ -181,7 +181,7 @@ export class PeerProxy {
       watch: (method, args, options) => this.#watch(target, method, args, options),
       presence: refusePresence,
       history: async (options) => (await this.#member(target, 'history', [options])) as ActorHistory,
-      restore: async (from, options) => (await this.#member(target, 'restore', [from], options)) as number,
+      rewind: async (from, options) => (await this.#member(target, 'rewind', [from], options)) as number,
       fork: async (copy, from, options) => {
         await this.#member(target, 'fork', [copy, from], options)
       },
@@ -280,7 +280,7 @@ export class PeerProxy {
   }
 
   #calling(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Calling {
-    const { timeoutMs, retries, durability, idempotencyKey, session } = options
+    const { timeoutMs, maxRetries, durability, idempotencyKey, session } = options
     return {
       call: this.#next++,
       run: this.#runOfNow(),
@@ -289,7 +289,7 @@ export class PeerProxy {
       args: own(encodeArguments(args, `${target.type}/${target.name}.${method}`)),
       options: {
         ...(timeoutMs === undefined ? {} : { timeoutMs }),
-        ...(retries === undefined ? {} : { retries }),
+        ...(maxRetries === undefined ? {} : { maxRetries }),
         ...(durability === undefined ? {} : { durability }),
         ...(idempotencyKey === undefined ? {} : { idempotencyKey }),
         ...(session === undefined ? {} : { session }),

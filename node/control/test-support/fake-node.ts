@@ -2,21 +2,21 @@
 // was asked.
 
 import type { ActorClass } from '../../api/actor.ts'
-import type { CreateOptions } from '../../api/actor-options.ts'
+import type { CreateOptions, DeleteOptions, RestartOptions } from '../../api/actor-options.ts'
 import type { DeadLetter } from '../../api/dead-letters.ts'
 import type { PeerFigures } from '../../api/figures.ts'
-import type { ActorHistory, ForkOptions, RestoreOptions } from '../../api/history.ts'
+import type { ActorHistory, ForkOptions, RewindOptions } from '../../api/history.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../api/inspection.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
 import type {
+  ActorsRescue,
   BackupOutcome,
   LeaveOutcome,
   MemberStatus,
   MeshNode,
   NodeEvents,
   NodeStatus,
-  RecoverOutcome,
-  RescueOutcome,
+  RegistryRescue,
 } from '../../api/node.ts'
 import type { ActorStatus, GroupStatus } from '../../api/status.ts'
 import { fakeKv } from './fake-kv.ts'
@@ -89,7 +89,7 @@ export const FAKE_ACTORS: readonly ActorStatus[] = [actor('visits', 'running'), 
 
 const lost = { peerId: '12D3KooWFakePeerTwo', name: 'shop-2' }
 
-const FAKE_RESCUE: RescueOutcome = {
+const FAKE_RESCUE: RegistryRescue = {
   done: false,
   generation: 0,
   term: 3,
@@ -100,7 +100,7 @@ const FAKE_RESCUE: RescueOutcome = {
   reports: [],
 }
 
-const FAKE_RECOVER: RecoverOutcome = {
+const FAKE_RECOVER: ActorsRescue = {
   done: false,
   boot: `${lost.peerId}/00ff`,
   peer: lost,
@@ -181,8 +181,8 @@ export class FakeNode implements MeshNode {
         ask(`history ${key} ${JSON.stringify(options)}`)
         return FAKE_HISTORY
       },
-      restore: async ({ record }: RestoreOptions) => {
-        ask(`restore ${key} ${record}`)
+      rewind: async ({ record }: RewindOptions) => {
+        ask(`rewind ${key} ${record}`)
         return 9
       },
       fork: async (copy: string, { record }: ForkOptions = {}) => ask(`fork ${key} ${copy} ${record}`),
@@ -238,23 +238,20 @@ export class FakeNode implements MeshNode {
   ): Promise<void> {
     this.asked.push(`create ${String(type)}/${name} ${JSON.stringify(init)} ${JSON.stringify(options)}`)
   }
-  async killActor(type: string, name: string, { restart = true }: { restart?: boolean } = {}): Promise<void> {
-    this.asked.push(`kill ${type}/${name}${restart ? '' : ' for good'}`)
+  async deleteActor(type: string, name: string, options: DeleteOptions = {}): Promise<void> {
+    this.asked.push([`delete ${type}/${name}`, ...Object.keys(options)].join(' '))
   }
-  async deleteActor(type: string, name: string): Promise<void> {
-    this.asked.push(`delete ${type}/${name}`)
+  async restartActor(type: string, name: string, options: RestartOptions = {}): Promise<void> {
+    this.asked.push([`restart ${type}/${name}`, ...Object.keys(options)].join(' '))
   }
-  async restartActor(type: string, name: string): Promise<void> {
-    this.asked.push(`restart ${type}/${name}`)
-  }
-  async stopActor(type: string, name: string): Promise<void> {
-    this.asked.push(`stop ${type}/${name}`)
-  }
-  async rescue({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RescueOutcome> {
+  async rescueRegistry({ acceptLoss }: { readonly acceptLoss: boolean }): Promise<RegistryRescue> {
     this.asked.push(`rescue ${acceptLoss}`)
     return { ...FAKE_RESCUE, done: acceptLoss }
   }
-  async recover(target: string, { acceptLoss }: { readonly acceptLoss: boolean }): Promise<RecoverOutcome> {
+  async rescueActors(
+    target: string,
+    { acceptLoss }: { readonly acceptLoss: boolean },
+  ): Promise<ActorsRescue> {
     this.asked.push(`recover ${target} ${acceptLoss}`)
     return { ...FAKE_RECOVER, done: acceptLoss }
   }

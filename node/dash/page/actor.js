@@ -66,7 +66,7 @@ export function Actor({ mesh, type, name }) {
   const kill = () =>
     setAsked({
       text: `End what ${type}/${name} does now? It resumes from its last change, and its waiting calls run then.`,
-      act: () => ask('kill', { type, name, restart: true }),
+      act: () => ask('restart', { type, name, force: true }),
     })
   const names = new Map(mesh.members.map((member) => [member.peerId, member.name]))
   return html`<h1>${type}/${name}</h1>
@@ -117,7 +117,7 @@ function Explained({ answers, status, sentences, advice, kill }) {
     <ul class="plain">
       ${sentences.map((text) => html`<li>${text}</li>`)} ${advice.map((text) => html`<li><strong>${text}</strong></li>`)}
     </ul>
-    ${!answers && html`<p><button onClick=${kill}>End what it does now (mesh kill)</button></p>`}
+    ${!answers && html`<p><button onClick=${kill}>End what it does now (mesh restart --force)</button></p>`}
   </section>`
 }
 
@@ -139,7 +139,7 @@ function HistoryRow({
   const restore = () =>
     setAsked({
       text: `Give ${type}/${name} its state of record ${record} again? That becomes a new record, and nothing is lost.`,
-      act: () => ask('restore', { type, name, record }),
+      act: () => ask('rewind', { type, name, record }),
     })
   const fork = () => {
     const as = `${name}-${record}`

@@ -1,4 +1,4 @@
-// `mesh rotate`: gives the mesh a new secret while it runs.
+// `mesh rotate-secret`: gives the mesh a new secret while it runs.
 
 import { join } from 'node:path'
 import type { RotateOutcome } from '../node/api/membership.ts'
@@ -6,8 +6,8 @@ import type { PeerRef } from '../node/api/status.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { count, wrap } from './helpers/output.ts'
 
-export const rotateCommand: CommandSpec = {
-  usage: 'rotate',
+export const rotateSecretCommand: CommandSpec = {
+  usage: 'rotate-secret',
   summary: 'Give the mesh a new secret, while it runs.',
   details:
     'From then on, the old secret and all invites admit nobody. Members are known by their keys: they stay. Only this peer has the new secret.',
