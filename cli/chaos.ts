@@ -45,7 +45,7 @@ const NETNS_GAP_MS = 15_000
 
 export const chaosCommand: CommandSpec = {
   usage: 'chaos',
-  summary: 'Attack a mesh on this machine with random faults, and check its answers.',
+  summary: 'Attack a mesh with random faults, and check its answers.',
   details: `Starts peers with proxies between them, and clients that call actors. It kills, freezes, cuts and wipes peers as the seed says, repairs everything, and checks the answers that the clients got: no acknowledged call is lost, none is applied twice, and the answers of each actor fit one order in real time. It exits with 1 if a promise was broken or something did not return.`,
   options: (command) => {
     const counted = (flag: string, min: number, max: number) => (text: string) =>

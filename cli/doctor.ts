@@ -29,7 +29,7 @@ const SLOW_SYNC_MS = 50
 
 export const doctorCommand: CommandSpec = {
   usage: 'doctor',
-  summary: 'Check whether this machine can run a peer, and which peers reach each other.',
+  summary: 'Check this machine, and which peers reach each other.',
   async run(run) {
     const dataDir = resolve(run.io.cwd, run.options().dataDir)
     const checks = [

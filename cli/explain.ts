@@ -9,7 +9,7 @@ import { findActor, peerNames } from './helpers/peers.ts'
 
 export const explainCommand: CommandSpec = {
   usage: 'explain <actor>',
-  summary: 'Say why an actor does not answer, where it lives and who keeps it.',
+  summary: 'Say where an actor lives, and why it does not answer.',
   details:
     '<actor> is <type>/<name>. The most important comes first, then its workflows, and what to do comes last.',
   async run(run) {

@@ -5,7 +5,7 @@ import { EXIT } from './helpers/exit-codes.ts'
 
 export const leaveCommand: CommandSpec = {
   usage: 'leave',
-  summary: 'Hand the actors of the running node over to the others, and end it.',
+  summary: 'Hand the actors of the running node over, and end it.',
   details: 'Like Ctrl-C in its terminal. The data directory stays, and the peer can return with it.',
   async run(run) {
     const client = run.services.control(run.options().dataDir)

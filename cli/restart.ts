@@ -6,7 +6,7 @@ import { findActor } from './helpers/peers.ts'
 
 export const restartCommand: CommandSpec = {
   usage: 'restart <actor>',
-  summary: 'Start an actor again with its state, also one that hangs or is halted.',
+  summary: 'Start an actor again with its state.',
   details: '<actor> is <type>/<name>. Its running calls end first, and its earlier failures are forgotten.',
   options: (command) => {
     command.option('--force', 'interrupt its running calls; this counts as a failed start')

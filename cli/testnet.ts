@@ -21,7 +21,7 @@ interface Options extends CommonOptions {
 
 export const testnetCommand: CommandSpec = {
   usage: 'testnet',
-  summary: 'Run the demo: kill peers of a mesh under load, and count the lost calls.',
+  summary: 'Run the demo: kill peers under load, and count lost calls.',
   details: `Starts peers on this machine under a steady load of durable calls. It kills the busiest host with kill -9, then the head, and starts both again. At the end it compares the acknowledged calls with the state of the actors. It exits with 1 if a call was lost or applied twice, or if an actor did not return.
 
 The commands below are for a testnet that stays in the background: "mesh testnet up" starts one, "mesh testnet down" ends it.`,

@@ -19,7 +19,7 @@ interface Options extends CommonOptions {
 
 export const topCommand: CommandSpec = {
   usage: 'top',
-  summary: 'Show slow and failing methods, stuck actors and busy peers, live.',
+  summary: 'Show slow methods, stuck actors and busy peers, live.',
   options: (command) => {
     command
       .option('--sort <by>', `order of the methods: ${ORDERS.join(', ')}`, parseOrder, 'time')

@@ -39,7 +39,7 @@ interface Options extends CommonOptions {
 
 export const waitCommand: CommandSpec = {
   usage: 'wait',
-  summary: 'Wait until the mesh fulfils some conditions, according to the running node.',
+  summary: 'Wait until the mesh is ready for the next step of a script.',
   details: `Conditions, with commas between them; all have to hold at the same moment:
   members=<n>  the node sees exactly n live peers, itself included
   head         there is a head, and it is alive

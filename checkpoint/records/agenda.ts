@@ -127,6 +127,8 @@ export type AgendaChange =
   | readonly ['step', id: string, step: StepEntry]
   /** Removes a workflow. */
   | readonly ['finished', id: string]
+  /** The actor has deleted itself, and its home has to tell the registry. */
+  | readonly ['deleted']
 
 type CallLine = readonly [
   id: string,
@@ -172,6 +174,7 @@ export type AgendaData = readonly [
   alarms: readonly AlarmLine[],
   calls?: readonly (readonly [isInterrupted: boolean, ...CallLine])[],
   workflows?: readonly (readonly [WorkflowHead, readonly StepEntry[]])[],
+  isDeleted?: boolean,
 ]
 
 const name = text()
@@ -198,6 +201,7 @@ export const agendaData = tuple<AgendaData>(
   list(tuple(...alarm, number, alarmExtras)),
   optional(list(tuple(flag, ...call))),
   optional(list(tuple(workflowHead, list(stepEntry)))),
+  optional(flag),
 )
 
 const CHANGES: { readonly [Kind in AgendaChange[0]]: Reader<AgendaChange> } = {
@@ -214,6 +218,7 @@ const CHANGES: { readonly [Kind in AgendaChange[0]]: Reader<AgendaChange> } = {
   workflow: tuple(name, workflowHead, optional(number)),
   step: tuple(name, name, stepEntry),
   finished: tuple(name, name),
+  deleted: tuple(name),
 }
 const anyChange = tuple<AgendaChange>(oneOf(...Object.keys(CHANGES)))
 export const agendaChange: Reader<AgendaChange> = (value) => CHANGES[anyChange(value)[0]](value)
@@ -249,6 +254,7 @@ const NO_WORKFLOWS = new WorkflowTable()
 export class Agenda {
   #last = 0
   #sendBytes = 0
+  #isDeleted = false
   // Most actors never have any.
   #sends: Map<number, SendEntry> | undefined
   #alarms: Map<string, AlarmEntry> | undefined
@@ -258,7 +264,8 @@ export class Agenda {
   static from(data: AgendaData | undefined): Agenda {
     const agenda = new Agenda()
     if (data === undefined) return agenda
-    const [last, sends, alarms, calls = [], workflows = []] = data
+    const [last, sends, alarms, calls = [], workflows = [], isDeleted = false] = data
+    agenda.#isDeleted = isDeleted
     for (const line of sends) agenda.#send(line)
     for (const [id, at, every, method, args, n, failures, extras] of alarms)
       agenda.#alarm({ id, at, every, method, args, n, failures, ...extras })
@@ -274,7 +281,8 @@ export class Agenda {
   /** Undefined if it was never used. */
   toData(): AgendaData | undefined {
     const workflows = this.workflows.all().map(({ head, steps }) => [head, [...steps.values()]] as const)
-    if (this.#last === 0 && this.alarmCount === 0 && workflows.length === 0) return undefined
+    if (this.#last === 0 && this.alarmCount === 0 && workflows.length === 0 && !this.#isDeleted)
+      return undefined
     const calls = [...this.calls()].map(
       ({ isInterrupted, id, n, key, method, args, until }) =>
         [isInterrupted, id, n, key, method, args, until] as const,
@@ -292,13 +300,18 @@ export class Agenda {
         failures,
         ...ending(extras),
       ]),
-      ...(calls.length + workflows.length === 0 ? ([] as const) : ([calls, workflows] as const)),
+      ...(calls.length + workflows.length > 0 || this.#isDeleted
+        ? ([calls, workflows, this.#isDeleted] as const)
+        : ([] as const)),
     ]
   }
 
   /** The highest number given so far. */
   get last(): number {
     return this.#last
+  }
+  get isDeleted(): boolean {
+    return this.#isDeleted
   }
   get sendCount(): number {
     return this.#sends?.size ?? 0
@@ -409,6 +422,9 @@ export class Agenda {
       case 'step':
         this.#workflows?.setStep(change[1], change[2])
         this.#raise(change[2].n)
+        break
+      case 'deleted':
+        this.#isDeleted = true
         break
       case 'finished':
         this.#workflows?.delete(change[1])

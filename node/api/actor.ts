@@ -146,6 +146,12 @@ export interface ActorContext<Present = unknown> {
   readonly present: ReadonlyMap<string, Present>
   /** The key-value store of the mesh, the same as `node.kv`. */
   readonly kv: KeyValueStore
+  /**
+   * Deletes this actor once the method has returned. That is a part of the call's change: its sends are delivered, and
+   * nothing happens if it throws. The next call makes a new actor; calls that were waiting fail with ActorDiedError.
+   * Throws StateError outside of a method that may change the state.
+   */
+  deleteSelf(): void
 }
 
 // biome-ignore lint/suspicious/noExplicitAny: any state, as a bound for inference

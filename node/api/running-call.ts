@@ -26,6 +26,7 @@ export interface AlarmsView {
   /** False if there is no alarm with that ID. */
   cancel(id: string): boolean
   list(): readonly ScheduledCall[]
+  deleteSelf(): void
 }
 
 /** Receives errors in an object's code that nobody can catch. */

@@ -54,6 +54,7 @@ export const LAST_READS_MS = 1000
 const LONG_CALL_MS = 200
 /** Sends and alarms have no time limit. A restore waits this long for a method, and then interrupts it. */
 const HANGING_MS = 10_000
+const DELETED: Answer = { kind: 'retry', why: 'it has deleted itself' }
 
 export class LiveActor {
   readonly log: ActorLog
@@ -89,6 +90,7 @@ export class LiveActor {
       init,
       (frame, alarm) => this.#runAlarm(frame, alarm),
       () => this.#makeWorkflows(resumed),
+      () => this.#gate.deleteActor(),
     )
     this.#execution = new Execution({
       ...init,
@@ -181,6 +183,7 @@ export class LiveActor {
   serve(): void {
     const jobs = this.#jobs
     this.#gate.begin()
+    if (this.log.agenda.isDeleted) this.#gate.deleteActor() // before a retry gets its answer
     this.#accepts = 'everything'
     jobs.touch()
     const waiting = jobs.takeAll()
@@ -425,6 +428,7 @@ export class LiveActor {
     const { frame } = job
     if (frame.key && this.#keyed.answerInTurn(frame, frame.key, (answer) => this.#jobs.answer(job, answer)))
       return undefined
+    if (this.log.agenda.isDeleted) return void this.#jobs.answer(job, DELETED) // self-deletion X2
     if (this.#answeredCalls.isInTurn(job.frame))
       return isSuspect(this.#init, job) ? this.#runSuspect(job) : this.#execution.run(job)
     this.#jobs.answer(job, { kind: 'retry', why: 'the send before it has not taken effect' })

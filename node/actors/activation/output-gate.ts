@@ -1,6 +1,7 @@
 // Answers of a live actor, and its calls to other actors, leave when everything that they depend on is acknowledged
 // (live-actor L2). If the class has a relaxed policy, some answers leave earlier (live-actor L6).
 
+import { orderDeletion } from '../agenda/self-deletion.ts'
 import { type Version, versionOf } from '../execute/executor.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
 import type { Relaxed } from '../type/checkpoint-policy.ts'
@@ -32,6 +33,8 @@ export class OutputGate {
   #begun: number
   /** Made on demand, for a relaxed policy. */
   #checkpoints: Checkpoints | undefined
+  /** Set once the actor has deleted itself. */
+  #deleted: Gate | undefined
 
   constructor(init: ActorParts) {
     this.#init = init
@@ -42,6 +45,12 @@ export class OutputGate {
   /** The first call comes next. */
   begin(): void {
     this.#begun = this.#init.log.sequence
+  }
+
+  /** The newest record says that the actor has deleted itself. */
+  deleteActor(): void {
+    const { entry, log, services } = this.#init
+    this.#deleted ??= once(orderDeletion(entry, log, services))
   }
 
   stop(): void {
@@ -94,7 +103,9 @@ export class OutputGate {
   /** Replies when the gate opens, and the record is as durable as the call asks for. */
   answer(frame: CallFrame, answer: Answer, record: number, gate: Gate, reply: Reply): void {
     const needsSync = frame.durability === 'synced'
-    gate(() => {
+    const deleted = this.#deleted
+    const passed: Gate = deleted ? (open) => deleted(() => gate(open)) : gate // self-deletion X3
+    passed(() => {
       if (!needsSync) return reply(answer)
       this.#sync(record).then(
         (isSynced) => isSynced && reply(answer),

@@ -158,6 +158,10 @@ export class AgendaDraft {
     return true
   }
 
+  deleteSelf(): void {
+    this.#change(['deleted'])
+  }
+
   /** By time. */
   list(): readonly ScheduledCall[] {
     return this.#all()

@@ -48,6 +48,7 @@ export class AgendaRunner {
   readonly #init: AgendaOwner
   readonly #run: AlarmRun
   readonly #makeWorkflows: () => WorkflowRunner
+  readonly #deleteActor: () => void
   // Made on demand, because most actors have no agenda.
   #numbers: OpenNumbers | undefined
   #outbox: Outbox | undefined
@@ -60,7 +61,13 @@ export class AgendaRunner {
   /** Numbers up to this one were given before. */
   readonly #before: number
 
-  constructor(init: AgendaOwner, run: AlarmRun, makeWorkflows: () => WorkflowRunner) {
+  constructor(
+    init: AgendaOwner,
+    run: AlarmRun,
+    makeWorkflows: () => WorkflowRunner,
+    deleteActor: () => void,
+  ) {
+    this.#deleteActor = deleteActor
     this.#makeWorkflows = makeWorkflows
     this.#init = init
     this.#run = run
@@ -74,6 +81,7 @@ export class AgendaRunner {
   start(): void {
     this.#hasStarted = true
     const { agenda } = this.#init.log
+    if (agenda.isDeleted) return this.#end()
     for (const entry of agenda.sends()) if (entry.n <= this.#before) this.#neededOutbox.add(entry)
     if (agenda.alarmCount > 0) this.ring()
     if (agenda.workflows.heads.length > 0) this.#followWorkflows()
@@ -81,6 +89,7 @@ export class AgendaRunner {
 
   /** Nothing has to be delivered or written. Only alarms and waiting workflows may be left, which wake the actor. */
   get isQuiet(): boolean {
+    if (this.#init.log.agenda.isDeleted) return false
     const isSent = this.#init.log.agenda.sendCount === 0 && (this.#outbox?.isQuiet ?? true)
     return isSent && this.#alarms?.isRinging !== true && this.#workflows?.isQuiet !== false
   }
@@ -150,9 +159,16 @@ export class AgendaRunner {
       () => this.#acknowledged(changes, closing),
       () => {}, // the actor has ended here
     )
+    if (log.agenda.isDeleted) this.#end()
     if (alarms) this.ring()
     if (changesWorkflows(changes)) this.#followWorkflows()
     return result
+  }
+
+  /** The deletion delivers the sends that are left (last-sends.ts). */
+  #end(): void {
+    this.stop()
+    this.#deleteActor()
   }
 
   /** Something may be due. */

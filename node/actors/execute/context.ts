@@ -3,7 +3,7 @@
 import { type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import type { ActorContext, AnyRef } from '../../api/actor.ts'
 import type { KeyValueStore } from '../../api/kv.ts'
-import { OWN_CALL } from '../../api/running-call.ts'
+import { callFor, OWN_CALL } from '../../api/running-call.ts'
 import { madeThrough } from '../call/ref.ts'
 import { besideCalls, type CallScope } from '../call/scope.ts'
 import { callIdOf, signalOf } from './instance.ts'
@@ -84,6 +84,10 @@ export class Context implements ActorContext, ContextData {
 
   get present(): ActorContext['present'] {
     return this.#reachable.present(this.key)
+  }
+
+  deleteSelf(): void {
+    callFor({ context: this }, 'this.context.deleteSelf').changing('delete it').deleteSelf()
   }
 
   get signal(): AbortSignal {

@@ -103,6 +103,7 @@ export type Question =
     }
   | { readonly t: 'unset'; readonly run: number; readonly id: string }
   | { readonly t: 'list'; readonly run: number }
+  | { readonly t: 'deleteSelf'; readonly run: number }
   | {
       readonly t: 'start'
       readonly run: number

@@ -160,6 +160,7 @@ export class PeerProxy {
         const args = own(encodeArguments(values, `${info.name}.${method}`))
         return ask({ t: 'set', run, id, when, method, args }) as string
       },
+      deleteSelf: () => void ask({ t: 'deleteSelf', run }),
       cancel: (id) => ask({ t: 'unset', run, id }) as boolean,
       list: () => decodeUser(ask({ t: 'list', run }) as Uint8Array, this.makeRef) as readonly ScheduledCall[],
     }

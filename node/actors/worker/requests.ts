@@ -249,6 +249,7 @@ export class WorkerRequests {
         question.method,
         decodeUser(question.args, asReference) as unknown[],
       )
+    if (question.t === 'deleteSelf') return void agenda.deleteSelf()
     if (question.t === 'unset') return agenda.cancel(question.id)
     if (question.t === 'list') return own(encodeUser(agenda.list(), 'list'))
     const { id, when, method, args } = question

@@ -1,0 +1,111 @@
+import { expect, test } from 'vitest'
+import { Actor, type Workflow } from '../../node/index.ts'
+import { createTestMesh, everyCrash } from './index.ts'
+
+class Shop extends Actor {
+  override state = { orders: [] as string[][] }
+  order(items: string[]) {
+    this.state.orders.push(items)
+  }
+  orders() {
+    return this.state.orders
+  }
+}
+
+class Cart extends Actor {
+  static readonly options = { readOnly: ['peek'] }
+  override state = { items: [] as string[] }
+  add(item: string) {
+    return this.state.items.push(item)
+  }
+  checkOut() {
+    this.context.deleteSelf()
+    if (this.state.items.includes('gold')) throw new Error('too dear')
+    void this.context.actor(Shop, 'main').send.order(this.state.items)
+    return 'thanks'
+  }
+  peek() {
+    this.context.deleteSelf()
+  }
+  byAlarm() {
+    this.schedule.after(60_000, this.checkOut)
+  }
+  byWorkflow() {
+    this.workflows.start('end', this._end)
+  }
+  async _end(flow: Workflow) {
+    await flow.sleep('a minute', 60_000)
+    await flow.turn('check out', () => this.checkOut())
+  }
+  hang() {
+    return new Promise(() => {})
+  }
+}
+
+const options = { peers: 3, actors: { Cart, Shop } }
+
+test('self-deletion X3: the caller gets its answer, and its next call reaches a new actor', async () => {
+  await using mesh = await createTestMesh(options)
+  for (const through of [mesh.node, ...mesh.peers.map((peer) => mesh.peer(peer))]) {
+    const cart = through.actor(Cart, 'ada')
+    expect(await cart.add('tea')).toBe(1)
+    expect(await cart.checkOut()).toBe('thanks')
+    expect(await cart.with({ durability: 'synced', idempotencyKey: 'k' }).checkOut()).toBe('thanks')
+  }
+})
+
+test('self-deletion X2: a call that waits behind the deletion is not acknowledged', async () => {
+  await using mesh = await createTestMesh(options)
+  const cart = mesh.actor(Cart, 'ada')
+  await cart.add('tea')
+  const [, added] = await Promise.allSettled([cart.checkOut(), cart.add('milk')])
+  expect(added).toMatchObject({ reason: { code: 'ACTOR_DIED' } })
+})
+
+test('a method that throws or only reads deletes nothing', async () => {
+  await using mesh = await createTestMesh(options)
+  const cart = mesh.actor(Cart, 'ada')
+  await cart.add('gold')
+  await expect(cart.checkOut()).rejects.toThrow('too dear')
+  await expect(cart.peek()).rejects.toThrow('read-only')
+  await mesh.advance('1 minute')
+  expect(await cart.add('tea')).toBe(2)
+})
+
+test.each(['checkOut', 'byAlarm', 'byWorkflow'] as const)(
+  'self-deletion X1: wherever its host crashes, %s deletes the actor and delivers its send once',
+  async (how) => {
+    await everyCrash(options, async (mesh) => {
+      const cart = mesh.actor(Cart, 'ada')
+      await cart.add('tea')
+      await cart[how]().catch((error) => expect(error).toMatchObject({ code: 'ACTOR_DIED' }))
+      for (const _ of ['its time', 'a recovery']) await mesh.advance('2 minutes')
+      expect(await mesh.actor(Shop, 'main').orders()).toEqual([['tea']])
+      expect(await mesh.node.hasActor(Cart, 'ada')).toBe(false)
+      expect(await mesh.node.deadLetters()).toEqual([])
+    })
+  },
+)
+
+test('self-deletion X1: an actor is not deleted while its keepers are away', async () => {
+  const [hosting, keeping] = [{ labels: { job: 'host' } }, { labels: { job: 'keep' } }]
+  await using mesh = await createTestMesh({ ...options, peers: [hosting, {}, {}, {}, keeping] })
+  await mesh.peer(0).createActor(Cart, 'ada', { options: { ...hosting, keepers: { count: 1, ...keeping } } })
+  const cart = mesh.actor(Cart, 'ada')
+  await cart.add('tea')
+  await mesh.crash(4)
+  await expect(cart.with({ timeoutMs: 3000 }).checkOut()).rejects.toThrow()
+  expect(cart.status()?.status).not.toBe('stopping')
+})
+
+test.each([false, true])('force deletes an actor that hangs; another deletion waits: %s', async (waits) => {
+  await using mesh = await createTestMesh({ ...options, patienceMs: 10 })
+  const cart = mesh.actor(Cart, 'ada')
+  await cart.add('tea')
+  const hanging = cart.hang().catch((error) => error.code)
+  const waiting = waits && mesh.node.deleteActor(Cart, 'ada')
+  await mesh.actor(Shop, 'main').orders()
+  await Promise.all([waiting, mesh.node.deleteActor(Cart, 'ada', { force: true })])
+  expect(await hanging).toBe('ACTOR_DIED')
+  expect(await cart.add('milk')).toBe(1)
+})
