@@ -22,6 +22,7 @@ const method = (name: string, ms: readonly number[], more: Partial<MethodFigures
 const peer = (name: string, more: Partial<MeasuredPeer>): MeasuredPeer => ({
   peer: { peerId: `12D3KooW${name}`, name },
   sinceMs: 60_000,
+  trend: [],
   methods: [],
   actors: [],
   warnings: ['two peers have no majority'],

@@ -24,6 +24,8 @@ export interface MeasuredPeer {
   readonly sinceMs: number
   /** The app's methods that ran there, or whose calls from there failed without running. */
   readonly methods: readonly MethodFigures[]
+  /** The sums of all methods at moments of the last ten minutes, about five seconds apart. The last one is now. */
+  readonly trend: readonly Totals[]
   /** The actors whose mailbox is longest, or whose call has run longest: at most 100. */
   readonly actors: readonly BusyActor[]
   /** Sentences for people, as in `status()`, but without the errors of apps. */
@@ -35,6 +37,14 @@ export interface MeasuredPeer {
   /** Bytes. */
   readonly memory: { readonly rss: number; readonly heapUsed: number }
   readonly disk: DiskFigures
+}
+
+/** What a peer had counted `agoMs` before its answer: see {@link MethodFigures}. */
+export interface Totals {
+  readonly agoMs: number
+  readonly calls: number
+  readonly errors: number
+  readonly sumMs: number
 }
 
 /** Bytes. */

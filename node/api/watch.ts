@@ -58,3 +58,6 @@ export interface Presence<Value = unknown> extends Disposable {
   /** Resolves with undefined after `end`, or with the error that has ended it as it ends a watch. */
   readonly ended: Promise<Error | undefined>
 }
+
+/** Can be watched on every actor, and gives the number of its newest record. It reveals no state, so every role may. */
+export const RECORD = '#record'

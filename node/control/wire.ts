@@ -7,6 +7,9 @@ import { toReadable } from './readable.ts'
 /** Limits a call's arguments and result. Larger values belong in an app, not on a command line. */
 export const MAX_BODY_BYTES = 16 * 1024 * 1024
 
+/** For `{ type, name }`. Each line of its answer is `{ change: <record> }`, or the last one `{ error }`. */
+export const ACTOR_WATCH_ROUTE = 'POST /v1/watch'
+
 export const KV_WATCH_ROUTE = 'POST /v1/kv/watch'
 
 /** The request of a watch. */

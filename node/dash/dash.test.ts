@@ -1,6 +1,8 @@
 // The page in a real browser, against a real node. Skipped where there is no Chromium.
 
+import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
+import { get } from 'node:http'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { type Browser, chromium, type Page } from 'playwright-core'
@@ -11,6 +13,8 @@ import { CHROMIUM } from '../test-support/chromium.ts'
 
 /** For a browser on a busy machine. */
 const PATIENCE = { timeout: 60_000 }
+
+const thought = Promise.withResolvers<void>()
 
 class Note extends Actor<{ text: string; edits: number }> {
   static readonly options = { retry: { attempts: 1 } }
@@ -28,6 +32,9 @@ class Note extends Actor<{ text: string; edits: number }> {
   async _publish(flow: Workflow): Promise<void> {
     await flow.step('print', ({ attempt }) => attempt > 1 || this.fail(), { attempts: 2, delayMs: 1 })
     await flow.until('approval', () => false, { timeoutMs: 3_600_000 })
+  }
+  think(): Promise<void> {
+    return thought.promise
   }
   fail(): void {
     throw new RangeError('no <b>ink</b>')
@@ -74,6 +81,16 @@ test('serve-dash D2: secrets and files cannot be asked for', async () => {
     expect((await answer(path)).status, path).not.toBe(200)
 })
 
+test('serve-dash D4: another site gets nothing, even with the token', async () => {
+  const statusWith = async (headers: Record<string, string>): Promise<number> =>
+    (await once(get(`${node.dashboard}v1/status`, { headers }), 'response'))[0].resume().statusCode
+  for (const host of ['example.com', 'localhost.example.com:80', '127.0.0.1.example.com'])
+    expect(await statusWith({ host, origin: `http://${host}` }), host).toBe(403)
+  for (const origin of ['http://example.com', 'http://127.0.0.1:1', 'null'])
+    expect(await statusWith({ origin }), origin).toBe(403)
+  expect(await statusWith({ host: 'localhost:8080', origin: 'http://localhost:8080' })).toBe(200)
+})
+
 describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   let browser: Browser
   let page: Page
@@ -98,8 +115,10 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   const open = (view: string) => page.getByRole('link', { name: view, exact: true }).click()
 
   test('it shows what fails, live, and each view', PATIENCE, async () => {
-    await see('Slowest methods')
-    await see('Note: only berlin keeps copies')
+    await see('2 actors with 1 copy')
+    await see('Only berlin keeps copies')
+    // The only calls so far were made before the page was opened.
+    expect(await page.getByText('peak').first().textContent()).toMatch(/[1-9]/)
     await node
       .actor(Note, 'a')
       .fail()
@@ -111,11 +130,12 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await page.waitForFunction('document.documentElement.scrollWidth <= 390')
     await open('Peers')
     await see('berlin')
-    await open('Losses')
+    await open('Reports')
     await see('No peer was lost.')
     await open('Actors')
     await page.getByRole('link', { name: 'Note/b' }).click()
     await see('"<b>bold</b>"')
+    await page.getByText('live', { exact: true }).waitFor() // From now on, only the watch makes it read again.
     await node.actor(Note, 'b').write('<img src=x onerror=alert(1)>\u001b[31m')
     await node.actor(Note, 'b').remind()
     await see('"<img src=x onerror=alert(1)>\\u001b[31m"')
@@ -132,19 +152,33 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await see('Call write("second") on Note/a?')
     await page.getByRole('button', { name: 'Yes' }).click()
     await see('text: "second"')
-    await page.getByRole('button', { name: 'What changed' }).nth(1).waitFor()
-    await page.getByRole('button', { name: 'What changed' }).first().click()
+    const writes = page.getByRole('button', { name: 'write' })
+    await writes.nth(1).waitFor()
+    await writes.first().click()
     await see('"first" → "second"')
-    await page.getByRole('button', { name: 'Restore' }).nth(1).click()
+    await writes.nth(1).click()
+    await page.getByRole('button', { name: 'Rewind' }).click()
     await see('Give Note/a its state of record')
     expect(changes.filter((text) => text.includes('rewind'))).toEqual([])
     await page.getByRole('button', { name: 'Yes' }).click()
-    await see('"first"')
+    await see('rewound to')
+    await see('text: "first"')
     expect(changes.join()).toMatch(
       /call write of Note\/a.*rewind to record \d+ of Note\/a, asked from 127\.0\.0\.1/,
     )
     expect(changes.join()).not.toContain('second')
     expect(wrong).toEqual([])
+  })
+
+  test('long work is no fault', PATIENCE, async () => {
+    const thinking = node.actor(Note, 'a').think()
+    await open('Overview')
+    await see('in think for')
+    expect(await page.getByText('do not answer').count()).toBe(0)
+    await page.getByRole('link', { name: 'Note/a' }).last().click()
+    await see('It is working')
+    thought.resolve()
+    await thinking
   })
 
   test('a workflow is a time line, with errors and what is due', PATIENCE, async () => {
@@ -198,6 +232,11 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
     await page.getByLabel('Status').selectOption('')
     await page.getByLabel('Name begins with').pressSequentially('n207')
     await expect.poll(shown, PATIENCE).toEqual(['Note/n207'])
+    await page.getByLabel('Type').selectOption('')
+    for (const text of ['n208', 'Note/n209']) {
+      await page.getByLabel('Name begins with').fill(text)
+      await expect.poll(shown, PATIENCE).toEqual([`Note/${text.slice(-4)}`])
+    }
     await page.goto(`${node.dashboard}#/actors/Note/nobody`)
     await see('There is no such actor.')
     expect(wrong).toEqual([])
@@ -213,7 +252,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
       { id: 1, kind: 'lost', at: 0, boot: `${node.peerId}/1`, cause: 'silent', actors, more: 300 },
     ]
     await page.route('**/v1/reports', (route) => route.fulfill({ json }))
-    await open('Losses')
+    await open('Reports')
     await see('berlin was lost, and is back')
     await page.getByText('1 actor dead').click()
     await see('no <b>copy</b> was left; now deleted')

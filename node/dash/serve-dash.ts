@@ -4,6 +4,8 @@
 //  D2 The page can do what its buttons do. Requests for secrets, for files on this machine and for the end of a peer are
 //     not passed on.
 //  D3 The browser loads nothing from other hosts, and other pages cannot show this one in a frame.
+//  D4 Other sites get nothing, even with the token: neither by a request from their page, nor by a name of theirs that
+//     leads to this machine (DNS rebinding).
 
 import { randomBytes, timingSafeEqual } from 'node:crypto'
 import { readFile } from 'node:fs/promises'
@@ -13,7 +15,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Route } from '../control/routes.ts'
 import { ControlSocket } from '../control/socket.ts'
-import { ControlError, MAX_BODY_BYTES } from '../control/wire.ts'
+import { ACTOR_WATCH_ROUTE, ControlError, MAX_BODY_BYTES } from '../control/wire.ts'
 import { PACKAGE_ROOT } from '../entries.ts'
 import { inTurns } from '../http-turns.ts'
 
@@ -35,11 +37,12 @@ export interface DashServer {
 const PAGE = fileURLToPath(new URL('node/dash/page', PACKAGE_ROOT))
 /** For the one script that is in the page itself: the map of its imports. */
 const NONCE = randomBytes(12).toString('base64')
-const POLICY = `default-src 'none'; script-src 'self' 'nonce-${NONCE}'; style-src 'self'; connect-src 'self'; img-src data:; base-uri 'none'; form-action 'none'; frame-ancestors 'none'`
+const POLICY = `default-src 'none'; script-src 'self' 'nonce-${NONCE}'; style-src 'self'; connect-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'`
 const TYPES: Readonly<Record<string, string>> = {
   css: 'text/css; charset=utf-8',
   html: 'text/html; charset=utf-8',
   js: 'text/javascript; charset=utf-8',
+  svg: 'image/svg+xml',
 }
 
 /** What the page imports by name. page/index.html has the same names in its import map. */
@@ -76,6 +79,10 @@ const CHANGES: ReadonlySet<string> = new Set<Route>([
 
 /** A call takes this long at most, as on the command line. */
 const ANSWER_MS = 35_000
+/** Peers without a control socket count only while somebody asks. The charts need their last minutes. */
+const KEEP_COUNTING_MS = 30_000
+/** With any port, because ssh may forward another one. */
+const THIS_MACHINE = /^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/
 
 export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Promise<DashServer> {
   const token = randomBytes(24).toString('base64url')
@@ -90,6 +97,15 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
   )
 
   async function answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const { host = '', origin = `http://${host}` } = request.headers
+    if (!THIS_MACHINE.test(host) || origin !== `http://${host}`)
+      // D4
+      return send(
+        response,
+        403,
+        'text/plain',
+        'Open this page at 127.0.0.1 or localhost. From elsewhere, forward its port with ssh.\n',
+      )
     const [, given = '', ...rest] = (request.url ?? '').split('?')[0]!.split('/')
     if (!isSame(given, token))
       // D1
@@ -97,13 +113,14 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
     const path = rest.join('/')
     if (!path.startsWith('v1/')) return sendFile(response, path)
     const route = `${request.method} /${path}`
-    if (!READS.has(route) && !CHANGES.has(route))
+    if (!READS.has(route) && !CHANGES.has(route) && route !== ACTOR_WATCH_ROUTE)
       // D2
       return sendJson(response, 404, {
         error: { code: 'UNKNOWN_ROUTE', message: `the page cannot ask for ${route}` },
       })
     try {
       const body = await bodyOf(request)
+      if (route === ACTOR_WATCH_ROUTE) return await passWatch(body, response)
       if (CHANGES.has(route)) changed(inWords(path, body, request.socket.remoteAddress))
       sendJson(response, 200, await node.send(route, body, ANSWER_MS))
     } catch (error) {
@@ -112,13 +129,26 @@ export async function serveDash({ dataDir, port = 0, changed }: DashOptions): Pr
     }
   }
 
+  /** The page only needs to hear that something has changed, so one that reads slowly gets fewer lines. */
+  function passWatch(body: unknown, response: ServerResponse): Promise<void> {
+    const gone = new AbortController()
+    response.once('close', () => gone.abort())
+    begin(response, 200, 'application/x-ndjson')
+    const pass = (line: unknown): unknown =>
+      response.writableNeedDrain || response.write(`${JSON.stringify(line)}\n`)
+    return node.lines(ACTOR_WATCH_ROUTE, body, pass, gone.signal)
+  }
+
   await new Promise<void>((resolve, reject) => {
     server.once('error', reject)
     server.listen(port, '127.0.0.1', resolve)
   })
+  const askFigures = (): unknown => node.send('GET /v1/figures', undefined, ANSWER_MS).catch(() => {}) // the page shows errors
+  const counting = setInterval(askFigures, KEEP_COUNTING_MS)
   return {
     url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/${token}/`,
     close: () => {
+      clearInterval(counting)
       server.close()
       server.closeAllConnections()
     },
@@ -181,12 +211,16 @@ const sendJson = (response: ServerResponse, status: number, body: unknown): void
 
 function send(response: ServerResponse, status: number, type: string, body: string): void {
   if (response.headersSent) return void response.end()
+  begin(response, status, type)
+  response.end(body)
+}
+
+function begin(response: ServerResponse, status: number, type: string): void {
   response.writeHead(status, {
     'content-type': type,
     'cache-control': 'no-store',
-    'referrer-policy': 'no-referrer',
+    'referrer-policy': 'same-origin', // with 'no-referrer', a browser may hide the page's origin, too
     'x-content-type-options': 'nosniff',
     'content-security-policy': POLICY, // D3
   })
-  response.end(body)
 }

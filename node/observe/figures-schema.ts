@@ -34,6 +34,7 @@ const figures = object<Omit<MeasuredPeer, 'missing'>>({
   peer: object({ peerId: name, name }),
   sinceMs: number,
   methods: list(method, 10_000),
+  trend: list(object({ agoMs: number, calls: number, errors: number, sumMs: number }), 1000),
   actors: list(actor, 1000),
   warnings: list(text(10_000), 1000),
   eventLoop: object({ p50Ms: number, p99Ms: number, maxMs: number }),

@@ -47,8 +47,9 @@ export class Figures {
     this.#count()
   }
 
-  /** Ends what nobody wants any more. To be called now and then. */
+  /** Keeps the trend, and ends what nobody wants any more. To be called now and then. */
   look(): void {
+    this.#methods?.table.sample(performance.now())
     if (this.#askedAt + ASKED_MS > performance.now()) return
     this.#vitals?.stop()
     this.#vitals = undefined
@@ -81,6 +82,7 @@ export class Figures {
       peer: refOf(mesh.self),
       sinceMs: this.#askedAt - since,
       methods: table.figures(running),
+      trend: table.trend(this.#askedAt),
       actors: busiest(actors),
       warnings: warnings.texts,
       ...this.#vitals.read(),

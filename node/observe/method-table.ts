@@ -4,13 +4,18 @@
 import { subscribe, unsubscribe } from 'node:diagnostics_channel'
 import { isReserved } from '../actors/type/reserved.ts'
 import type { CallEnded, ChannelMessages, MethodRan } from '../api/channels.ts'
-import { type MethodFigures, TIME_BOUNDS_MS } from '../api/figures.ts'
+import { type MethodFigures, TIME_BOUNDS_MS, type Totals } from '../api/figures.ts'
 import { ByMethod } from './by-method.ts'
 
 const MAX_ERROR_TEXT = 300
 /** The codes of errors come from the app, so they need a limit. Further ones are counted together. */
 const MAX_ERRORS = 20
 const OTHERS = 'OTHERS'
+const SAMPLE_MS = 5000
+/** Ten minutes. */
+const MAX_SAMPLES = 120
+
+type Sample = Omit<Totals, 'agoMs'> & { readonly at: number }
 
 interface Counts {
   readonly type: string
@@ -29,6 +34,7 @@ export class MethodTable {
     const buckets = Array.from({ length: TIME_BOUNDS_MS.length + 1 }, () => 0)
     return { type, method, calls: 0, errors: Object.create(null), sumMs: 0, maxMs: 0, buckets }
   })
+  readonly #samples: Sample[] = [this.#sumsAt(performance.now())]
 
   constructor(peer: string) {
     this.#peer = peer
@@ -39,6 +45,26 @@ export class MethodTable {
   stop(): void {
     unsubscribe(RUNS, this.#ran)
     unsubscribe(CALLS, this.#called)
+  }
+
+  /** To be called every second or so. Here and below, `now` is `performance.now()`. */
+  sample(now: number): void {
+    if (now - this.#samples.at(-1)!.at < SAMPLE_MS) return
+    if (this.#samples.push(this.#sumsAt(now)) > MAX_SAMPLES) this.#samples.shift()
+  }
+
+  trend(now: number): readonly Totals[] {
+    return [...this.#samples, this.#sumsAt(now)].map(({ at, ...sums }) => ({ agoMs: now - at, ...sums }))
+  }
+
+  #sumsAt(at: number): Sample {
+    const sums = { at, calls: 0, errors: 0, sumMs: 0 }
+    for (const { calls, errors, sumMs } of this.#methods.values) {
+      sums.calls += calls
+      sums.sumMs += sumMs
+      for (const count of Object.values(errors)) sums.errors += count
+    }
+    return sums
   }
 
   /** `running`: the runs that have not ended. */

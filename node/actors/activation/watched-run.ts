@@ -1,7 +1,9 @@
 // One run of a watched method. It is a read without a caller: it has no job, and does not count as a use of the actor.
 
+import { encode } from '../../../checkpoint/records/codec.ts'
 import { nameOfActor } from '../../../mesh/ids.ts'
 import { methodRan } from '../../api/channels.ts'
+import { RECORD } from '../../api/watch.ts'
 import { mark } from '../../blocked-loop.ts'
 import { tracing } from '../../tracing.ts'
 import { listerOf } from '../agenda/workflows-draft.ts'
@@ -54,6 +56,10 @@ function run(parts: WatchedParts, feed: Feed): true | Promise<true> {
   const { clock, mesh } = services
   const { method, args, trace } = feed
   const base = versionOf(log)
+  if (method === RECORD) {
+    feed.take({ result: encode(base.sequence), patches: undefined, left: false }, base.sequence, base.copy)
+    return true
+  }
   const since = clock.now()
   // Later runs serve all watchers, and belong to the trace of none.
   const span = trace && tracing.tracer?.run({ type: info.name, method }, trace)
@@ -61,7 +67,7 @@ function run(parts: WatchedParts, feed: Feed): true | Promise<true> {
   const take = (outcome: Outcome): true => {
     const error = 'error' in outcome ? outcome.error : errorOfTaking(parts, feed, outcome, base)
     if (error !== undefined) feed.threw(error, base.sequence)
-    if ('error' in outcome) spoil() // own-state O2
+    if ('error' in outcome) spoil() // own-state O2: it may have left fields half changed
     span?.end(error && errorType(error))
     if (!methodRan.hasSubscribers) return true
     const actor = { peer: mesh.self, type: info.name, name: nameOfActor(entry.key) }

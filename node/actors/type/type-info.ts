@@ -9,6 +9,7 @@ import { Actor, COPY } from '../../api/actor.ts'
 import type { ActorOptions, InstanceOptions } from '../../api/actor-options.ts'
 import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
+import { RECORD } from '../../api/watch.ts'
 import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { type KeptHistory, keptHistoryOf } from './kept-history.ts'
@@ -292,6 +293,7 @@ export type How = 'call' | 'stream' | 'watch' | 'system' | 'alarm'
 export function checkMethod(info: TypeInfo, method: string, how: How): void {
   if (how === 'system' && SYSTEM_CALLS.has(method)) return
   if (how === 'alarm' && method === RESOLVE_WORKFLOW) return
+  if (how === 'watch' && method === RECORD) return
   if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) {
     if (how === 'watch') return checkWatchable(info, method)
     const isStream = info.generators.has(method)

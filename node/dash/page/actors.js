@@ -1,21 +1,46 @@
 // The actors, one page at a time, with a search by the beginning of their names.
 
 import { useEffect, useRef, useState } from 'preact/hooks'
-import { html } from './html.js'
-import { actorsIn, ask } from './mesh.js'
-import { actorLink, stuckActors } from './overview.js'
+import { actorLink, badge, html } from './html.js'
+import { actorsIn, ask, liveKeepers } from './mesh.js'
+import { workingActors } from './overview.js'
 import { plural } from './words.js'
 
 const PAGE = 100
 
-export const statusClass = (status) =>
-  ({ running: 'good', dead: 'bad', waiting: 'warn', busy: 'warn' })[status] ?? 'soft'
+export const toneOf = (status) =>
+  ({ running: 'good', dead: 'bad', waiting: 'warn', busy: 'active' })[status] ?? 'soft'
 
-/** More than wanted, after a move, is no news. */
-const copiesOf = ({ keepers, keepersWanted }) =>
-  keepers.length < keepersWanted ? `${keepers.length} of ${keepersWanted}` : keepersWanted
+/** A dot for each copy that there should be. More than those, after a move, are no news. */
+function copiesOf(mesh, actor) {
+  const names = liveKeepers(mesh, actor).map(({ name }) => name)
+  const dots = Array.from(
+    { length: actor.keepersWanted },
+    (_, n) => html`<span class=${`dot ${n < names.length ? 'good' : 'warn hollow'}`}></span>`,
+  )
+  return html`<span role="img" aria-label=${plural(names.length, 'copy', 'copies')} title=${names.join(', ')}>${dots}</span>`
+}
 
 const keyOf = ({ type, name }) => `${type}/${name}`
+
+/** The mesh finds names within a type by an index. So a search in all types asks for each in turn, until the page is full. */
+async function find({ type, prefix, after }, groups) {
+  if (type !== undefined || prefix === '') return ask('actors', { type, prefix, after, limit: PAGE })
+  const page = { actors: [], unreadable: [] }
+  for (const start of [...new Set(groups.map((group) => `${group.type}/`))].sort()) {
+    if (start < after && !after.startsWith(start)) continue
+    const { actors, unreadable = [] } = await ask('actors', {
+      type: start.slice(0, -1),
+      prefix,
+      after,
+      limit: PAGE + 1,
+    })
+    page.actors.push(...actors)
+    page.unreadable.push(...unreadable)
+    if (page.actors.length > PAGE) break
+  }
+  return { ...page, ...pageOf(page.actors, { prefix, after }) }
+}
 
 /** A page costs the mesh some reads. So only one is asked for at a time, and none while nobody looks. */
 function usePage(query, { groups }) {
@@ -25,16 +50,15 @@ function usePage(query, { groups }) {
   const look = async () => {
     if (isAsking.current || query === undefined) return
     isAsking.current = true
-    const answer = await ask('actors', query).catch((error) => ({ error }))
+    const answer = await find(query, groups).catch((error) => ({ error }))
     isAsking.current = false
     setPage({ ...answer, wanted })
   }
   useEffect(() => void (page.wanted !== wanted && look()), [wanted, page])
   useEffect(() => void (document.hidden || look()), [groups])
-  return page.wanted === wanted ? page : {}
+  return page.wanted === wanted ? page : { actors: page.actors }
 }
 
-/** The few with an unusual status are not searched for among millions: the registry and the figures name them. */
 function pageOf(actors, { type, prefix, after = '' }) {
   const found = actors
     .filter(
@@ -50,16 +74,24 @@ export function Actors({ mesh, type: first = '' }) {
   const { type, prefix, status, starts } = search
   const change = (field) => (event) => setSearch({ ...search, [field]: event.target.value, starts: [] })
   const turnTo = (starts) => () => setSearch({ ...search, starts })
-  const query = { type: type || undefined, prefix: type && prefix, after: starts.at(-1), limit: PAGE }
+  // People paste whole names, such as Cart/ada.
+  const typed = mesh.groups.find((group) => prefix.startsWith(`${group.type}/`))?.type
+  const query = {
+    type: typed ?? (type || undefined),
+    prefix: typed ? prefix.slice(typed.length + 1) : prefix,
+    after: starts.at(-1),
+  }
+  // The few with an unusual status are not searched for among millions: the registry and the figures name them.
   const listed = usePage(status === '' ? query : undefined, mesh)
   const named = new Map(mesh.actors.map((actor) => [keyOf(actor), actor]))
-  const busy = stuckActors({ ...mesh, actors: [] }).map((actor) => ({
+  const busy = workingActors(mesh).map((actor) => ({
     ...actor,
     ...named.get(keyOf(actor)),
     status: 'busy',
   }))
-  const stuck = new Set(busy.map(keyOf))
-  const statusOf = (actor) => (actor.status === 'running' && stuck.has(keyOf(actor)) ? 'busy' : actor.status)
+  const working = new Set(busy.map(keyOf))
+  const statusOf = (actor) =>
+    actor.status === 'running' && working.has(keyOf(actor)) ? 'busy' : actor.status
   const having = (all) => all.filter((each) => each.status === status)
   const {
     actors,
@@ -79,12 +111,12 @@ export function Actors({ mesh, type: first = '' }) {
   const isPartial = status !== '' && groups.some(({ count, names }) => count > names?.length)
   return html`<h1>${plural(actorsIn(groups), 'actor')}</h1>
     <div class="row">
+      <input class="grow" type="search" aria-label="Name begins with" value=${prefix}
+        placeholder="Search by the beginning of a name" onInput=${change('prefix')} />
       <select aria-label="Type" value=${type} onChange=${change('type')}>
         <option value="">any type</option>
         ${options('type', mesh.groups)}
       </select>
-      <input type="search" aria-label="Name begins with" value=${query.prefix} disabled=${type === ''}
-        placeholder=${type === '' ? 'Choose a type to search' : 'Name begins with'} onInput=${change('prefix')} />
       <select aria-label="Status" value=${status} onChange=${change('status')}>
         <option value="">any status</option>
         ${options('status', unusual)}
@@ -93,26 +125,26 @@ export function Actors({ mesh, type: first = '' }) {
     ${error && html`<p class="bad" role="alert">${error.message}</p>`}
     ${unreadable.map((why) => html`<p class="warn">Actors may be missing: ${why}</p>`)}
     ${isPartial && html`<p class="soft">Only a few actors of each shard are shown.</p>`}
-    <section class="scroll">
+    <section>
       <table>
         <thead>
-          <tr><th scope="col">Actor</th><th scope="col">Status</th><th scope="col">Peer</th>
-            <th scope="col" class="number">Copies</th><th scope="col" class="number">Restarts</th></tr>
+          <tr><th scope="col">Actor</th><th scope="col">Status</th><th scope="col" class="wide">Host</th>
+            <th scope="col" class="number">Copies</th><th scope="col" class="number wide">Restarts</th></tr>
         </thead>
         <tbody>
           ${actors?.map(
             (actor) => html`<tr key=${keyOf(actor)}>
             <td>${actorLink(actor)}</td>
-            <td class=${statusClass(statusOf(actor))}>${statusOf(actor)}</td>
-            <td>${actor.peer?.name}</td>
-            <td class="number">${actor.keepers && copiesOf(actor)}</td>
-            <td class="number">${actor.restarts}</td>
+            <td>${badge(toneOf(statusOf(actor)), statusOf(actor))}</td>
+            <td class="wide">${actor.peer?.name}</td>
+            <td class="number">${actor.keepers && copiesOf(mesh, actor)}</td>
+            <td class="number wide">${actor.restarts}</td>
           </tr>`,
           )}
         </tbody>
       </table>
-      ${actors?.length === 0 && html`<p class="soft">None</p>`}
-      <div class="row">
+      ${actors?.length === 0 && html`<p class="empty">No actor was found.</p>`}
+      <div class="row end">
         ${starts.length > 0 && html`<button onClick=${turnTo(starts.slice(0, -1))}>Previous page</button>`}
         ${next && html`<button onClick=${turnTo([...starts, next])}>Next page</button>`}
       </div>

@@ -23,6 +23,6 @@ export function Confirm({ question, close, done }) {
   return html`<dialog ref=${dialog} onClose=${close}>
     <p>${question?.text}</p>
     ${error && html`<p class="bad" role="alert">${error}</p>`}
-    <div class="row"><button onClick=${act}>Yes</button><button onClick=${close}>No</button></div>
+    <div class="row end"><button onClick=${close}>No</button><button class="primary" onClick=${act}>Yes</button></div>
   </dialog>`
 }

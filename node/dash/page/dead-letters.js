@@ -29,8 +29,8 @@ export function DeadLetters({ mesh, actor }) {
       setAsked({ text, act: () => ask(`dead-letters/${how}`, { ids: [id] }) })
     return html`<li key=${id}>
       <div class="row">
-        <span>${id}: <strong>${call}</strong></span>
-        <span class="soft">
+        <code>${call}</code>
+        <span class="soft grow">
           ${kind}${sender}, ${plural(attempts, 'attempt')}${runs > 1 && `, ${runs} runs`}, ${time(at)}
         </span>
         <button onClick=${confirm('retry', kind === 'workflow' ? `Continue ${call} at its failed step?` : `Run ${call} again?`)}>Retry</button>
@@ -41,7 +41,7 @@ export function DeadLetters({ mesh, actor }) {
   })
   return html`<section>
     <h2>Dead letters</h2>
-    <ul class="plain">${rows}</ul>
+    <ul class="lines">${rows}</ul>
     ${letters.length === SHOWN && html`<p class="soft">These are the newest. "mesh dead-letters" lists all.</p>`}
     <${Confirm} question=${asked} close=${() => setAsked(undefined)} done=${look} />
   </section>`

@@ -2,18 +2,17 @@ import { render } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { Actor } from './actor.js'
 import { Actors } from './actors.js'
-import { html } from './html.js'
-import { Losses } from './losses.js'
+import { badge, html } from './html.js'
 import { useMesh } from './mesh.js'
 import { Overview } from './overview.js'
 import { Peers } from './peers.js'
-import { plural } from './words.js'
+import { Reports } from './reports.js'
 
 const VIEWS = {
   '': ['Overview', Overview],
   actors: ['Actors', Actors],
   peers: ['Peers', Peers],
-  losses: ['Losses', Losses],
+  reports: ['Reports', Reports],
 }
 
 /** The parts of the address behind `#/`. */
@@ -31,14 +30,14 @@ function Page() {
   const [, View] = VIEWS[view] ?? VIEWS['']
   const { status, error } = mesh
   return html`<header>
-      <strong>actor-mesh</strong>
+      <strong><img src="logo.svg" alt="" width="26" height="26" /> actor-mesh</strong>
       <nav aria-label="Views">
         ${Object.entries(VIEWS).map(([path, [title]]) => html`<a href=${`#/${path}`} aria-current=${path === view ? 'page' : undefined}>${title}</a>`)}
       </nav>
-      ${status && html`<span class="soft">${plural(status.members, 'peer')}, ${plural(status.actorsTotal, 'actor')}, head ${status.head?.name ?? 'none'}</span>`}
+      ${error ? badge('bad', 'not connected') : status && badge('good', `through ${status.name}`)}
     </header>
     <main>
-      ${error && html`<section class="bad" role="alert">${error.message}</section>`}
+      ${error && html`<section class="verdict bad" role="alert">${error.message}</section>`}
       ${
         status === undefined
           ? !error && html`<p>Asking the node…</p>`

@@ -1,14 +1,17 @@
-// The mesh as the page knows it: asked every second while the page can be seen.
+// The mesh as the page knows it: asked every second.
 
-import { useEffect, useState } from 'preact/hooks'
+import { useEffect, useMemo, useState } from 'preact/hooks'
 
 const EVERY_MS = 1000
 /** These are larger, and change less. */
 const ACTORS_EVERY = 3
 /** Figures are those of this many seconds. */
 const WINDOW = 30
-/** The chart goes back this far, in seconds. */
+/** The charts go back this far, with a point for each step. In seconds. */
 const KEPT = 600
+const STEP = 5
+/** Something is read again and again for at most this share of the time, because a large state costs its peer much. */
+const READING_SHARE = 0.1
 
 /** Resolves with the answer of the node. Rejects with its error, whose `code` and `message` say what to do. */
 export async function ask(path, body) {
@@ -27,6 +30,7 @@ export async function ask(path, body) {
 export function useMesh() {
   const [mesh, setMesh] = useState({
     samples: [],
+    trends: new Map(),
     groups: [],
     actors: [],
     members: [],
@@ -52,7 +56,8 @@ export function useMesh() {
           actors: groups?.flatMap(namedIn) ?? before.actors,
           members: members ?? before.members,
           reports: reports ?? before.reports,
-          samples: [...before.samples, sample].slice(-KEPT),
+          samples: [...before.samples, sample].slice(-1 - WINDOW),
+          trends: withTrends(before.trends, figures, sample.at),
         }))
       } catch (error) {
         if (!isOver) setMesh((before) => ({ ...before, error }))
@@ -67,6 +72,64 @@ export function useMesh() {
   }, [])
   return mesh
 }
+
+/**
+ * An answer that may be costly: `[{ value, error }, refresh]`. Refreshes come one at a time, and the last one is never
+ * left out. `read` must not change.
+ */
+export function useAnswer(read) {
+  const [answer, setAnswer] = useState({})
+  const refresh = useMemo(() => {
+    let [isWanted, isReading] = [false, false]
+    return async () => {
+      isWanted = true
+      if (isReading) return
+      for (isReading = true; isWanted; ) {
+        isWanted = false
+        const began = performance.now()
+        setAnswer(
+          await read().then(
+            (value) => ({ value }),
+            (error) => ({ error }),
+          ),
+        )
+        // One that waited for a lost peer has cost nothing, so the pause has a limit.
+        await pause(Math.min(10 * EVERY_MS, (performance.now() - began) / READING_SHARE))
+      }
+      isReading = false
+    }
+  }, [])
+  return [answer, refresh]
+}
+
+/** Calls `changed` at each new record of the actor. Returns whether the watch works. */
+export function useWatch({ type, name }, changed) {
+  const [isLive, setLive] = useState(false)
+  useEffect(() => {
+    if (document.hidden) return // A browser has few connections for all its tabs.
+    const over = new AbortController()
+    const follow = async () => {
+      const body = JSON.stringify({ type, name })
+      const response = await fetch('v1/watch', { method: 'POST', body, signal: over.signal })
+      const lines = response.body.pipeThrough(new TextDecoderStream()).getReader()
+      for (let read = await lines.read(); !read.done; read = await lines.read()) {
+        setLive(!read.value.includes('error'))
+        changed()
+      }
+    }
+    const keepFollowing = async () => {
+      for (; !over.signal.aborted; await pause(ACTORS_EVERY * EVERY_MS)) {
+        await follow().catch(() => {}) // The page says elsewhere what is wrong.
+        setLive(false)
+      }
+    }
+    void keepFollowing()
+    return () => over.abort()
+  }, [document.hidden])
+  return isLive
+}
+
+const pause = (ms) => new Promise((resolve) => setTimeout(resolve, ms))
 
 /** Only in a small mesh are these all actors. */
 const namedIn = (group) => group.names.map((name) => ({ ...group, name }))
@@ -129,17 +192,49 @@ export const warningsOf = ({ status, figures }) => [
   ...new Set([...status.warnings, ...figures.flatMap(({ warnings = [] }) => warnings)]),
 ]
 
-/** Calls and errors a second, for the chart: times, calls, errors. */
-export function ratesOf(samples) {
-  const total = ({ methods }, key) => [...methods.values()].reduce((sum, method) => sum + method[key], 0)
-  const rates = [[], [], []]
-  for (const [n, sample] of samples.entries()) {
-    const before = samples[n - 1]
-    if (before === undefined) continue
-    const seconds = sample.at - before.at
-    rates[0].push(sample.at)
-    rates[1].push(Math.max(0, total(sample, 'calls') - total(before, 'calls')) / seconds)
-    rates[2].push(Math.max(0, total(sample, 'failed') - total(before, 'failed')) / seconds)
+/** The totals of each peer over time. What a peer has forgotten in a crash stays on the page. */
+function withTrends(before, figures, now) {
+  const trends = new Map(before)
+  for (const { peer, trend } of figures.filter(({ missing }) => !missing)) {
+    const told = trend.map((totals) => ({ ...totals, at: now - totals.agoMs / 1000 }))
+    const older = (before.get(peer.peerId) ?? []).filter(({ at }) => at > now - KEPT && at < told[0].at - 1)
+    trends.set(peer.peerId, [...older, ...told])
   }
-  return rates
+  return trends
 }
+
+/** How much one of the totals has grown between two times. It falls when its peer starts again. */
+function growth(trend, key, from, to) {
+  let sum = 0
+  for (let n = 1; n < trend.length; n++) {
+    const [a, b] = [trend[n - 1], trend[n]]
+    const overlap = Math.min(to, b.at) - Math.max(from, a.at)
+    if (overlap > 0) sum += (Math.max(0, b[key] - a[key]) * overlap) / (b.at - a.at)
+  }
+  return sum
+}
+
+/** For the charts: times in seconds, calls and errors a second, and the average milliseconds of a call. */
+export function ratesOf({ trends, samples }) {
+  const all = [...trends.values()]
+  const now = samples.at(-1).at
+  const first = Math.max(now - KEPT, Math.min(now - 60, ...all.map(([{ at }]) => at + STEP)))
+  const times = []
+  for (let at = Math.ceil(first / STEP) * STEP; at < now; at += STEP) times.push(at)
+  times.push(now)
+  const perSecond = (key) =>
+    times.map((at) => all.reduce((sum, trend) => sum + growth(trend, key, at - STEP, at), 0) / STEP)
+  const calls = perSecond('calls')
+  return {
+    times,
+    calls,
+    errors: perSecond('errors'),
+    ms: perSecond('sumMs').map((sum, n) => (calls[n] > 0 ? sum / calls[n] : null)),
+  }
+}
+
+/** Those of its keepers that are there. */
+export const liveKeepers = ({ members }, { keepers }) =>
+  keepers.filter(({ peerId }) => members.some((member) => member.peerId === peerId && isThere(member)))
+
+export const isThere = ({ liveness }) => liveness !== 'dead' && liveness !== 'left'

@@ -1,69 +1,73 @@
-// The first view: which method fails or is slow, which actor is stuck, and what to do.
+// The first view: whether the data is safe, who is there, and what the methods do.
 
 import { Chart } from './chart.js'
 import { DeadLetters } from './dead-letters.js'
-import { html } from './html.js'
-import { hasUnnamed, ratesOf, recentMethods, warningsOf } from './mesh.js'
-import { duration, plural, rate } from './words.js'
+import { actorLink, html } from './html.js'
+import { actorsIn, hasUnnamed, isThere, liveKeepers, ratesOf, recentMethods, warningsOf } from './mesh.js'
+import { PeerCard } from './peers.js'
+import { duration, plural, rate, sentence } from './words.js'
 
-const TOP = 5
-/** A call that runs for longer, or a mailbox that waits for longer, is worth a look. */
-const STUCK_MS = 1000
+const SHOWN = 10
+/** Shorter calls are over before anybody has read their line. */
+const LONG_MS = 1000
 
-function Top({ title, methods, by, cells, since, detail }) {
-  const top = methods
-    .filter((method) => by(method) > 0)
-    .sort((a, b) => by(b) - by(a))
-    .slice(0, TOP)
-  return html`<section>
-    <h2>${title}</h2>
-    <table>
-      ${top.map(
-        (method) => html`<tr key=${method.name}>
-          <td><a href=${`#/actors/${encodeURIComponent(method.name.split('.')[0])}`}>${method.name}</a></td>
-          ${cells(method).map((cell) => html`<td class="number">${cell}</td>`)}
-        </tr>
-        ${detail?.(method)}`,
-      )}
-    </table>
-    <p class="soft">${top.length === 0 && 'None '}${since}</p>
+export function Overview({ mesh }) {
+  const { times, calls, errors, ms } = ratesOf(mesh)
+  const members = mesh.members.filter(({ liveness }) => liveness !== 'left')
+  const down = mesh.actors.filter(({ status }) => status === 'waiting')
+  return html`<${Verdict} mesh=${mesh} />
+    <${ActorLines} title="Actors that do not answer" actors=${down} />
+    <div class="cards">${members.map((member) => html`<${PeerCard} key=${member.peerId} ...${{ mesh, member }} />`)}</div>
+    <div class="columns">
+      <${Chart} title="Calls a second" times=${times} values=${calls} colour="#6d70f0" inWords=${rate} />
+      <${Chart} title="Average time in a method" times=${times} values=${ms} colour="#14a89a" inWords=${duration} />
+      <${Chart} title="Errors a second" times=${times} values=${errors} colour="#e5484d" inWords=${rate} />
+    </div>
+    <${Methods} mesh=${mesh} />
+    <${ActorLines} title="Long work" actors=${workingActors(mesh)} />
+    <${DeadLetters} mesh=${mesh} />`
+}
+
+function verdictOf(mesh, copies) {
+  const { head, risks } = mesh.status
+  if (head === null) return ['bad', 'The mesh has no head']
+  if (mesh.groups.some(({ status, count }) => status === 'waiting' && count > 0))
+    return ['bad', 'Some actors wait']
+  if (risks.some(({ intended }) => !intended)) return ['warn', 'The mesh cannot spare another peer']
+  if (risks.length > 0) return ['active', 'The mesh runs with few copies']
+  if (copies.some(({ tone }) => tone !== 'good')) return ['warn', 'Some copies are missing']
+  return ['good', 'The mesh survives the loss of any peer']
+}
+
+/** The actors by their number of live copies, the safest first. */
+function copiesOf(mesh) {
+  const living = mesh.groups.filter(({ status, count }) => count > 0 && !['stopped', 'dead'].includes(status))
+  const rated = living.map((group) => {
+    const copies = Math.min(group.keepersWanted, liveKeepers(mesh, group).length)
+    return { ...group, copies, tone: copies === group.keepersWanted ? 'good' : copies > 0 ? 'warn' : 'bad' }
+  })
+  return [...Map.groupBy(rated, ({ copies, tone }) => copies + tone).values()]
+    .map((groups) => ({ ...groups[0], count: actorsIn(groups) }))
+    .sort((a, b) => b.copies - a.copies)
+}
+
+function Verdict({ mesh }) {
+  const copies = copiesOf(mesh)
+  const [tone, title] = verdictOf(mesh, copies)
+  const notes = mesh.status.risks.filter(({ intended }) => intended)
+  return html`<section class=${`verdict ${tone}`}>
+    <div class="row spread">
+      <h1 aria-live="polite">${title}</h1>
+      <span class="soft">${plural(mesh.members.filter(isThere).length, 'peer')} · ${plural(mesh.status.actorsTotal, 'actor')}</span>
+    </div>
+    <div class="shares">${copies.map(({ tone, count }) => html`<span class=${tone} style=${{ flexGrow: count }}></span>`)}</div>
+    <div class="row">
+      ${copies.map(({ tone, count, copies }) => html`<span class=${`dot ${tone}`}>${plural(count, 'actor')} with ${plural(copies, 'copy', 'copies')}</span>`)}
+    </div>
+    ${warningsOf(mesh).map((text) => html`<p key=${text} class="warning"><${Linked} text=${text} mesh=${mesh} /></p>`)}
+    ${notes.map(({ text }) => html`<p key=${text} class="soft">${sentence(text)}</p>`)}
   </section>`
 }
-
-/** Actors that do not answer now, the longest wait first, each with its cause. */
-export function stuckActors({ actors, figures }) {
-  const busy = figures.flatMap(({ actors: own = [] }) => own)
-  const slow = busy.flatMap((actor) => {
-    const { type, name, running, waiting, waitingMs, isStarting } = actor
-    const forMs = Math.max(running?.forMs ?? 0, waiting > 0 ? waitingMs : 0)
-    if (forMs < STUCK_MS) return []
-    const why = isStarting
-      ? 'it is being loaded'
-      : running
-        ? `${running.method} has been running for ${duration(running.forMs)}`
-        : 'its calls wait'
-    return { type, name, forMs, why: waiting > 0 ? `${why}; ${plural(waiting, 'call')} behind it` : why }
-  })
-  const down = actors
-    .filter(({ status }) => status === 'waiting' || status === 'dead')
-    .map(({ type, name, status, cause }) => ({
-      type,
-      name,
-      forMs: Number.POSITIVE_INFINITY,
-      why: cause || status,
-    }))
-  const all = new Map([...slow, ...down].map((actor) => [`${actor.type}/${actor.name}`, actor]))
-  return [...all.values()].sort((a, b) => b.forMs - a.forMs)
-}
-
-export const actorLink = ({ type, name }) =>
-  html`<a href=${`#/actors/${encodeURIComponent(type)}/${encodeURIComponent(name)}`}>${type}/${name}</a>`
-
-const errorsRow = ({ codes, lastError }) => html`<tr>
-  <td colspan="2" class="soft detail">
-    ${codes.join(', ')}${lastError && html`<br />Last on ${actorLink(lastError)}: ${lastError.text}`}
-  </td>
-</tr>`
 
 /** A sentence in which the names of actors lead to them. */
 function Linked({ text, mesh }) {
@@ -74,45 +78,65 @@ function Linked({ text, mesh }) {
   })
 }
 
-export function Overview({ mesh }) {
+/** The longest first. That is no fault: their hosts know what is usual, and warn of the rest. */
+export function workingActors({ figures }) {
+  const working = figures
+    .flatMap(({ actors = [] }) => actors)
+    .map(({ type, name, running, waiting, waitingMs, isStarting }) => {
+      const forMs = Math.max(running?.forMs ?? 0, waiting > 0 ? waitingMs : 0)
+      const work = isStarting ? 'starting' : running ? `in ${running.method}` : 'busy'
+      const behind = waiting > 0 ? `, with ${plural(waiting, 'call')} in line` : ''
+      return { type, name, forMs, cause: `${work} for ${duration(running?.forMs ?? forMs)}${behind}` }
+    })
+  return working.filter(({ forMs }) => forMs >= LONG_MS).sort((a, b) => b.forMs - a.forMs)
+}
+
+const ActorLines = ({ title, actors }) =>
+  actors.length > 0 &&
+  html`<section>
+    <h2>${title}</h2>
+    <ul class="lines">
+      ${actors.slice(0, SHOWN).map((actor) => html`<li>${actorLink(actor)} <span class="soft">${actor.cause}</span></li>`)}
+      ${actors.length > SHOWN && html`<li><a href="#/actors">More…</a></li>`}
+    </ul>
+  </section>`
+
+/** The busiest, the slowest and those that fail most, by their names: rows that change places cannot be read. */
+function Methods({ mesh }) {
   const { methods, since } = recentMethods(mesh)
-  const warnings = warningsOf(mesh)
-  const notes = mesh.status.risks.filter(({ intended }) => intended)
-  const stuck = stuckActors(mesh)
-  return html`<h1>Overview</h1>
-    <section aria-live="polite">
-      <h2>Warnings</h2>
-      ${warnings.length + notes.length === 0 && html`<p class="good">All is well.</p>`}
-      <ul class="plain">
-        ${warnings.map((text) => html`<li key=${text}>⚠ <${Linked} text=${text} mesh=${mesh} /></li>`)}
-        ${notes.map(({ text }) => html`<li key=${text} class="soft">Note: ${text}.</li>`)}
-      </ul>
-    </section>
-    <section>
-      <h2>Actors that do not answer</h2>
-      ${stuck.length === 0 && html`<p class="soft">None</p>`}
-      <ul class="plain">
-        ${stuck.slice(0, 20).map(
-          (actor) => html`<li key=${`${actor.type}/${actor.name}`}>
-            ${actorLink(actor)} <span class="soft">${actor.why}</span>
-          </li>`,
-        )}
-        ${stuck.length > 20 && html`<li><a href="#/actors">${stuck.length - 20} more</a></li>`}
-      </ul>
-    </section>
-    <${DeadLetters} mesh=${mesh} />
-    <div class="columns">
-      <${Top} title="Slowest methods" methods=${methods} by=${({ ms }) => ms}
-        cells=${({ ms }) => [duration(ms)]} since=${`on average, ${since}`} />
-      <${Top} title="Busiest methods" methods=${methods} by=${({ perSecond }) => perSecond}
-        cells=${({ perSecond }) => [`${rate(perSecond)}/s`]} since=${since} />
-      <${Top} title="Failing methods" methods=${methods} by=${({ failed }) => failed}
-        cells=${({ failed, calls }) => [`${failed} of ${Math.max(failed, calls)}`]}
-        detail=${errorsRow} since=${since} />
-    </div>
-    <section>
-      <h2>Calls and errors per second</h2>
-      <${Chart} rates=${ratesOf(mesh.samples)} />
-      <p class="soft">Calls are blue, errors red. The line begins when the page is opened.</p>
-    </section>`
+  const top = (key) =>
+    methods
+      .filter((method) => method[key] > 0)
+      .sort((a, b) => b[key] - a[key])
+      .slice(0, SHOWN)
+  const shown = [...new Set(['perSecond', 'ms', 'failed'].flatMap(top))].sort((a, b) =>
+    a.name.localeCompare(b.name),
+  )
+  const most = Math.max(...shown.map(({ perSecond }) => perSecond))
+  const row = ({ name, perSecond, ms, failed, codes, lastError }) => html`<tbody key=${name}>
+    <tr>
+      <td><a href=${`#/actors/${encodeURIComponent(name.split('.')[0])}`}>${name}</a></td>
+      <td class="wide bar"><span class="track"><span class="active" style=${{ width: `${(100 * perSecond) / most || 0}%` }}></span></span></td>
+      <td class="number">${rate(perSecond)}</td>
+      <td class="number">${duration(ms)}</td>
+      <td class=${`number ${failed > 0 ? 'bad' : 'soft'}`}>${failed}</td>
+    </tr>
+    ${
+      failed > 0 &&
+      html`<tr><td colspan="5" class="soft detail">
+        ${codes.join(', ')}${lastError && html`. Last on ${actorLink(lastError)}: ${lastError.text}`}
+      </td></tr>`
+    }
+  </tbody>`
+  return html`<section>
+    <div class="row spread"><h2>Methods</h2><span class="soft">${since}</span></div>
+    ${
+      shown.length === 0
+        ? html`<p class="empty">No method was called.</p>`
+        : html`<table>
+            <thead><tr><th>Method</th><th class="wide"></th><th class="number">Calls/s</th><th class="number">Time</th><th class="number">Errors</th></tr></thead>
+            ${shown.map(row)}
+          </table>`
+    }
+  </section>`
 }

@@ -1,45 +1,47 @@
 // Every peer, with its load and its disk.
 
-import { html } from './html.js'
-import { bytes, duration } from './words.js'
+import { badge, facts, html } from './html.js'
+import { actorsIn, isThere } from './mesh.js'
+import { bytes, duration, plural } from './words.js'
 
-export function Peers({ mesh }) {
-  const figures = new Map(mesh.figures.map((each) => [each.peer.peerId, each]))
-  const kept = new Map()
-  for (const { keepers, count } of mesh.groups)
-    for (const { peerId } of keepers) kept.set(peerId, (kept.get(peerId) ?? 0) + count)
-  return html`<h1>Peers</h1>
-    <section class="scroll">
-      <table>
-        <thead>
-          <tr><th scope="col">Peer</th><th scope="col">State</th><th scope="col" class="number">Runs</th>
-            <th scope="col" class="number">Keeps</th><th scope="col" class="number">Cores</th>
-            <th scope="col" class="number">Delay</th><th scope="col" class="number">Memory</th>
-            <th scope="col" class="number">Disk</th><th scope="col" class="number">Free</th></tr>
-        </thead>
-        <tbody>
-          ${mesh.members.map((member) => {
-            const measured = figures.get(member.peerId)
-            const { processor, eventLoop, memory, disk } = measured ?? {}
-            const used = disk && Object.values(disk.used).reduce((sum, each) => sum + each, 0)
-            return html`<tr key=${member.peerId}>
-              <td title=${member.peerId}>${member.name}${member.head && html` <span class="soft">head</span>`}</td>
-              <td class=${member.liveness === 'alive' ? 'good' : 'bad'}>
-                ${member.expelled ? 'expelled' : member.liveness} ${measured?.missing && html`<span class="warn">${measured.missing}</span>`}
-              </td>
-              <td class="number">${member.actors}</td>
-              <td class="number">${kept.get(member.peerId) ?? 0}</td>
-              <td class="number">${processor?.toFixed(2)}</td>
-              <td class="number">${eventLoop && duration(eventLoop.p99Ms)}</td>
-              <td class="number">${memory && bytes(memory.rss)}</td>
-              <td class="number">${disk && bytes(used)}</td>
-              <td class="number">${disk && bytes(disk.free)}</td>
-            </tr>`
-          })}
-        </tbody>
-      </table>
-      <p class="soft">Runs, Keeps: actors that live on the peer, and that have a copy there. Actors on the head have up to five copies.</p>
-      <p class="soft">Cores: processors that the peer uses.</p>
-      <p class="soft">Delay: how late the timers of a peer were in the last seconds. A long one means that its process is busy.</p>
-    </section>`
+const TONES = { alive: 'good', suspect: 'warn', busy: 'warn', dead: 'bad', left: 'soft' }
+
+export const Peers = ({ mesh }) => html`<h1>${plural(mesh.members.length, 'peer')}</h1>
+  <div class="columns">
+    ${mesh.members.map((member) => html`<${PeerCard} key=${member.peerId} ...${{ mesh, member }} isWhole />`)}
+  </div>`
+
+export function PeerCard({ mesh, member, isWhole }) {
+  const { peerId, name, liveness, head, expelled, sinceMs, actors, role, relay, labels, addresses } = member
+  const { processor, eventLoop, memory, disk, missing } =
+    mesh.figures.find(({ peer }) => peer.peerId === peerId) ?? {}
+  const kept = actorsIn(
+    mesh.groups.filter(({ keepers }) => keepers.some((keeper) => keeper.peerId === peerId)),
+  )
+  const load = [
+    ['Actors', actors.toLocaleString('en')],
+    ['Processor', memory && `${Math.round(100 * processor)} %`],
+    ['Memory', memory && bytes(memory.rss)],
+  ]
+  const more = [
+    ['Copies', kept.toLocaleString('en')],
+    ['Disk used', disk && bytes(Object.values(disk.used).reduce((sum, each) => sum + each, 0))],
+    ['Disk free', disk && bytes(disk.free)],
+    ['Role', role],
+    ['Timers late by', eventLoop && duration(eventLoop.p99Ms)],
+    [`${liveness} for`, sinceMs > 0 ? duration(sinceMs) : undefined],
+  ]
+  const notes = [
+    ...Object.entries(labels).map((pair) => pair.join('=')),
+    ...(relay ? [`through ${relay.name}`] : addresses.map((address) => address.split('/p2p/')[0])),
+  ]
+  return html`<section class=${isThere(member) ? '' : 'gone'}>
+    <div class="row spread">
+      <h2 title=${peerId}>${name}</h2>
+      <span>${head && badge('active', 'head')} ${badge(TONES[liveness], expelled ? 'expelled' : liveness)}</span>
+    </div>
+    ${facts(isWhole ? [...load, ...more] : load)}
+    ${isWhole && html`<p class="soft"><code>${notes.join(' · ')}</code></p>`}
+    ${liveness === 'alive' && missing && html`<p class="warn">${missing}</p>`}
+  </section>`
 }

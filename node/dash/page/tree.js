@@ -17,13 +17,15 @@ function has(value, name, text) {
 }
 
 function Entry({ name, value, text, depth }) {
+  const [chosen, choose] = useState(undefined)
   if (!isBranch(value))
-    return html`<div class="leaf"><span class="soft">${name}:</span> ${JSON.stringify(value)}</div>`
+    return html`<div class="leaf"><span class="soft">${name}:</span> <span key=${value} class=${`value ${typeof value}`}>${JSON.stringify(value)}</span></div>`
   const entries = Object.entries(value)
   const size = Array.isArray(value) ? plural(entries.length, 'item') : plural(entries.length, 'field')
-  return html`<details open=${text !== '' || (depth < 2 && entries.length <= OPEN_ENTRIES)}>
+  const isOpen = text !== '' || (chosen ?? (depth < 2 && entries.length <= OPEN_ENTRIES))
+  return html`<details open=${isOpen} onToggle=${({ target }) => text === '' && choose(target.open)}>
     <summary><span class="soft">${name}:</span> ${size}</summary>
-    <${Entries} entries=${entries} text=${text} depth=${depth + 1} />
+    ${isOpen && html`<${Entries} entries=${entries} text=${text} depth=${depth + 1} />`}
   </details>`
 }
 
@@ -41,8 +43,9 @@ export function Tree({ value }) {
   const [text, setText] = useState('')
   if (!isBranch(value)) return html`<pre>${JSON.stringify(value)}</pre>`
   return html`<div class="row">
-      <input type="search" aria-label="Search the state" placeholder="Search" onInput=${(event) =>
-        setText(event.target.value.toLowerCase())} />
+      <input class="grow" type="search" aria-label="Search the state" placeholder="Search the state" onInput=${(
+        event,
+      ) => setText(event.target.value.toLowerCase())} />
     </div>
     <div class="tree"><${Entries} entries=${Object.entries(value)} text=${text} depth=${0} /></div>`
 }

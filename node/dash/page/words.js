@@ -19,7 +19,14 @@ export const bytes = (count) => {
   return `${n === 0 || size >= 100 ? Math.round(size) : size.toFixed(1)} ${units[n]}`
 }
 
-export const time = (at) => (at === undefined ? '' : new Date(at).toLocaleString())
+/** Without the date, if that is today's. */
+export const time = (at) => {
+  if (at === undefined) return ''
+  const date = new Date(at)
+  return date.toDateString() === new Date().toDateString() ? date.toLocaleTimeString() : date.toLocaleString()
+}
+
+export const sentence = (text) => `${text[0].toUpperCase()}${text.slice(1)}.`
 
 export const plural = (count, one, many = `${one}s`) =>
   `${count.toLocaleString('en')} ${count === 1 ? one : many}`

@@ -1,6 +1,6 @@
 // The open and failed workflows of one actor, each as a time line.
 
-import { html } from './html.js'
+import { badge, html } from './html.js'
 import { duration, plural, time } from './words.js'
 
 const TONES = { done: 'good', failed: 'bad', cancelled: 'warn', running: 'active', waiting: 'soft' }
@@ -14,7 +14,7 @@ export const Workflows = ({ workflows = [] }) =>
     return html`<section key=${id}>
       <div class="row">
         <h2>Workflow "${id}"</h2>
-        <span class=${TONES[status]}>${status}</span>
+        ${badge(TONES[status], status)}
         <span class="soft">method ${method}, began ${time(startedAt)}</span>
       </div>
       ${error && html`<p class="bad">${error}</p>`}

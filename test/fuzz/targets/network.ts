@@ -260,6 +260,7 @@ const journalReaders = [
 const figures = {
   peer: { peerId: peer, name: 'n' },
   sinceMs: 1,
+  trend: [{ agoMs: 0, calls: 2, errors: 1, sumMs: 0.5 }],
   methods: [
     {
       type: 'A',

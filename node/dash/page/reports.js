@@ -1,11 +1,10 @@
 // What became of the actors of lost peers, as a time line with the newest first.
 
-import { html } from './html.js'
+import { actorLink, html } from './html.js'
 import { actorsIn, hasUnnamed } from './mesh.js'
-import { actorLink } from './overview.js'
-import { plural, time } from './words.js'
+import { plural, sentence, time } from './words.js'
 
-export function Losses({ mesh }) {
+export function Reports({ mesh }) {
   const names = new Map(mesh.members.map(({ peerId, name }) => [peerId, name]))
   const nameOf = (boot) => names.get(boot.split('/')[0]) ?? boot.slice(0, 12)
   const isBack = (boot) =>
@@ -22,16 +21,16 @@ export function Losses({ mesh }) {
     return html`<li>${now ? actorLink(now) : actor} <span class="soft">${then}; now ${where}</span></li>`
   }
   return html`<h1>Lost peers</h1>
-    ${mesh.reports.length === 0 && html`<p class="soft">No peer was lost.</p>`}
+    ${mesh.reports.length === 0 && html`<section class="empty">No peer was lost. If one is, this page says what became of its actors.</section>`}
     ${[...mesh.reports].reverse().map(({ id, kind, at, boot, cause, actors, more }) => {
       const outcomes = Map.groupBy(actors, ({ outcome }) => outcome)
       return html`<section key=${id} class="moment">
-        <h2>${time(at)}: ${kind === 'rescue' ? `${nameOf(boot)} rescued the registry` : `${nameOf(boot)} was lost${isBack(boot) ? ', and is back' : ''}`}</h2>
-        <p class="soft">${cause}</p>
+        <div class="row spread"><h2>${kind === 'rescue' ? `${nameOf(boot)} rescued the registry` : `${nameOf(boot)} was lost${isBack(boot) ? ', and is back' : ''}`}</h2><span class="soft">${time(at)}</span></div>
+        <p class="soft">${sentence(cause)}</p>
         ${[...outcomes].map(
           ([outcome, those]) => html`<details key=${outcome}>
           <summary>${plural(actorsIn(those), 'actor')} ${outcome}</summary>
-          <ul class="plain">${those.map(row)}</ul>
+          <ul class="lines">${those.map(row)}</ul>
         </details>`,
         )}
         ${more > 0 && html`<p>${plural(more, 'more actor')}${actors.at(-1).outcome === 'recovered' && ' recovered'}</p>`}

@@ -1,0 +1,87 @@
+// The records of one actor, newest first. Each opens to show what it has changed.
+
+import { useEffect, useState } from 'preact/hooks'
+import { html } from './html.js'
+import { ask } from './mesh.js'
+import { differences } from './tree.js'
+import { time } from './words.js'
+
+const MOST_CHANGES = 50
+const MOST_LETTERS = 300
+
+/** Other kinds are the log's own business, and change no state. */
+const WORDS = {
+  call: (method) => method,
+  threw: (method) => `${method} threw`,
+  alarm: (method) => `alarm ${method}`,
+  workflow: (id) => `workflow ${id}`,
+  hook: (method) => method,
+  rewind: (record) => `rewound to ${record}`,
+  restore: () => 'restored from a backup',
+  fork: (origin) => `forked from ${origin}`,
+  encrypted: () => 'encrypted change',
+}
+
+export function History({ mesh, history: { value, error }, ...actor }) {
+  // The list stands still while a row is open.
+  const [open, setOpen] = useState(undefined)
+  const records = open?.records ?? value?.records ?? []
+  const names = new Map(mesh.members.map(({ peerId, name }) => [peerId, name]))
+  const row = (entry) => {
+    const { record, kind, method, caller, at } = entry
+    const isNeeded = entry === records.at(-1) || records.some(({ foldedInto }) => foldedInto === record)
+    const what = WORDS[kind]?.(method) ?? (record === 1 ? 'created' : isNeeded && 'saved')
+    if (!what) return null
+    const isOpen = open?.record === record
+    return html`<li key=${record}>
+      <button class="record" aria-expanded=${isOpen} onClick=${() => setOpen(isOpen ? undefined : { record, records })}>
+        <span class="soft">${record}</span>
+        <span class="grow"><strong>${what}</strong> <span class="soft">${caller && `from ${names.get(caller) ?? caller}`}</span></span>
+        <span class="soft">${time(at)}</span>
+      </button>
+      ${isOpen && html`<${Changes} ...${{ ...actor, ...entry, records }} close=${() => setOpen(undefined)} />`}
+    </li>`
+  }
+  return html`<section>
+    <div class="row spread"><h2>History</h2>${open && html`<span class="soft">paused</span>`}</div>
+    ${error && html`<p class="bad" role="alert">${error.message}</p>`}
+    <ul class="lines">${records.map(row)}</ul>
+  </section>`
+}
+
+const shortened = (value) => {
+  const text = JSON.stringify(value) ?? 'nothing'
+  return text.length > MOST_LETTERS ? `${text.slice(0, MOST_LETTERS)}…` : text
+}
+
+function Changes({ type, name, record, restorable, foldedInto, records, setAsked, close }) {
+  const [{ changes, error }, setFound] = useState({})
+  useEffect(() => {
+    const read = async (record) => (record < 1 ? {} : (await ask('state', { type, name, record })).state)
+    const first = records.findLast((each) => each.foldedInto === record)?.record ?? record
+    if (restorable)
+      Promise.all([read(first - 1), read(record)]).then(
+        (states) => setFound({ changes: differences(...states) }),
+        (error) => setFound({ error }),
+      )
+  }, [])
+  if (!restorable)
+    return html`<p class="changes soft">${foldedInto ? `It was saved as a part of record ${foldedInto}.` : 'Its state is not kept any more.'}</p>`
+  const as = `${name}-${record}`
+  const confirm = (text, route) => () =>
+    setAsked({ text, act: () => ask(route, { type, name, record, as }).then(close) })
+  return html`<div class="changes">
+    ${error && html`<p class="soft">${error.message}</p>`}
+    ${changes?.length === 0 && html`<p class="soft">It left the state as it was.</p>`}
+    ${changes?.slice(0, MOST_CHANGES).map(
+      ({ path, before, after }) => html`<div class="tree">
+        <span class="soft">${path}:</span> <span class="bad">${shortened(before)}</span> → <span class="good">${shortened(after)}</span>
+      </div>`,
+    )}
+    ${changes?.length > MOST_CHANGES && html`<p class="soft">and ${changes.length - MOST_CHANGES} more</p>`}
+    <div class="row end">
+      <button onClick=${confirm(`Make a new actor ${type}/${as} with the state of record ${record}?`, 'fork')}>Fork</button>
+      <button onClick=${confirm(`Give ${type}/${name} its state of record ${record} again? That becomes a new record.`, 'rewind')}>Rewind to here</button>
+    </div>
+  </div>`
+}
