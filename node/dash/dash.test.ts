@@ -173,7 +173,7 @@ describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
   test('long work is no fault', PATIENCE, async () => {
     const thinking = node.actor(Note, 'a').think()
     await open('Overview')
-    await see('in think for')
+    await see('running think() for')
     expect(await page.getByText('do not answer').count()).toBe(0)
     await page.getByRole('link', { name: 'Note/a' }).last().click()
     await see('It is working')

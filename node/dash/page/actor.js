@@ -8,6 +8,7 @@ import { History } from './history.js'
 import { badge, html } from './html.js'
 import { ask, useAnswer, useWatch } from './mesh.js'
 import { Tree } from './tree.js'
+import { withLocalTimes } from './words.js'
 import { Workflows } from './workflows.js'
 
 const RECORDS = 20
@@ -56,7 +57,7 @@ export function Actor({ mesh, type, name }) {
           agenda.length > 0 &&
           html`<section>
             <h2>Alarms and sends</h2>
-            <ul class="lines">${agenda.map((text) => html`<li>${text}</li>`)}</ul>
+            <ul class="lines">${agenda.map((text) => html`<li>${withLocalTimes(text)}</li>`)}</ul>
           </section>`
         }
         <${CallForm} type=${type} name=${name} setAsked=${setAsked} done=${look} />

@@ -47,7 +47,7 @@ export function useMesh() {
         const [groups, members, reports] = isLong
           ? await Promise.all([ask('groups'), ask('members'), ask('reports')])
           : []
-        const sample = { at: Date.now() / 1000, methods: methodsOf(figures) }
+        const sample = { at: Date.now() / 1000, figures }
         if (isOver) return
         setMesh((before) => ({
           status,
@@ -171,8 +171,12 @@ export function recentMethods({ samples, figures }) {
   const seconds = first
     ? last.at - first.at
     : Math.max(1, ...figures.map(({ sinceMs = 0 }) => sinceMs)) / 1000
-  const methods = [...last.methods.values()].map((now) => {
-    const before = first?.methods.get(now.name) ?? NOTHING
+  // What a peer had counted is gone when it is lost, or starts again.
+  const stillCounts = ({ peer, sinceMs }) =>
+    figures.some((now) => now.peer.peerId === peer.peerId && now.sinceMs >= sinceMs)
+  const earlier = methodsOf(first?.figures.filter(stillCounts) ?? [])
+  const methods = [...methodsOf(figures).values()].map((now) => {
+    const before = earlier.get(now.name) ?? NOTHING
     const calls = Math.max(0, now.calls - before.calls)
     return {
       name: now.name,

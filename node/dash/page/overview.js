@@ -58,7 +58,7 @@ function Verdict({ mesh }) {
   return html`<section class=${`verdict ${tone}`}>
     <div class="row spread">
       <h1 aria-live="polite">${title}</h1>
-      <span class="soft">${plural(mesh.members.filter(isThere).length, 'peer')} · ${plural(mesh.status.actorsTotal, 'actor')}</span>
+      <span class="soft">${plural(mesh.members.filter(isThere).length, 'peer')} · ${plural(actorsIn(copies), 'actor')}</span>
     </div>
     <div class="shares">${copies.map(({ tone, count }) => html`<span class=${tone} style=${{ flexGrow: count }}></span>`)}</div>
     <div class="row">
@@ -84,7 +84,7 @@ export function workingActors({ figures }) {
     .flatMap(({ actors = [] }) => actors)
     .map(({ type, name, running, waiting, waitingMs, isStarting }) => {
       const forMs = Math.max(running?.forMs ?? 0, waiting > 0 ? waitingMs : 0)
-      const work = isStarting ? 'starting' : running ? `in ${running.method}` : 'busy'
+      const work = isStarting ? 'starting' : running ? `running ${running.method}()` : 'busy'
       const behind = waiting > 0 ? `, with ${plural(waiting, 'call')} in line` : ''
       return { type, name, forMs, cause: `${work} for ${duration(running?.forMs ?? forMs)}${behind}` }
     })

@@ -24,7 +24,7 @@ export function PeerCard({ mesh, member, isWhole }) {
     ['Memory', memory && bytes(memory.rss)],
   ]
   const more = [
-    ['Copies', kept.toLocaleString('en')],
+    ['Copies', isThere(member) ? kept.toLocaleString('en') : undefined],
     ['Disk used', disk && bytes(Object.values(disk.used).reduce((sum, each) => sum + each, 0))],
     ['Disk free', disk && bytes(disk.free)],
     ['Role', role],

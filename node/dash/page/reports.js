@@ -26,7 +26,7 @@ export function Reports({ mesh }) {
       const outcomes = Map.groupBy(actors, ({ outcome }) => outcome)
       return html`<section key=${id} class="moment">
         <div class="row spread"><h2>${kind === 'rescue' ? `${nameOf(boot)} rescued the registry` : `${nameOf(boot)} was lost${isBack(boot) ? ', and is back' : ''}`}</h2><span class="soft">${time(at)}</span></div>
-        <p class="soft">${sentence(cause)}</p>
+        <p class="soft">${sentence(cause.replace('its peer', 'the peer'))}</p>
         ${[...outcomes].map(
           ([outcome, those]) => html`<details key=${outcome}>
           <summary>${plural(actorsIn(those), 'actor')} ${outcome}</summary>
