@@ -57,4 +57,5 @@ test('it serves the gateway of its module, with a PublicError from a worker, and
 test('it says what is missing', async () => {
   expect((await start(ACTORS).ended).printed).toContain('describes no gateway')
   expect((await cli(['node', '--http', '0'])).err).toContain('--http needs --actors')
+  expect((await cli(['node', '--http', '0', '--page', '.'])).err).toContain('would serve the secrets')
 })

@@ -8,7 +8,7 @@ import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import type { Io } from './helpers/io.ts'
 import { loadActors } from './helpers/load-actors.ts'
-import { loadGateway } from './helpers/load-gateway.ts'
+import { loadGateway, pageFolder } from './helpers/load-gateway.ts'
 import { logEvents } from './helpers/node-events.ts'
 import { type NodeLog, nodeLog } from './helpers/node-log.ts'
 import { startingText, startText } from './helpers/node-text.ts'
@@ -41,6 +41,7 @@ interface Options extends CommonOptions {
   readonly maxAwake?: number
   readonly metrics?: string
   readonly http?: string
+  readonly page?: string
 }
 
 /** Process managers kill a process after 10 s to 90 s, and a node takes up to 4 s more to close. */
@@ -121,6 +122,7 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
         '--http <host:port>',
         'serve the gateway that the --actors module exports; a port alone is for this machine only',
       )
+      .option('--page <folder>', 'serve these files there, too')
       .option(
         '--metrics <host:port>',
         'serve /metrics for Prometheus, /livez, /readyz and /servingz there; a port alone is for this machine only',
@@ -128,13 +130,16 @@ Ctrl-C (or SIGTERM) finishes its calls, hands its actors over to the other peers
   },
   async run(run) {
     const options = run.options<Options>()
+    const page = pageFolder(options, options.dataDir, run.io.cwd)
     const log = nodeLog(run.io, options)
     const invite = await inviteOf(options, run.io, log)
     const wanted = { ...nodeOptions(options, log, run.io.cwd), ...(invite !== undefined && { invite }) }
     if (!options.json) run.io.out(startingText(wanted))
     const types = options.actors === undefined ? {} : await loadActors(options.actors, run.io.cwd)
     const serve =
-      options.http === undefined ? undefined : await loadGateway(options.http, options.actors, run.io.cwd)
+      options.http === undefined
+        ? undefined
+        : await loadGateway(options.http, options.actors, page, run.io.cwd)
     // Joining can take long, and the first process of a container ignores signals for which it has no listener.
     const unlisten = run.io.onSignal(() => run.io.exit(EXIT.interrupted))
     const node = await run.services.createNode({ ...wanted, actors: types }).finally(unlisten)

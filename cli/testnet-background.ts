@@ -1,6 +1,5 @@
 // `mesh testnet up`, `ls`, `down`: a mesh on this machine that stays in the background.
 
-import { existsSync } from 'node:fs'
 import { resolve } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Command } from 'commander'
@@ -9,10 +8,9 @@ import { BackgroundTestnet, upInBackground } from '../testnet/background/client.
 import type { BackgroundPeer, BackgroundStatus } from '../testnet/background/wire.ts'
 import { DEMO_ACTORS } from '../testnet/testnet.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
-import { UsageError } from './helpers/errors.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { loadActors } from './helpers/load-actors.ts'
-import { loadGateway } from './helpers/load-gateway.ts'
+import { loadGateway, pageFolder } from './helpers/load-gateway.ts'
 import { count, table } from './helpers/output.ts'
 import { MAX_TESTNET_PEERS, parseCount } from './helpers/parse.ts'
 import { withoutDump } from './helpers/testnet-errors.ts'
@@ -58,13 +56,11 @@ export const upCommand: CommandSpec = {
       .option('--page <folder>', 'serve these files there, too')
   },
   async run(run) {
-    const { peers, actors, http, page } = run.options<UpOptions>()
-    if (page !== undefined && http === undefined) throw new UsageError('--page needs --http')
-    if (page !== undefined && !existsSync(resolve(run.io.cwd, page)))
-      throw new UsageError(`--page: there is no folder ${page}`)
+    const { peers, actors, http } = run.options<UpOptions>()
     const dir = testnetDir(run)
+    const page = pageFolder(run.options<UpOptions>(), dir, run.io.cwd)
     if (actors !== undefined) await loadActors(actors, run.io.cwd) // reports errors in the module here
-    if (http !== undefined) await loadGateway(String(http), actors, run.io.cwd) // and those of its gateway
+    if (http !== undefined) await loadGateway(String(http), actors, page, run.io.cwd) // and those of its gateway
     const ends: (() => Promise<void>)[] = []
     const stopListening = run.io.onSignal(() => {
       void Promise.all(ends.map((end) => end())).finally(() => run.io.exit(EXIT.interrupted))
@@ -75,7 +71,7 @@ export const upCommand: CommandSpec = {
         peers,
         actors: actors === undefined ? DEMO_ACTORS : pathToFileURL(resolve(run.io.cwd, actors)).href,
         ...(http !== undefined && {
-          http: { port: http, ...(page !== undefined && { page: resolve(run.io.cwd, page) }) },
+          http: { port: http, ...(page !== undefined && { page }) },
         }),
         teardown: (end) => void ends.push(end),
       })

@@ -1,12 +1,10 @@
 // One address in front of a testnet, as a load balancer is in front of real peers. It passes what is below /mesh to
 // the gateways of the running peers in turn, and serves the files of a page.
 
-import { readFile } from 'node:fs/promises'
 import { createServer, request as httpRequest, type IncomingMessage, type ServerResponse } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
-import { extname } from 'node:path'
 import { type Duplex, pipeline } from 'node:stream'
-import { pathToFileURL } from 'node:url'
+import { servePage } from '../node/http/page.ts'
 import { listenAt } from '../node/http-listening.ts'
 import type { Peer } from './peer.ts'
 
@@ -19,16 +17,6 @@ export interface FrontOptions {
 
 const HOST = '127.0.0.1'
 
-/** Browsers find out the others by themselves. */
-const TYPES: Readonly<Record<string, string>> = {
-  '.html': 'text/html; charset=utf-8',
-  '.css': 'text/css',
-  '.js': 'text/javascript',
-  '.mjs': 'text/javascript',
-  '.svg': 'image/svg+xml',
-  '.wasm': 'application/wasm',
-}
-
 export class Front {
   readonly #peers: readonly Peer[]
   readonly #options: FrontOptions
@@ -39,10 +27,11 @@ export class Front {
   constructor(peers: readonly Peer[], options: FrontOptions) {
     this.#peers = peers
     this.#options = options
+    const page = servePage(options.page)
     this.#server.on('upgrade', (request, socket, head) => this.#passSocket(request, socket, head))
     this.#server.on('request', (request, response) => {
       if (/^\/mesh([/?]|$)/.test(request.url!)) this.#pass(request, response)
-      else void this.#serveFile(request, response)
+      else page(request, response)
     })
   }
 
@@ -95,21 +84,5 @@ export class Front {
     passed.write(head)
     this.#sockets.set(socket, peer.index)
     pipeline(socket, passed, socket, () => this.#sockets.delete(socket))
-  }
-
-  async #serveFile(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { page } = this.#options
-    if (page === undefined) return void response.writeHead(404).end()
-    try {
-      // No path leads out of the folder: parsing removes each `..`, and `readFile` refuses an encoded slash.
-      const path = new URL(`http://${HOST}/${request.url!.slice(1)}`).pathname.replace(/\/$/, '/index.html')
-      const content = await readFile(new URL(`.${path}`, pathToFileURL(`${page}/`)))
-      const type = TYPES[extname(path)]
-      response
-        .writeHead(200, { 'cache-control': 'no-store', ...(type && { 'content-type': type }) })
-        .end(content)
-    } catch {
-      response.writeHead(404).end()
-    }
   }
 }

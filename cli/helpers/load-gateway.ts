@@ -1,18 +1,44 @@
-// `mesh node --http`: serves the gateway that the module from --actors describes.
+// `mesh node --http`: serves the gateway that the module from --actors describes, and a page beside it.
 
+import { existsSync, realpathSync } from 'node:fs'
 import { createServer } from 'node:http'
-import { resolve } from 'node:path'
+import { dirname, join, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Logger } from '../../node/api/logger.ts'
 import type { MeshNode } from '../../node/api/node.ts'
 import { settingsOf } from '../../node/http/options.ts'
+import { servePage } from '../../node/http/page.ts'
 import { listenAt, placeOf } from '../../node/http-listening.ts'
 import { ActorsModuleError, UsageError } from './errors.ts'
 
 type Serve = (node: MeshNode, log: Logger) => Promise<{ readonly url: string; close(): Promise<void> }>
 
+/** Checks --page, and returns its absolute path. `dataDir` has secrets, and need not exist yet. */
+export function pageFolder(
+  { page, http }: { readonly page?: string; readonly http?: unknown },
+  dataDir: string,
+  cwd: string,
+): string | undefined {
+  if (page === undefined) return undefined
+  if (http === undefined) throw new UsageError('--page needs --http')
+  if (!existsSync(resolve(cwd, page))) throw new UsageError(`--page: there is no folder ${page}`)
+  const folder = realpathSync(resolve(cwd, page))
+  let data = resolve(cwd, dataDir)
+  while (!existsSync(data)) data = dirname(data)
+  if (join(realpathSync(data), sep).startsWith(join(folder, sep)))
+    throw new UsageError(
+      `--page would serve the secrets in ${dataDir}. Put the page into a folder of its own`,
+    )
+  return folder
+}
+
 /** Finds mistakes before the peer joins. The module's actors must have been loaded. */
-export async function loadGateway(listen: string, module: string | undefined, cwd: string): Promise<Serve> {
+export async function loadGateway(
+  listen: string,
+  module: string | undefined,
+  page: string | undefined,
+  cwd: string,
+): Promise<Serve> {
   if (module === undefined) throw new UsageError('--http needs --actors, whose module describes the gateway')
   const place = placeOf('the gateway', listen)
   const { gateway: options } = await import(pathToFileURL(resolve(cwd, module)).href)
@@ -25,7 +51,7 @@ export async function loadGateway(listen: string, module: string | undefined, cw
   return async (node, log) => {
     const onError = (err: unknown): void => log.error({ err }, 'a request to the gateway has failed')
     const gateway = createGateway(node, { onError, ...options })
-    const server = createServer()
+    const server = createServer(servePage(page))
     gateway.attach(server)
     return {
       url: `${await listenAt(server, place)}${path}`,
