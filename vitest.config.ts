@@ -34,7 +34,7 @@ const LONG_SIDE_BY_SIDE = [
 /** Small meshes that start many processes or threads. Each start takes a second or two. */
 const LONG_MESHES = [
   'cli/{membership,node-http,process,rescue,testnet,testnet-background}.test.ts',
-  'examples/{basket,chat,examples,workflows}.test.ts',
+  'examples/{basket,chat,examples,tutorial,workflows}.test.ts',
   'node/{backup,hostile-workers,isolation,type-names}.test.ts',
   'node/trust/{roles,trust}.test.ts',
   'testnet/{agenda,backup,faults,history,isolation,kv,missing-links,testnet,upgrade}.test.ts',
@@ -105,6 +105,7 @@ const projects: ProjectConfig[] = [
 ]
 
 export default defineConfig({
+  resolve: { tsconfigPaths: true }, // Examples import the package by its name.
   test: {
     reporters: ['default', new CountReporter()],
     pool: 'forks',

@@ -36,10 +36,14 @@ export interface Api {
 export function readApi(folder: string, entries: readonly string[] = ['node']): Api {
   const exports = entries.flatMap((entry) => {
     const index = readFileSync(join(folder, entry, 'index.d.ts'), 'utf8')
-    return [...index.matchAll(/export (?:type )?\{([^}]*)\} from '([^']+)'/g)].map(([, names, from]) => ({
-      names: names!.match(/\w+(?=\s*(?:,|$))/g) ?? [],
-      module: join(entry, from!).replace(/\.ts$/, ''),
-    }))
+    const own = [...index.matchAll(/^export declare \w+ (\w+)/gm)].map(([, name]) => name!)
+    const others = [...index.matchAll(/export (?:type )?\{([^}]*)\} from '([^']+)'/g)].map(
+      ([, names, from]) => ({
+        names: names!.match(/\w+(?=\s*(?:,|$))/g) ?? [],
+        module: join(entry, from!).replace(/\.ts$/, ''),
+      }),
+    )
+    return [{ names: own, module: join(entry, 'index') }, ...others]
   })
   const declarations = exports.flatMap(({ module }) =>
     declarationsOf(readFileSync(join(folder, `${module}.d.ts`), 'utf8'), module),

@@ -1,9 +1,8 @@
 // How an app can test the loss of machines: with real processes and kill -9, or in its own process (docs/guide/testing.md).
 
+import { createTestMesh } from 'actor-mesh/test'
+import { createTestnet, type TestnetRef } from 'actor-mesh/testnet'
 import { expect, onTestFinished, test } from 'vitest'
-// In an app: from 'actor-mesh/test' and 'actor-mesh/testnet'
-import { createTestMesh } from '../testnet/in-process/index.ts'
-import { createTestnet, type TestnetRef } from '../testnet/index.ts'
 import { Basket } from './basket.ts'
 
 const items = Array.from({ length: 40 }, (_, n) => `item-${n}`)

@@ -1,7 +1,6 @@
 // The actor for basket.test.ts. It is ordinary app code, without anything for tests.
 
-// In an app: from 'actor-mesh'
-import { Actor, type ActorOptions } from '../node/index.ts'
+import { Actor, type ActorOptions } from 'actor-mesh'
 
 export class Basket extends Actor<{ items: string[] }> {
   static readonly options: ActorOptions = { readOnly: ['items'] }

@@ -4,8 +4,7 @@
 //
 //   node examples/checkpoint-ways.ts
 
-// In an app: from 'actor-mesh'
-import { Actor, type ActorClass, type ActorOptions, type MeshNode } from '../node/index.ts'
+import { Actor, type ActorClass, type ActorOptions, type MeshNode } from 'actor-mesh'
 import { isProgram, type LocalMesh, print, startLocalMesh } from './local-mesh.ts'
 
 interface Sum {

@@ -8,8 +8,7 @@
 //   curl localhost:8002/carts/42
 
 import { createServer, type IncomingMessage, type Server } from 'node:http'
-// In an app: from 'actor-mesh'
-import { Actor, createNode, MeshError, type MeshNode } from '../node/index.ts'
+import { Actor, createNode, MeshError, type MeshNode } from 'actor-mesh'
 import { isProgram, print } from './local-mesh.ts'
 
 export class Cart extends Actor<{ items: Record<string, number> }> {

@@ -5,8 +5,7 @@
 //   node examples/immortal-actor.ts
 //   mesh node --actors examples/immortal-actor.ts     to run it on peers of your own
 
-// In an app: from 'actor-mesh'
-import { Actor, type ActorOptions } from '../node/index.ts'
+import { Actor, type ActorOptions } from 'actor-mesh'
 import { isProgram, print, startLocalMesh } from './local-mesh.ts'
 
 interface MyState {

@@ -6,8 +6,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
-// In an app: from 'actor-mesh'
-import { type ActorClass, createNode, type GroupStatus, type MeshNode, type PeerRef } from '../node/index.ts'
+import { type ActorClass, createNode, type GroupStatus, type MeshNode, type PeerRef } from 'actor-mesh'
 
 export interface LocalMesh {
   readonly nodes: readonly MeshNode[]

@@ -1,9 +1,8 @@
 // How an app tests its actors in milliseconds: an alarm in 24 hours, a failover and an upgrade (docs/guide/testing.md).
 
+import { Actor } from 'actor-mesh'
+import { createTestMesh } from 'actor-mesh/test'
 import { expect, test } from 'vitest'
-// In an app: from 'actor-mesh' and 'actor-mesh/test'
-import { Actor } from '../node/index.ts'
-import { createTestMesh } from '../testnet/in-process/index.ts'
 
 const DAY = 24 * 3600_000
 

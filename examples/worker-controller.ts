@@ -5,7 +5,6 @@
 //   node examples/worker-controller.ts
 
 import { setTimeout as sleep } from 'node:timers/promises'
-// In an app: from 'actor-mesh'
 import {
   Actor,
   ActorDiedError,
@@ -13,7 +12,7 @@ import {
   type ActorRef,
   ActorUnavailableError,
   type MeshNode,
-} from '../node/index.ts'
+} from 'actor-mesh'
 import { isProgram, print, startLocalMesh } from './local-mesh.ts'
 
 interface WorkerState {

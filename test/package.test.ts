@@ -16,6 +16,7 @@ import { join } from 'node:path'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { ENTRIES } from '../node/entries.ts'
 import { install, manifestOf, ROOT } from './package/install.ts'
+import { publicApi } from './public-api.ts'
 
 const app = realpathSync(mkdtempSync(join(tmpdir(), 'package-')))
 let installed = ''
@@ -151,6 +152,12 @@ test('the types of all exports are complete', async () => {
   const options = '--noEmit --strict --skipLibCheck false --module nodenext --types node'.split(' ')
   const compiler = join(ROOT, 'node_modules/typescript/bin/tsc')
   expect(await node(compiler, ...options, 'types.ts')).toEqual({ code: 0, out: '', err: '' })
+})
+
+test('the public API changes only on purpose', async () => {
+  const exported = JSON.stringify(manifestOf(installed).exports).matchAll(/dist\/([\w/-]+)\/index\.js/g)
+  const entries = [...exported].map(([, folder]) => folder!)
+  await expect(await publicApi(join(installed, 'dist'), entries)).toMatchFileSnapshot('./public-api.txt')
 })
 
 test('it has every entry, and the documents for its users', () => {

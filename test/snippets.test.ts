@@ -50,6 +50,11 @@ const documents = DOCUMENTS.map(({ path, complete }) => {
   return { path, complete, programs, loose: snippets.loose }
 })
 
+/** Some programs import examples, which would get the classes of another copy from dist/. */
+const EXAMPLES_USE_SOURCES = `process.getBuiltinModule('module').registerHooks({
+  resolve: (name, context, next) => next(name === 'actor-mesh' ? '${new URL('../node/index.ts', import.meta.url)}' : name, context),
+})`
+
 const run = (argv: readonly string[], cwd: string): Promise<string> =>
   new Promise((resolve) => {
     execFile(process.execPath, argv, { cwd, timeout: 50_000 }, (error, out, err) =>
@@ -79,7 +84,7 @@ test.each(documents.flatMap(({ programs }) => programs))('$path: $name', async (
   const cwd = mkdtempSync(join(tmpdir(), 'snippet-'))
   onTestFinished(() => rmSync(cwd, { recursive: true, force: true }))
   // The program ends after its last line, whatever it has left open.
-  const program = `await import(process.argv[1]); process.exit(0)`
+  const program = `${EXAMPLES_USE_SOURCES}; await import(process.argv[1]); process.exit(0)`
   expect(await run(['--input-type=module', '-e', program, main], cwd)).toBe('')
 })
 

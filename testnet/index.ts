@@ -7,7 +7,7 @@ export { canFillDisk } from './disk/full.ts'
 export type { Front, FrontOptions } from './front.ts'
 export type { Ack, LoadPlan, LoadReport, PeerEvent, PeerSnapshot } from './ipc.ts'
 export type { Condition } from './links/condition.ts'
-export type { LinkChange, PacketCounts, TestnetLinks as Links } from './links/links.ts'
+export type { LinkChange, PacketCounts, TestnetLinks } from './links/links.ts'
 export { canLosePackets } from './packets/available.ts'
 export {
   createTestnet,

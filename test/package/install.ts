@@ -18,6 +18,7 @@ export const ROOT = join(import.meta.dirname, '../..')
 
 interface Manifest {
   readonly name: string
+  readonly version: string
   readonly files: readonly string[]
   readonly exports: Readonly<Record<string, unknown>>
   readonly scripts: Readonly<Record<string, string>>

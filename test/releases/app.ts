@@ -63,7 +63,7 @@ export function classesOf({ Actor }: Release) {
   return { List, Ledger, Box }
 }
 
-const VALUE = {
+export const VALUE = {
   map: new Map([['a', [1, 2]]]),
   set: new Set(['x']),
   when: new Date(86_400_000),

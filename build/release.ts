@@ -1,0 +1,51 @@
+// `npm run release` makes the tarball of the last commit, and checks it. It works in a clone, so no stray file gets in.
+// It publishes nothing.
+
+import { execFileSync, spawnSync } from 'node:child_process'
+import { cpSync, existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { dirname, join } from 'node:path'
+
+const ROOT = dirname(import.meta.dirname)
+const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
+const git = (...args: string[]): string => execFileSync('git', args, { cwd: ROOT, encoding: 'utf8' }).trim()
+
+function refuse(why: string): never {
+  console.error(`No release: ${why}.`)
+  process.exit(1)
+}
+
+const { name, version } = JSON.parse(read('package.json'))
+if (git('status', '--porcelain') !== '') refuse('there are changes. Commit them first')
+if (git('tag', '--list', `v${version}`) !== '')
+  refuse(`v${version} exists. Raise the version in package.json`)
+if (/^## (\S+)/m.exec(read('CHANGELOG.md'))?.[1] !== version)
+  refuse(`begin CHANGELOG.md with "## ${version}"`)
+
+const commit = git('rev-parse', '--short', 'HEAD')
+const clone = mkdtempSync(join(tmpdir(), 'mesh-release-'))
+process.on('exit', () => rmSync(clone, { recursive: true, force: true }))
+
+function step(program: string, ...args: string[]): void {
+  if (spawnSync(program, args, { cwd: clone, stdio: 'inherit' }).status !== 0)
+    refuse(`"${program} ${args.join(' ')}" has failed`)
+}
+
+step('git', 'clone', '--quiet', ROOT, '.')
+step('bash', '.ci/run')
+step('npm', 'run', 'test:package')
+step('git', 'checkout', '--quiet', '.') // That has written its table into a document.
+const fixtures = `test/releases/written/${version}`
+const isNew = !existsSync(join(clone, fixtures))
+if (isNew) {
+  step(process.execPath, 'test/releases/write.ts')
+  step('npx', 'vitest', 'run', 'test/releases/written.test.ts')
+  cpSync(join(clone, fixtures), join(ROOT, fixtures), { recursive: true })
+}
+step('npm', 'pack', '--loglevel=error', '--pack-destination', ROOT)
+
+process.stdout.write(`
+${version} is ready. ${isNew ? `Commit ${fixtures}. ` : ''}To publish it:
+  git tag v${version} ${commit} && git push origin v${version}
+  npm publish ./${name}-${version}.tgz
+`)
