@@ -29,7 +29,8 @@ export class Archives {
   tick(): void {
     const { env, follower, logs } = this.#parts
     const { state } = follower
-    if (state?.boots.get(env.boot)?.status !== 'live') return // keeper K8
+    // Only the admission shows that this disk is no older copy (keeper K8).
+    if (state?.boots.get(env.boot)?.status !== 'live') return
     const short: JournalEntry[] = []
     for (const journal of state.journals.values()) {
       const { key, archive, order } = journal
@@ -65,7 +66,8 @@ export class Archives {
     const { store } = env
     if (this.#reporting.has(journal)) return
     this.#reporting.add(journal)
-    env.sync(() => issuer.issue({ kind: 'stored', journal, store }, () => this.#reporting.delete(journal))) // archived Z1
+    // The former keepers are dropped on this word, so it has to be on disk (archived Z1).
+    env.sync(() => issuer.issue({ kind: 'stored', journal, store }, () => this.#reporting.delete(journal)))
   }
 }
 

@@ -119,7 +119,8 @@ export class MeshCore {
         const writer = follower.writerOf(log)
         if (writer === undefined) return false
         if (writer === env.boot || membership.asks(writer)) return true
-        return log === follower.log && membership.isSlowButNeeded(peerOfBoot(writer)) // candidate C9
+        // Without its slow links, the mesh would have no head (candidate C9).
+        return log === follower.log && membership.isSlowButNeeded(peerOfBoot(writer))
       },
     })
     this.#leadership = new Leadership(parts, {
@@ -459,7 +460,7 @@ export class MeshCore {
 
   /** This boot has ended. Its peer goes on as a new one. */
   #fence(): void {
-    if (this.#leaving.isGone) return // leaving L4
+    if (this.#leaving.isGone) return // leaving L4: a new boot would join the mesh again while the process ends
     const env = this.#env
     const old = env.boot
     this.#admission.renew()

@@ -15,7 +15,9 @@ export const printableLines = (text: string): string =>
 export interface LogLine {
   readonly msg?: string | undefined
   readonly actor?: string | undefined
-  readonly err?: { readonly message?: string; readonly stack?: string } | undefined
+  readonly err?:
+    | { readonly message?: string; readonly stack?: string; readonly remoteStack?: string }
+    | undefined
 }
 
 /** An entry as the app's user reads it on stderr. */
@@ -24,7 +26,7 @@ export const logText = (line: LogLine): string => `actor-mesh: ${printable(inWor
 /** One line for people: the actor, what happened, why, and where in the app's code. */
 export function inWords({ msg, actor, err }: LogLine): string {
   const why = err?.message === msg ? undefined : err?.message
-  const place = appFrame(err?.stack)
+  const place = appFrame(err?.remoteStack ?? err?.stack)
   return `${[actor, msg, why].filter(Boolean).join(': ')}${place ? ` (${place})` : ''}`
 }
 

@@ -1,8 +1,6 @@
 // The events that the actor runtime reports to its node.
 
 import type { ActorKey, LogKey } from '../mesh/ids.ts'
-import type { Clock } from './ports.ts'
-import { sleep } from './timing.ts'
 
 export interface RuntimeEvents {
   /** An actor was recovered here, with the state from record `sequence` in `journal`. */
@@ -87,21 +85,4 @@ export function reportSend(
     `a send of ${event.method} to ${event.type}/${event.name} failed, and ${follows}`,
   )
   events.sendFailed?.(event)
-}
-
-const LOOK_MS = 20
-
-/** Looks until the condition holds (true), or the time is over or `given up` says so (false). */
-export async function ending(
-  clock: Clock,
-  condition: () => boolean,
-  timeoutMs: number,
-  givenUp: () => boolean,
-): Promise<boolean> {
-  const deadline = clock.now() + timeoutMs
-  while (!condition()) {
-    if (givenUp() || clock.now() >= deadline) return false
-    await sleep(clock, LOOK_MS)
-  }
-  return true
 }

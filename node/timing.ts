@@ -200,3 +200,20 @@ export class Backoff {
     this.#next = this.#firstMs
   }
 }
+
+const LOOK_MS = 20
+
+/** Looks until the condition holds (true), or the time is over or `givenUp` says so (false). */
+export async function pollUntil(
+  clock: Clock,
+  condition: () => boolean,
+  timeoutMs: number,
+  givenUp: () => boolean,
+): Promise<boolean> {
+  const deadline = clock.now() + timeoutMs
+  while (!condition()) {
+    if (givenUp() || clock.now() >= deadline) return false
+    await sleep(clock, LOOK_MS)
+  }
+  return true
+}

@@ -8,7 +8,7 @@
 import { tuple } from '../shapes.ts'
 import { decode, encode } from './codec.ts'
 import { Builder, encodePieces, PIECE_BYTES } from './pieces.ts'
-import { BESIDES, type Besides, PART_BYTES, type SnapshotBody } from './records.ts'
+import { BESIDES, type Besides, PART_BYTES, type SnapshotBody, snapshotOf } from './records.ts'
 import type { MakeRef } from './reference.ts'
 
 const FORMAT = 1
@@ -45,23 +45,13 @@ export function* decodeLarge(
 ): Generator<undefined, LargeSnapshot> {
   const reader = new PartReader(parts)
   reader.read(1)
-  const [calls, agenda, unrecorded, version, fields, keys, init] = head(decode(reader.frame()))
+  const besides = head(decode(reader.frame()))
   const builder = new Builder(makeRef, reader.left)
   while (!reader.isAtEnd) {
     yield undefined
     builder.add(reader.frame())
   }
-  const state = builder.value as object
-  return {
-    state,
-    calls,
-    agenda: agenda ?? undefined,
-    unrecorded: unrecorded ?? undefined,
-    version: version ?? 0,
-    fields: fields ?? undefined,
-    keys: keys ?? undefined,
-    init: init ?? undefined,
-  }
+  return snapshotOf(builder.value as object, besides)
 }
 
 class PartWriter {

@@ -187,7 +187,14 @@ const snapshotFields = tuple<[Uint8Array, ...Besides]>(bytes, ...BESIDES)
 
 /** Throws on other bytes. */
 export function decodeSnapshot(bytes: Uint8Array): SnapshotBody {
-  const [state, calls, agenda, unrecorded, version, fields, keys, init] = snapshotFields(decode(bytes))
+  const [state, ...besides] = snapshotFields(decode(bytes))
+  return snapshotOf(state, besides)
+}
+
+export function snapshotOf<State>(
+  state: State,
+  [calls, agenda, unrecorded, version, fields, keys, init]: Besides,
+) {
   return {
     state,
     calls,

@@ -108,7 +108,7 @@ export function* replaying(
       keys ??= new KeyTable()
       keys.settle(delta.key, entry.sequence)
     }
-    for (const change of delta.agenda) agenda.apply(change) // agenda Q1
+    for (const change of delta.agenda) agenda.apply(change) // agenda Q1: the live actor has made the same steps
     last = entry
     endsWithCall = delta.calls.length > 0
   }

@@ -208,7 +208,7 @@ class HypercoreStore implements LogStore {
       if (open === undefined) return
       while (this.#ahead.isFull) await this.#syncing.request()
       this.#ahead.drop(log, open)
-      await this.#syncing.request() // write-ahead-file A4
+      await this.#syncing.request() // write-ahead-file A4: or the next start would bring the blocks back
       this.#open.delete(log)
       this.#droppedBytes += open.byteLength
       await this.#logs.remove(open)
@@ -263,7 +263,8 @@ class HypercoreStore implements LogStore {
   async #replaceCorestore(): Promise<void> {
     const { directory, wal } = this.#files
     this.#report(await replaceInUse(directory, this.#logs, wal, this.#lengths.logs))
-    await writePlace(directory.path, this.#journal.table.storeId, false) // place C4
+    // So that damage is not taken for a copy later (place C4).
+    await writePlace(directory.path, this.#journal.table.storeId, false)
   }
 
   #report(unreadable: Unreadable): void {

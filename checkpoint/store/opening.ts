@@ -126,7 +126,7 @@ class Opening {
     } = typeof usable === 'string' ? await this.#rebuild(needed, blocks) : usable
 
     const wal = this.#keep(new WalSync(logs.walDirectory, () => logs.currentWal(), walDisk))
-    await wal.sync() // write-ahead-file A2
+    await wal.sync() // write-ahead-file A2: the file begins anew only when hypercore has synced its blocks
     const owing = debts(found.facts, needed, held)
     const news = owing.filter(({ key, owed }) => owed !== found.facts.logs[key]?.owed)
     if (news.length > 0)
@@ -143,7 +143,7 @@ class Opening {
           : `Blocks of ${lacking} of them must come from other peers.${where}`
       mended.push(`The logs in ${directory.logs} were damaged (${usable}), and were copied anew. ${outcome}`)
     }
-    if (owing.length === 0) await removeDamaged(directory) // salvage V1
+    if (owing.length === 0) await removeDamaged(directory) // salvage V1: until then, it may have the only copy of a block
     await writePlace(directory.path, found.facts.storeId, false)
     const ahead = await WriteAhead.begin(
       directory.ahead,
@@ -175,7 +175,8 @@ class Opening {
     blocks: readonly Ahead[],
   ): Promise<Loaded | string> {
     const directory = this.#directory
-    if (await exists(directory.salvage)) return 'an earlier start has found that' // salvage V2
+    // A salvage that was interrupted counts for nothing (salvage V2).
+    if (await exists(directory.salvage)) return 'an earlier start has found that'
     if (await exists(join(directory.logs, 'db', 'RECOVERING')))
       return 'hypercore has deleted their last writes'
     let logs: HypercoreLogs | undefined

@@ -60,7 +60,8 @@ export class Election {
     if (membership.hasEnded(writer)) return { gone: true, force: 'refused' }
     if (membership.reach().isCutOff(peer)) return { gone: true, force: 'cut-off' }
     const isDown = membership.isGone(peer)
-    return { gone: isDown || candidate.hasStoppedHead, force: 'none' } // candidate C11
+    // A head whose log is sealed commits nothing, even if it answers (candidate C11).
+    return { gone: isDown || candidate.hasStoppedHead, force: 'none' }
   }
 
   /** The number of live peers with a lower ID that may lead. */

@@ -235,7 +235,7 @@ export class Head {
       const size = sizeOrRefusal(this.#env.codec, issued)
       if (typeof size !== 'number') this.#refuse(issued, size)
       else if (size <= room) {
-        room -= size // storable Q2
+        room -= size // storable Q2: the store takes no larger block
         commands.push(issued)
       } else {
         this.#queue.unshift(...batch.slice(index))

@@ -141,7 +141,8 @@ export class JournalRecovery {
   sealed(from: PeerId, message: SealedMessage): boolean {
     if (!this.#isKeeper(from, message.store)) return false
     const { filled } = message
-    const answer = filled && filled.length > message.length ? { ...message, ...filled } : message // promises K4
+    // A seal's answer never changes, so repaired blocks come beside it (promises K4).
+    const answer = filled && filled.length > message.length ? { ...message, ...filled } : message
     this.#answers.set(message.store, answer)
     this.#heardAt.set(message.store, this.#env.now)
     if (this.#goal?.loss && answer.length > this.#goal.length) this.#forgetGoal() // V4

@@ -172,7 +172,8 @@ export class Plan {
       host: { peer: entry.peer, store: entry.store },
       head: this.#env.self,
     })
-    const hasOldKey = isBeforeChange(state, journal) // keys Y3
+    // The old key is needed until such journals are retired (keys Y3).
+    const hasOldKey = isBeforeChange(state, journal)
     if (reason === false && !hasOldKey) return false
     // A set that survives fewer losses than the present one is no improvement, so wait until somebody can take the
     // place. A keeper that is leaving does not count as a copy any more, and waits for this.

@@ -389,12 +389,13 @@ export class Steward {
   }
 
   #rebalance(state: RegistryState): void {
-    if (this.#recoveries.size > 0 || this.#busy.has('assign')) return // balancer B4
+    if (this.#recoveries.size > 0 || this.#busy.has('assign')) return // balancer B4: lost actors come first, and change the balance
     for (const move of this.#balancer.moves(state)) {
       const { home, options } = state.actors.get(move.actor)!
       const { actor, epoch, to } = move
       if (hasToFollow(options) || !home || !to) this.#issue(`move ${actor}`, move)
-      else this.#parts.env.send(peerOfBoot(home), { kind: 'suggest', actor, epoch, to }) // balancer B5
+      // Only the host knows when no caller would wait (balancer B5).
+      else this.#parts.env.send(peerOfBoot(home), { kind: 'suggest', actor, epoch, to })
     }
   }
 
@@ -465,7 +466,8 @@ export class Steward {
     const keeping = head.keepers.map(bootOf)
     for (const [boot, at] of this.#tried)
       if (keeping.includes(boot) || env.now - at >= TRY_AGAIN_MS) this.#tried.delete(boot)
-    const hasFailed = (keeper: Keeper): boolean => this.#tried.has(bootOf(keeper)) // candidate C10
+    // Each attempt stops all commands for a while (candidate C10).
+    const hasFailed = (keeper: Keeper): boolean => this.#tried.has(bootOf(keeper))
     const needsKeepers = plan.registryNeedsChange(state, head.keepers, hasFailed)
     const isDue = this.#hasGrown() || this.#keepsOldKey() || needsKeepers
     if (!(isDue && plan.isTermPossible(state, head.keepers))) return

@@ -50,7 +50,7 @@ export class Knocks {
 
   accepted(peer: PeerId, boot: BootId): void {
     const silence = this.#silences.get(peer)
-    if (silence?.boot !== boot) return // guarantees R6
+    if (silence?.boot !== boot) return // guarantees R6: the answer is about an earlier start
     silence.isKnocking = false
     silence.hasAccepted = true
   }

@@ -118,7 +118,8 @@ export class View {
   /** A probe of that boot failed: begins a suspicion, or confirms one. */
   doubt(peer: PeerId, boot: BootId): void {
     const known = this.table.fact(peer)
-    if (known === undefined || known.boot !== boot || !isLive(known.liveness)) return // guarantees R6
+    // The probe may be older than the peer's present start, or its loss (guarantees R6).
+    if (known === undefined || known.boot !== boot || !isLive(known.liveness)) return
     const opinion: Fact = { ...known, liveness: 'suspect', by: this.#self }
     if (known.liveness === 'alive') {
       this.#adopt(opinion, { from: this.#self, spread: true })
@@ -177,7 +178,8 @@ export class View {
       if (!this.#knocks.waitsFor(peer)) this.#declare(this.table.fact(peer)!, 'dead')
     const due = this.#announcements.take(now).filter((fact) => {
       const known = this.table.fact(fact.peer)
-      return known !== undefined && compareFacts(known, fact) === 0 // guarantees R6
+      // It may have been refuted meanwhile (guarantees R6).
+      return known !== undefined && compareFacts(known, fact) === 0
     })
     if (due.length > 0) this.#env.emit({ type: 'publish', facts: due })
   }

@@ -403,7 +403,8 @@ function create(table: RegistryTable, issuer: BootId, command: Command & { kind:
   const shard = known ? undefined : table.actors.groupOf(key)
   // Without a home, only its sources can have the name. With one, only that knows.
   const mayKnow = shard?.epoch === shardEpoch && (shard?.home ?? issuer) === issuer
-  if (shard && !mayKnow) return reject('in-shard', `${shard.key} may have ${key}`) // shards S2
+  // Only the shard's log can say that the name is free (shards S2).
+  if (shard && !mayKnow) return reject('in-shard', `${shard.key} may have ${key}`)
   const { incarnation, epoch: lowest } = nextLife(table, key) // A7
   const epoch = Math.max(lowest, shard?.epoch ?? 0)
   const fresh: ActorEntry = {

@@ -57,7 +57,8 @@ export class Issuer {
 
   issue(command: Command, then: (result: CommandResult) => void, token?: number): void {
     const n = this.#next++
-    const size = sizeOrRefusal(this.#env.codec, { boot: this.#env.boot, n, floor: n, command }) // storable Q1
+    // The head would drop a bad command without an answer (storable Q1).
+    const size = sizeOrRefusal(this.#env.codec, { boot: this.#env.boot, n, floor: n, command })
     if (typeof size !== 'number') return void this.#refusals.push(() => then(size))
     const waiting: Waiting = {
       n,

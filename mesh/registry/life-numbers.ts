@@ -80,7 +80,7 @@ export function rememberEnd(table: RegistryTable, key: ActorKey, last: LifeNumbe
   raiseNext(table, nextLife(table, key))
   for (const [oldest, numbers] of names) {
     if (names.size - unburied.size <= MAX_FORGOTTEN_NAMES) return
-    if (unburied.has(oldest)) continue // shards S3
+    if (unburied.has(oldest)) continue // shards S3: without its tombstone, its old records would count again
     names.delete(oldest)
     table.forgotten.floor = highest(table.forgotten.floor, numbers)
   }

@@ -21,10 +21,10 @@ import type { Watch } from '../api/watch.ts'
 import { Fenced, type MeshHandle } from '../driver/mesh-handle.ts'
 import { checkHost } from '../driver/rights.ts'
 import type { Clock } from '../ports.ts'
-import { ending, type RuntimeEvents, type RuntimeLogger, silent } from '../runtime-events.ts'
+import { type RuntimeEvents, type RuntimeLogger, silent } from '../runtime-events.ts'
 import type { RuntimeLimits } from '../runtime-limits.ts'
 import { defaultLimits } from '../runtime-limits.ts'
-import { sleep } from '../timing.ts'
+import { pollUntil, sleep } from '../timing.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { Activity } from './activation/activity.ts'
 import { decodeInit } from './activation/system-calls.ts'
@@ -621,7 +621,7 @@ export class Runtime {
   }
 
   #until(condition: () => boolean, timeoutMs: number): Promise<boolean> {
-    return outside(() => ending(this.#clock, condition, timeoutMs, () => this.#closed))
+    return outside(() => pollUntil(this.#clock, condition, timeoutMs, () => this.#closed))
   }
 }
 

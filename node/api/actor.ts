@@ -10,12 +10,11 @@ import { StateError } from './errors.ts'
 import type { ActorHistory, ForkOptions, HistoryOptions, RewindOptions } from './history.ts'
 import type { KeyValueStore } from './kv.ts'
 import { callOfActor } from './running-call.ts'
-import { scheduleOf } from './schedule.ts'
+import { scheduleOf, workflowsOf } from './schedule.ts'
 import type { Schedule } from './schedule-types.ts'
 import type { ActorStatus } from './status.ts'
 import type { Presence, Watch } from './watch.ts'
 import type { Workflows } from './workflow-types.ts'
-import { workflowsOf } from './workflows.ts'
 
 /** Under this key, each copy of the package in a process says where it is. The classes of two copies look the same, but are not. */
 export const COPY = Symbol.for('actor-mesh: copy')

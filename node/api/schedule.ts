@@ -1,4 +1,4 @@
-// `this.schedule`: alarms and intervals of the actor whose method is running.
+// `this.schedule` and `this.workflows` of the actor whose method is running.
 
 import { checkNames } from './option-names.ts'
 import {
@@ -10,6 +10,7 @@ import {
   type Owner,
 } from './running-call.ts'
 import type { CronOptions, Schedule, ScheduledCall, ScheduleOptions } from './schedule-types.ts'
+import type { Workflows } from './workflow-types.ts'
 
 class ActorSchedule {
   readonly #owner: Owner
@@ -58,3 +59,15 @@ class ActorSchedule {
 
 export const scheduleOf = <A extends Owner>(owner: A): Schedule<A> =>
   new ActorSchedule(owner, {}) as Schedule<A>
+
+export function workflowsOf(owner: Owner): Workflows {
+  const call = () => callFor(owner, 'this.workflows')
+  return {
+    start(id, method, ...args) {
+      const agenda = call().changing('start a workflow')
+      return agenda.workflows.start(id, methodName(owner, method, agenda), args)
+    },
+    cancel: (id) => call().changing('cancel a workflow').workflows.cancel(id),
+    list: () => call().workflows(),
+  }
+}

@@ -1,6 +1,7 @@
 // The log of an app without a `logger`: only warnings and errors, in words, on stderr.
 
 import { isError } from '../../checkpoint/realms.ts'
+import type { ActorError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import { logText } from '../printable.ts'
 
@@ -12,10 +13,12 @@ function messageOf({ message, cause }: Partial<Error>, depth = 0): string {
 }
 
 function print(first: object | string, text?: string): void {
-  const { actor, err }: { actor?: string; err?: Partial<Error> | null } =
+  const { actor, err }: { actor?: string; err?: Partial<ActorError> | null } =
     typeof first === 'string' ? {} : first
   const why =
-    typeof err?.message === 'string' ? { message: messageOf(err), stack: `${err.stack}` } : undefined
+    typeof err?.message === 'string'
+      ? { message: messageOf(err), stack: `${err.remoteStack ?? err.stack}` }
+      : undefined
   console.error(logText({ msg: typeof first === 'string' ? first : text, actor, err: why }))
 }
 

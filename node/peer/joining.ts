@@ -87,7 +87,7 @@ export function planJoining(
     return { kind: 'rejoin', meshId: known, addresses }
   }
   const toJoin = addresses.length > 0 || (options.mdns === true && (given ?? invite) !== undefined)
-  if (!toJoin && directory.wasMember) throw storeIsGone(directory.path) // own-store O1
+  if (!toJoin && directory.wasMember) throw storeIsGone(directory.path) // own-store O1: in a new mesh, callers would get empty actors in place of theirs
   if ((!toJoin || options.expect !== undefined) && options.host === false && options.keep === false)
     throw new BadInputError(
       'a peer that neither hosts nor keeps cannot found a mesh. Give it an invite, or the secret and an address to join, without "expect"',
@@ -99,7 +99,7 @@ export function planJoining(
     )
   credentials.clear()
   credentials.give(secret, invite)
-  const mayVote = options.expect !== undefined && !directory.wasMember // own-store O1
+  const mayVote = options.expect !== undefined && !directory.wasMember // own-store O1: a former member must not found an empty mesh
   return toJoin
     ? { kind: mayVote ? 'vote' : 'join', meshId: invite?.meshId, addresses }
     : { kind: 'found', meshId: undefined, addresses }

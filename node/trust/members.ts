@@ -51,7 +51,8 @@ export async function expelPeer(
 export async function changeRole(parts: TrustParts, target: string, role: Role): Promise<RoleOutcome> {
   const { driver } = parts
   checkRoleName(role)
-  const isVote = role === 'admin' && (await ownRole(driver)) === 'host' // access X5
+  // While no admin runs, most of the hosts can make one (access X5).
+  const isVote = role === 'admin' && (await ownRole(driver)) === 'host'
   if (!isVote) await checkAdmin(driver, 'changing a role')
   const peer = findPeer(driver, target)
   const isLower = !allows(role, roleIn(driver.registry!, peer)!)

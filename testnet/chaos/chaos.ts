@@ -1,6 +1,7 @@
 // One run: starts a mesh of real processes, lets clients work while faults happen, repairs everything, reads the end
 // state of every actor, and checks the history of all operations.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { entryUrl } from '../../node/entries.ts'
 import { SETTLED_MS } from '../bounds.ts'
 import type { PeerEvent } from '../ipc.ts'
@@ -361,5 +362,3 @@ const clientsOf = (peer: number, starts: number): string => `p${peer}.${starts}`
 
 const whole = (net: Testnet): Promise<unknown> =>
   net.waitUntil('every actor has its copies on live peers', isWholeNow, WHOLE_MS)
-
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))

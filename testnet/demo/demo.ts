@@ -1,6 +1,7 @@
 // The demo: a mesh under a steady load of durable calls loses its busiest host, then its head, and gets both back. It
 // shows that every acknowledged call was applied exactly once.
 
+import { setTimeout as sleep } from 'node:timers/promises'
 import { createTestnet, type Testnet } from '../testnet.ts'
 import { answering, glimpse, groupOf, isWhole, type PeerGlimpse, type PeerView } from '../view.ts'
 import { type Comparison, type Kill, Tally } from './tally.ts'
@@ -272,8 +273,6 @@ function busiestHost(views: readonly PeerView[]): number {
   if (busiest === undefined) throw new Error('no peer but the head answers')
   return busiest.index
 }
-
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms))
 
 async function until(holds: () => boolean | Promise<boolean>, timeoutMs: number): Promise<boolean> {
   const deadline = performance.now() + timeoutMs

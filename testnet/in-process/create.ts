@@ -11,7 +11,7 @@ import type { MeshNode, NodeEvents } from '../../node/api/node.ts'
 import { outside } from '../../node/api/running-call.ts'
 import type { ActorStatus } from '../../node/api/status.ts'
 import { type LogLine, logText } from '../../node/printable.ts'
-import { ending } from '../../node/runtime-events.ts'
+import { pollUntil } from '../../node/timing.ts'
 import { endDates } from './actor-date.ts'
 import type { TestMesh, TestMeshOptions, TestMeshPeerOptions } from './api.ts'
 import { nameOf, SimMesh, type SimPeer } from './mesh.ts'
@@ -312,7 +312,7 @@ class InProcessMesh implements TestMesh {
   async #recovered(): Promise<void> {
     const sides = () => [...Map.groupBy(this.#machines, ({ side }) => side).values()]
     const isDone = () => sides().some((side) => isRecovered(side.flatMap(({ node }) => node ?? [])))
-    await ending(this.#time.clock, isDone, RECOVERY_MS, () => this.#closing !== undefined)
+    await pollUntil(this.#time.clock, isDone, RECOVERY_MS, () => this.#closing !== undefined)
   }
 
   #running(): readonly PeerNode[] {

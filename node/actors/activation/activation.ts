@@ -150,7 +150,7 @@ export class Activation implements ActivatorOwner {
     const { entry, jobs, live, info } = this
     jobs.touch()
     if (frame.system && frame.method === RESTORE && live?.mayHang) void this.#unblock(live, frame, reply)
-    if (jobs.attach(frame, reply)) return // live-actor L3
+    if (jobs.attach(frame, reply)) return // live-actor L3: a retry must not start the method again
     if (live !== undefined) return live.receive(frame, reply)
     const job = jobs.add(
       frame,
@@ -198,7 +198,8 @@ export class Activation implements ActivatorOwner {
     await sleep(this.#init.services.clock, SLOW_START_MS)
     if (this.live !== live || !this.isStaying || !live.mayHang || !this.jobs.holder(frame.id)?.isQueued)
       return
-    this.#start(() => this.log.written().then(() => this.#activator.start())) // outbox S3
+    // The new object takes all earlier records as acknowledged (outbox S3).
+    this.#start(() => this.log.written().then(() => this.#activator.start()))
     live.abandon({ kind: 'retry', why: 'it is being restored' })
     this.#activator.interrupt()
     this.receive({ ...frame, leftMs: frame.leftMs - SLOW_START_MS }, reply)
@@ -257,7 +258,7 @@ export class Activation implements ActivatorOwner {
   }
 
   async #copy(isOld: IsOld): Promise<Position | undefined> {
-    const log = await this.log.load() // copier T3
+    const log = await this.log.load() // copier T3: without an object, whose start may fail for long
     this.checkStaying() // H3
     if (log === undefined) return undefined
     if (this.#phase.kind === 'idle' && !this.#isPassivating) {
@@ -277,7 +278,7 @@ export class Activation implements ActivatorOwner {
   passivate(isUrgent = false): Promise<void> | undefined {
     if (!this.mayRest(isUrgent)) return undefined
     const log = this.log.now!
-    if (log.durable === log.sequence) return this.#passivate(log) // passive P1
+    if (log.durable === log.sequence) return this.#passivate(log) // passive P1: one record must have everything
     return log.whenDurable(log.sequence).catch(() => {}) // what was put off is written first
   }
 

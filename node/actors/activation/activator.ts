@@ -375,7 +375,8 @@ export class Activator {
       { name: 'onActivate', argument: restored },
       {
         signal,
-        goesOn: () => owner.isStaying && !signal.aborted, // repairs F2
+        // A repair may have replaced the state meanwhile (repairs F2).
+        goesOn: () => owner.isStaying && !signal.aborted,
         leaves: () => {
           check()
           if (live.log !== log.now) log.begin(live.log)

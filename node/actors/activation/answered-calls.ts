@@ -48,7 +48,8 @@ export class AnsweredCalls {
   answer(frame: CallFrame, reply: Reply): boolean {
     const unrecorded = this.#log.unrecorded?.lookup(attemptOf(frame))
     if (unrecorded?.kind === 'settled') {
-      const answer = answerIn(unrecorded.result, frame) // live-actor L4
+      // A copy must not run after its caller had an answer (live-actor L4).
+      const answer = answerIn(unrecorded.result, frame)
       this.#gate.answer(frame, answer, unrecorded.sequence, OPEN, reply)
       return true
     }
@@ -66,7 +67,7 @@ export class AnsweredCalls {
     return true
   }
 
-  /** live-actor L4 */
+  /** Remembers the answer, so that a copy of the call cannot run later (live-actor L4). */
   addUnrecorded(frame: CallFrame, base: number, answer: Answer): void {
     this.#log.unrecorded ??= new CallTable()
     const { unrecorded } = this.#log

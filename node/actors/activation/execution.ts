@@ -115,7 +115,7 @@ export class Execution {
     this.#spoiled = false
   }
 
-  /** live-actor L7 */
+  /** A failure ends only this call, and the next one runs (live-actor L7). */
   run(job: Job): Later {
     const { log, isOver, info, lost, gate } = this.#init
     const { sequence } = log
@@ -141,7 +141,7 @@ export class Execution {
     if (!info.hooks.has(hook.name)) return
     const { patches, agenda } = await runHook(this.#init, hook, life)
     if (!life.goesOn()) return
-    executor.check() // executor I1
+    executor.check() // executor I1: the work of a lost thread must not be committed
     if (patches !== undefined || agenda.length > 0) this.recordOwn(patches, agenda, `#hook ${hook.name}`)
     gate.begin()
   }
@@ -372,7 +372,8 @@ export class Execution {
     if (ending !== undefined) changes.push(...ending.changes)
     log.keys?.forget(this.#init.services.agenda.clock.wall())
     const isKnown = left || added.length > 0 || !hasCaller(job)
-    const relaxed = isKnown ? undefined : gate.relaxed(job.frame) // live-actor L6
+    // Only a call of which no other actor knows may be lost (live-actor L6).
+    const relaxed = isKnown ? undefined : gate.relaxed(job.frame)
     const putOff = relaxed !== undefined
     this.#record(changes, patches, () => {
       log.commit(patches, call, changes, putOff, did, ending?.line)
@@ -383,8 +384,9 @@ export class Execution {
     const opening = putOff ? gate.putOff(relaxed) : gate.written(record)
     this.#answer(job, { kind: 'result', result }, record, opening)
     if (key === undefined) return
+    // Repeats that have waited share the answer (keyed-calls U2).
     for (const repeat of this.#init.jobs.takeRepeats(job))
-      this.#answer(repeat, { kind: 'result', result }, record, gate.written(record)) // keyed-calls U2
+      this.#answer(repeat, { kind: 'result', result }, record, gate.written(record))
   }
 
   #record(changes: readonly AgendaChange[], patches: Uint8Array | undefined, commit: () => void): void {
@@ -397,7 +399,7 @@ export class Execution {
   }
 
   #threw(job: Job, error: ErrorFrame, base: number, gate: Gate): void {
-    this.spoil() // own-state O2
+    this.spoil() // own-state O2: the method may have left its fields half changed
     const answer = { kind: 'error', error } as const
     const { key } = job.frame
     if (key === undefined) return this.#answerUnrecorded(job, answer, base, gate)

@@ -172,7 +172,8 @@ export class Jobs {
     this.#services.backlog.add(frame)
     if (frame.key !== undefined) {
       this.#setWithKey(frame.key, [...this.withKey(frame.key), job])
-      for (const other of this.#twinsOf(job)) other.deadline = Math.max(other.deadline, job.deadline) // keyed-calls U2
+      // The running call has to last as long as its repeat waits (keyed-calls U2).
+      for (const other of this.#twinsOf(job)) other.deadline = Math.max(other.deadline, job.deadline)
     }
     return job
   }
@@ -215,7 +216,7 @@ export class Jobs {
   /** Makes room for a new call, or returns its refusal. */
   #admit(frame: CallFrame): Answer | undefined {
     const { backlog } = this.#services
-    const isFull = backlog.isFull && this.size > 0 // backlog Q2
+    const isFull = backlog.isFull && this.size > 0 // backlog Q2: actors that hang must not shut out the idle ones
     if (isSend(frame.id)) {
       if (isFull) return { kind: 'retry', why: 'its host is overloaded' }
     } else {
@@ -305,13 +306,13 @@ export class Jobs {
 
   cancel({ id, token }: CancelFrame): void {
     const job = this.#find(id)
-    if (job?.replies.delete(token) !== true || job.replies.size > 0) return // live-actor L5
+    if (job?.replies.delete(token) !== true || job.replies.size > 0) return // live-actor L5: another attempt may still wait for it
     if (job.isQueued) this.drop(job)
     for (const each of [job, ...this.#twinsOf(job)]) if (!this.#isWanted(each)) each.cancellation.cancel()
     job.stream?.close()
   }
 
-  /** keyed-calls U2, U4 */
+  /** A call that has called others has to be finished, and so has one for which a repeat waits (keyed-calls U2, U4). */
   #isWanted(job: Job): boolean {
     return job.replies.size > 0 || job.isEntered === true || this.repeatsOf(job).length > 0
   }

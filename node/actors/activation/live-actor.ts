@@ -188,10 +188,12 @@ export class LiveActor {
     jobs.touch()
     const waiting = jobs.takeAll()
     if (this.log.agenda.callCount > 0)
-      for (const frame of this.#keyed.unfinished()) this.receive(frame, () => {}) // keyed-calls U4
+      // These have called others already, so they run first, on the same state (keyed-calls U4).
+      for (const frame of this.#keyed.unfinished()) this.receive(frame, () => {})
     for (const job of waiting) {
       const reply: Reply = (answer) => jobs.answer(job, answer)
-      if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job) // jobs J1
+      // It was queued before the answered calls were loaded (jobs J1).
+      if (jobs.mayRun(job) && !this.#answersAtOnce(job.frame, reply)) this.#accept(job)
     }
     this.agenda.start()
   }
@@ -405,7 +407,8 @@ export class LiveActor {
   }
 
   get #hasWork(): boolean {
-    return !this.#isOver && (this.#jobs.queued > 0 || (this.#between?.length ?? 0) > 0) // jobs J2
+    // The calls of an object that was given up belong to its successor (jobs J2).
+    return !this.#isOver && (this.#jobs.queued > 0 || (this.#between?.length ?? 0) > 0)
   }
 
   #next(): Later {

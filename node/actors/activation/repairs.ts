@@ -83,7 +83,8 @@ export class ActorRepairs {
     if (!jobs.awaitsObject(job) || this.#isAnswered(job)) return
     if (frame.method === STATE) return this.#read(job)
     const replacement = await replacementIn(frame, this.#init)
-    await services.versions.announce(entry, replacement.stored.version, () => owner.checkStaying()) // apply A9
+    // First, so that no older class becomes the home of this state (apply A9).
+    await services.versions.announce(entry, replacement.stored.version, () => owner.checkStaying())
     if (!stored.isGivenUp && !this.#isAnswered(job)) this.#write(job, replacement)
   }
 

@@ -140,7 +140,7 @@ export class Trials {
    */
   expect(entry: ActorEntry, work: () => Work): (() => void) | undefined {
     if (this.#open.size >= MOST_EXPECTED || isReserved(typeOfActor(entry.key))) return undefined
-    if (this.lostWith(entry, work) > 0) return undefined // trials B3
+    if (this.lostWith(entry, work) > 0) return undefined // trials B3: a call that only waits must not be blamed twice
     const { item, name } = itemOf(entry, work())
     const open = this.#open.get(name) ?? this.#start(name, item)
     return () => this.#endSoon(name, open)

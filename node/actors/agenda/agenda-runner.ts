@@ -205,10 +205,11 @@ export class AgendaRunner {
   }
 
   #acknowledged(changes: readonly AgendaChange[], closing: readonly number[]): void {
-    for (const n of closing) this.#neededNumbers.close(n) // outbox S3
+    for (const n of closing) this.#neededNumbers.close(n) // outbox S3: no later home can deliver them again
     for (const [kind, n] of changes) {
       const entry = kind === 'send' ? this.#init.log.agenda.send(n) : undefined
-      if (entry !== undefined && !this.#stopped) this.#neededOutbox.add(entry) // outbox S1
+      // Only now does every later home know the send under this number (outbox S1).
+      if (entry !== undefined && !this.#stopped) this.#neededOutbox.add(entry)
     }
   }
 
@@ -223,7 +224,8 @@ export class AgendaRunner {
         return agenda.workflows.get(change[1])?.steps.get(change[2].name)?.n || []
       if (change[0] !== 'gone' && change[0] !== 'set' && change[0] !== 'failed') return []
       const n = agenda.alarm(change[1])?.n ?? 0
-      return n === 0 || changes.some(([kind, letter]) => kind === 'send' && letter === n) ? [] : n // outbox S6
+      // A dead letter keeps the number of its alarm (outbox S6).
+      return n === 0 || changes.some(([kind, letter]) => kind === 'send' && letter === n) ? [] : n
     })
   }
 

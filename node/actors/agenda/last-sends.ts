@@ -24,7 +24,7 @@ export async function deliverLastSends(
   const { agenda } = log
   const actor = entry.key
   while (agenda.sendCount > 0) {
-    await log.whenDurable(log.sequence) // outbox S1, S3
+    await log.whenDurable(log.sequence) // outbox S1, S3: a later home must know the same sends
     await deliverForAWhile(entry, log, services)
     check()
     const error = new ActorDiedError(

@@ -388,7 +388,8 @@ export class Client {
         waited()
         this.#unanswered.ended(init, call.givenUpAt)
         if (scope?.keyed !== undefined && result === undefined && !call.hasThrown)
-          scope.keyed.isInterrupted = true // keyed-calls U6
+          // Its repeat needs the same number, to find this call's result (keyed-calls U6).
+          scope.keyed.isInterrupted = true
         if (result === undefined) failed(error)
         else done(result)
         ended()
@@ -460,7 +461,7 @@ function throwHere(error: unknown): never {
 type Resolve = (result: Result) => void
 type Reject = (error: unknown) => void
 
-/** keyed-calls U7 */
+/** A read leaves no record, so only keys can make its calls take effect once (keyed-calls U7). */
 const keyOfNested = (
   { id, keyed }: CallScope,
   path: string,

@@ -213,7 +213,7 @@ export class LocalExecutor implements Executor {
     if (!draft.isChanged) return
     throw new StateError(
       `${this.#info.name}.${method} is a generator and changed the state, which it may only read. Change it in a method that returns`,
-    ) // hosted-stream S1
+    ) // hosted-stream S1: a generator runs beside the writes
   }
 
   #thrown(method: string, error: unknown): ErrorFrame {

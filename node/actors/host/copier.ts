@@ -77,7 +77,7 @@ export class Copier {
         if (passive?.isTombstone && passive.journal === to && passive.incarnation === deleted.get(key))
           return passive
         if (entry === undefined) return this.#entomb(resident, deleted.get(key)!, to)
-        if (group.key === key) return undefined // shards S1
+        if (group.key === key) return undefined // shards S1: its own entry hides the shard's records
         return this.#copyState(resident, entry, undefined, to) // a record of the next life says it, too
       },
       finish: async () => -1,

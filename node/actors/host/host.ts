@@ -331,7 +331,8 @@ export class Host {
       isServed,
       read: (work) => this.#standIns.forWatches(entry, work),
       confirm: async () => {
-        await (shard ? journals.confirm(shard.options.class) : mesh.catchUp()) // absence A2
+        // Another home may have made the actor meanwhile (absence A2).
+        await (shard ? journals.confirm(shard.options.class) : mesh.catchUp())
         if (!isServed()) throw new MeshUnavailableError(NOT_HERE)
       },
       losses: () => 0,
@@ -451,7 +452,8 @@ export class Host {
     if (isStandIn(frame)) return this.#isQuiet && frame.id.path === '' ? 'hold' : 'stand in'
     const group = registry?.actors.groupOf(frame.actor)
     if (registry !== undefined && hasEnded(registry, frame)) {
-      if (this.#seen.cameAfterEnd(frame)) return { kind: 'missed', boot: this.#init.boot } // outgoing-call C9
+      // No actor has had the call, so its caller may send it to the next life (outgoing-call C9).
+      if (this.#seen.cameAfterEnd(frame)) return { kind: 'missed', boot: this.#init.boot }
       if (group?.key !== frame.actor) return { kind: 'retry', why: 'it was deleted' }
     }
     if (registry === undefined || group === undefined || isBehind(group, frame)) return 'hold'
@@ -467,7 +469,8 @@ export class Host {
     if (standing === 'unknown') return 'hold' // this copy of the registry is behind, or the caller has left for good
     if (standing === 'over') return callerGone(frame, this.#seen.has(frame.id) ? 'unknown' : 'no')
     if (frame.asOf !== undefined && frame.asOf <= registry.forgotten.floor.incarnation)
-      return { kind: 'retry', why: 'its caller may have been deleted meanwhile' } // callers Y2
+      // The registry remembers only the newest deletions (callers Y2).
+      return { kind: 'retry', why: 'its caller may have been deleted meanwhile' }
     const info = this.#init.types.find(typeOfActor(frame.actor))
     if (info === undefined) {
       const why = lacksClass(frame.actor)
@@ -523,7 +526,7 @@ export class Host {
   }
 
   #deliver(activation: Activation, frame: CallFrame, reply: Reply): void {
-    this.#seen.add(frame) // outgoing-call C5
+    this.#seen.add(frame) // outgoing-call C5: a later refusal must not say that it never ran
     this.#passivator.used()
     activation.receive(frame, (answer) => {
       if (answer.kind === 'error' && answer.isRefusal === true) this.#seen.end(frame.token, answer)

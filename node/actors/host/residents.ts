@@ -202,7 +202,8 @@ export class Residents {
 
   /** Makes a member of a shard under a name that is free. `init` is encrypted as in the registry. */
   bear({ key, group, newest, passive }: Resident, init: Uint8Array): Activation {
-    const next = nextLife(this.#init.mesh.registry!, key) // apply A7
+    // Higher numbers than any deleted actor of this name had (apply A7).
+    const next = nextLife(this.#init.mesh.registry!, key)
     // A rescued registry may not have heard of the last deletion.
     const incarnation = Math.max(next.incarnation, ((passive ?? newest)?.incarnation ?? 0) + 1)
     const entry = memberEntry(group, {

@@ -208,7 +208,8 @@ export class ShardHome {
         failed.has(actor) || !isThere(actor) ? [] : { actor, epoch },
       )
       if (journal === present.key && actors.length > 0)
-        await mesh.command({ kind: 'attach', journal, actors }) // shards S4
+        // That journal is still open, so it becomes a source of the shard (shards S4).
+        await mesh.command({ kind: 'attach', journal, actors })
     }
   }
 

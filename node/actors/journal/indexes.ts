@@ -156,7 +156,8 @@ export class Indexes {
   #blocksOf(extent: Extent, actor: ActorKey): Promise<readonly number[] | undefined> {
     return this.#answer(
       extent,
-      async (disk) => (await disk.blocks(extent.order, actor)).filter((block) => block < extent.length), // guarantees R10
+      // Blocks beyond the source's length do not count (guarantees R10).
+      async (disk) => (await disk.blocks(extent.order, actor)).filter((block) => block < extent.length),
       (index) => index.blocks(actor, extent.length),
     )
   }

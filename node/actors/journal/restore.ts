@@ -37,7 +37,8 @@ export const traceIn = (
   traces: readonly PlacedTrace[],
   { order, epoch, length }: Source,
 ): Trace | undefined =>
-  traces.find((trace) => trace.order === order && trace.epoch >= epoch && trace.blocks.at(-1)! < length) // guarantees R10
+  // Blocks beyond the source's length do not count (guarantees R10).
+  traces.find((trace) => trace.order === order && trace.epoch >= epoch && trace.blocks.at(-1)! < length)
 
 /** Throws SourceUnreachable if a source cannot be read at present. None is passed over. */
 export async function newestOf(

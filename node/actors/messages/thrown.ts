@@ -3,6 +3,7 @@
 
 import { isError as isAnyError } from '../../../checkpoint/realms.ts'
 import { encodeUser } from '../../../checkpoint/records/codec.ts'
+import { isPlain } from '../../../checkpoint/records/patches.ts'
 import { Reference } from '../../../checkpoint/records/reference.ts'
 
 /** Length of an error's text, which is for people. */
@@ -138,8 +139,3 @@ export class PlainCopies {
 }
 
 const ERROR_KEYS = ['name', 'message', 'stack'] as const
-
-function isPlain(value: object): boolean {
-  const prototype: unknown = Object.getPrototypeOf(value)
-  return prototype === null || prototype === Object.prototype
-}

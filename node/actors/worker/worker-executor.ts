@@ -204,7 +204,7 @@ class WorkerExecutor implements Executor {
   }
 
   #hear(message: FromWorker): void {
-    if (this.#over !== undefined) return // executor I1
+    if (this.#over !== undefined) return // executor I1: what a lost thread still says is discarded
     switch (message.t) {
       case 'ready':
         this.#initial = message.initial

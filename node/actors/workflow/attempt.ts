@@ -52,7 +52,7 @@ export class Attempt {
     const { entry, info, log, agenda, services, waits } = this.#parts
     const { name, attempts: attempt } = step
     const { n, floor } = agenda.numberOf(step)
-    await log.whenDurable(log.sequence) // run F2
+    await log.whenDurable(log.sequence) // run F2: the next host has to know of this attempt
     if (this.#isOver) return
     this.#span = tracing.tracer?.run({ type: info.name, method, step: name }, trace)
     this.#timer = services.clock.setTimer(limitMs, () =>

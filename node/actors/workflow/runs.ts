@@ -1,7 +1,7 @@
 // Keeps one run for each open workflow in the agenda of a live actor.
 
 import { outside } from '../../api/running-call.ts'
-import { ending } from '../../runtime-events.ts'
+import { pollUntil } from '../../timing.ts'
 import type { WorkflowRunner } from '../agenda/agenda-runner.ts'
 import type { WorkflowParts } from './parts.ts'
 import { WorkflowRun } from './run.ts'
@@ -71,7 +71,7 @@ export class WorkflowRuns implements WorkflowRunner {
   async finishSteps(): Promise<void> {
     const { clock, isLeaving } = this.#parts.services
     this.#isMoving = true
-    await ending(clock, () => this.attempts.length === 0, LAST_STEPS_MS, isLeaving)
+    await pollUntil(clock, () => this.attempts.length === 0, LAST_STEPS_MS, isLeaving)
   }
 
   /** `isLost`: their thread is gone. */
