@@ -5,7 +5,7 @@ import '#node-version'
 
 export { canFillDisk } from './disk/full.ts'
 export type { Front, FrontOptions } from './front.ts'
-export type { Ack, LoadPlan, LoadReport, PeerEvent, PeerSnapshot } from './ipc.ts'
+export type { PeerEvent, PeerSnapshot } from './ipc.ts'
 export type { Condition } from './links/condition.ts'
 export type { LinkChange, PacketCounts, TestnetLinks } from './links/links.ts'
 export { canLosePackets } from './packets/available.ts'
@@ -17,14 +17,4 @@ export {
   type TestnetRef,
   type TestPeerOptions,
 } from './testnet.ts'
-export {
-  aliveIn,
-  answering,
-  groupOf,
-  isSettled,
-  isWhole,
-  notWhole,
-  type PeerView,
-  recoversWithout,
-  survivesHeadAndOther,
-} from './view.ts'
+export { isWhole, type PeerView } from './view.ts'
