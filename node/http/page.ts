@@ -18,14 +18,18 @@ const TYPES: Readonly<Record<string, string>> = {
   '.wasm': 'application/wasm',
 }
 
-/** Hidden files, such as `.env`, are not served. Without a folder, nothing is. */
-export const servePage = (folder: string | undefined): RequestListener =>
+/**
+ * Hidden files, such as `.env`, are not served. Without a folder, nothing is. A client that reads nothing for
+ * `patienceMs` is cut off, because it keeps a file open.
+ */
+export const servePage = (folder: string | undefined, patienceMs = 30_000): RequestListener =>
   inTurns(async (request, response) => {
     const file = folder && (await fileFor(request.url!, folder).catch(() => undefined))
+    if (response.destroyed) return // The client has hung up, and `pipeline` would throw.
     if (!file) return void response.writeHead(404).end()
     const type = TYPES[extname(file.pathname)]
     response.writeHead(200, { 'cache-control': 'no-store', ...(type && { 'content-type': type }) })
-    pipeline(createReadStream(file), response, () => {})
+    pipeline(createReadStream(file), response.setTimeout(patienceMs), () => {})
   })
 
 /** No path leads out of the folder: parsing removes each `..`, and `stat` refuses an encoded slash. */
