@@ -39,11 +39,12 @@ export function nextLife({ actors, forgotten }: RegistryState, key: ActorKey): L
 export const nextEpoch = ({ forgotten }: RegistryState, { key, epoch }: ActorEntry): number =>
   Math.max(epoch, isShard(key) ? forgotten.next.epoch : 0) + 1
 
-/** The incarnation that a send means now: the present one, or the next if that is over. */
+/** The incarnation that a send means now: the present one, or the next if that is over or being deleted. */
 export function livingIncarnation(registry: RegistryState | undefined, key: ActorKey): number {
   const entry = registry?.actors.get(key)
   if (entry === undefined) return registry?.forgotten.next.incarnation ?? 1
-  return isOver(entry) ? lastOf(entry) + 1 : entry.incarnation
+  const isDeleted = entry.status.kind === 'stopping' && entry.status.deleted
+  return isOver(entry) || isDeleted ? lastOf(entry) + 1 : entry.incarnation
 }
 
 /** Whether that life was deleted, or another one has its name. For a member of a shard, only its home knows for sure. */

@@ -7,10 +7,17 @@ class Shop extends Actor {
   order(items: string[]) {
     this.state.orders.push(items)
   }
+  async renew(name: string) {
+    const cart = this.context.actor(Cart, name)
+    await cart.checkOut()
+    void cart.send.add('voucher')
+  }
   orders() {
     return this.state.orders
   }
 }
+
+const later = Promise.withResolvers<void>()
 
 class Cart extends Actor {
   static readonly options = { readOnly: ['peek'] }
@@ -37,6 +44,10 @@ class Cart extends Actor {
     await flow.sleep('a minute', 60_000)
     await flow.turn('check out', () => this.checkOut())
   }
+  async checkOutLater() {
+    await later.promise
+    return this.checkOut()
+  }
   hang() {
     return new Promise(() => {})
   }
@@ -60,6 +71,16 @@ test('self-deletion X2: a call that waits behind the deletion is not acknowledge
   await cart.add('tea')
   const [, added] = await Promise.allSettled([cart.checkOut(), cart.add('milk')])
   expect(added).toMatchObject({ reason: { code: 'ACTOR_DIED' } })
+})
+
+test('a send after the answer reaches a new actor', async () => {
+  await using mesh = await createTestMesh(options)
+  for (const name of 'abcdef') {
+    await mesh.actor(Shop, 'main').renew(name)
+    await mesh.advance('10 seconds')
+    expect(await mesh.actor(Cart, name).add('tea')).toBe(2)
+  }
+  expect(await mesh.node.deadLetters()).toEqual([])
 })
 
 test('a method that throws or only reads deletes nothing', async () => {
@@ -108,4 +129,16 @@ test.each([false, true])('force deletes an actor that hangs; another deletion wa
   await Promise.all([waiting, mesh.node.deleteActor(Cart, 'ada', { force: true })])
   expect(await hanging).toBe('ACTOR_DIED')
   expect(await cart.add('milk')).toBe(1)
+})
+
+test('keepName keeps the name, although the call that it waits for deletes the actor', async () => {
+  await using mesh = await createTestMesh({ ...options, patienceMs: 10 })
+  const cart = mesh.actor(Cart, 'ada')
+  await cart.add('tea')
+  const both = Promise.all([cart.checkOutLater(), mesh.node.deleteActor(Cart, 'ada', { keepName: true })])
+  await mesh.advance(1000)
+  later.resolve()
+  expect(await both).toEqual(['thanks', undefined])
+  await expect(cart.add('milk')).rejects.toMatchObject({ code: 'ACTOR_DIED' })
+  expect(await mesh.actor(Shop, 'main').orders()).toEqual([['tea']])
 })

@@ -2,7 +2,7 @@
 
 import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
-import { calledEpoch, isReplaced } from '../../../mesh/registry/life-numbers.ts'
+import { calledEpoch, isReplaced, lastOf } from '../../../mesh/registry/life-numbers.ts'
 import type { ActorEntry, LifeNumbers } from '../../../mesh/registry/types.ts'
 import { ActorDiedError, type Executed } from '../../api/errors.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
@@ -59,6 +59,10 @@ export function addressOf({ registry }: MeshHandle, group: ActorEntry, meant?: n
 /** That life was deleted, or another one has its name. */
 export const hasEnded = ({ registry }: MeshHandle, key: ActorKey, incarnation: number): boolean =>
   registry !== undefined && isReplaced(registry, key, incarnation)
+
+/** A send is for the life after this one, whose host may not know yet that it ends (outbox S5). */
+export const isForNextLife = (entry: ActorEntry, meant = 0): boolean =>
+  entry.status.kind === 'stopping' && meant > lastOf(entry)
 
 function whyNoHome(mesh: MeshHandle, key: ActorKey): string {
   const why = mesh.whyNoHome(key)

@@ -60,6 +60,7 @@ import {
   createOrConfirm,
   HAS_ENDED,
   hasEnded,
+  isForNextLife,
   locate,
   notConnected,
 } from './locate.ts'
@@ -242,6 +243,7 @@ export class OutgoingCall implements Waiting, Listener {
     const located = locate(mesh, target.key)
     if (located.kind !== 'home' || repeats.holds(located.home, target.key)) return false // C7
     if (incarnation !== undefined && hasEnded(mesh, target.key, incarnation)) return false // C3
+    if (isForNextLife(located.entry, incarnation)) return false
     return this.#send(addressOf(mesh, located.entry, incarnation), located.home, true)
   }
 
@@ -342,6 +344,8 @@ export class OutgoingCall implements Waiting, Listener {
     if (located.kind === 'missing' || located.kind === 'over') return this.#createOrConfirm(located)
     this.#seen = located.entry
     if (located.kind === 'nowhere') return this.#unavailable(located.why, PAUSE_MOST_MS)
+    if (this.#sent === undefined && isForNextLife(located.entry, this.#init.incarnation))
+      return this.#unavailable(HAS_ENDED, PAUSE_MOST_MS)
     await this.#deliver(addressOf(this.#services.mesh, located.entry, meant), located.home)
   }
 
