@@ -1,12 +1,15 @@
 // The entry point of the command line. It runs one command of the table, and turns an error into a
 // line and an exit code.
 
+import { existsSync } from 'node:fs'
+import { resolve } from 'node:path'
 import { shortId, withNames } from '../mesh/peer-names.ts'
 import { ControlClient } from '../node/control/client.ts'
 import { createNode } from '../node/on-demand.ts'
 import { exitNow } from '../node/platform/exit.ts'
 import { printable } from '../node/printable.ts'
 import { loadCommands } from './commands.ts'
+import { TESTNET_DIR } from './helpers/command.ts'
 import { viewError } from './helpers/errors.ts'
 import { EXIT, type ExitCode, exitCodeOf } from './helpers/exit-codes.ts'
 import { guarded, type Io, processIo, type Services } from './helpers/io.ts'
@@ -69,6 +72,10 @@ function report(
   if (flags.json) io.err(`${JSON.stringify({ error: { code: view.code, message: view.line } })}\n`)
   else if (io.isErrTty) io.err(wrap(line, '  ', 'mesh: '))
   else io.err(`mesh: ${printable(line)}\n`)
+  if (view.code === 'NOT_RUNNING' && !flags.json && existsSync(resolve(io.cwd, TESTNET_DIR, 'peer-0')))
+    io.err(
+      `For the testnet here, give --data-dir ${TESTNET_DIR}/peer-<n>. "mesh testnet ls" says which peers run.\n`,
+    )
   if (flags.verbose && view.stack !== undefined) io.err(`${view.stack}\n`)
   return exitCodeOf(view.code, view.thrown)
 }

@@ -7,7 +7,7 @@ import { printable } from '../node/printable.ts'
 import { BackgroundTestnet, upInBackground } from '../testnet/background/client.ts'
 import type { BackgroundPeer, BackgroundStatus } from '../testnet/background/wire.ts'
 import { DEMO_ACTORS } from '../testnet/testnet.ts'
-import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
+import { type CommandSpec, type CommonOptions, type Run, TESTNET_DIR } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { loadActors } from './helpers/load-actors.ts'
 import { loadGateway, pageFolder } from './helpers/load-gateway.ts'
@@ -16,7 +16,6 @@ import { MAX_TESTNET_PEERS, parseCount } from './helpers/parse.ts'
 import { withoutDump } from './helpers/testnet-errors.ts'
 
 /** The testnet's directory if neither --dir nor MESH_TESTNET_DIR is set. */
-const DEFAULT_DIR = './mesh-testnet'
 
 interface Options extends CommonOptions {
   readonly dir?: string
@@ -30,10 +29,10 @@ interface UpOptions extends Options {
 }
 
 export const dirOption = (command: Command): Command =>
-  command.option('--dir <dir>', `the testnet's directory; also MESH_TESTNET_DIR (default: "${DEFAULT_DIR}")`)
+  command.option('--dir <dir>', `the testnet's directory; also MESH_TESTNET_DIR (default: "${TESTNET_DIR}")`)
 
 export const testnetDir = (run: Run): string =>
-  resolve(run.io.cwd, run.options<Options>().dir ?? (run.io.env['MESH_TESTNET_DIR'] || DEFAULT_DIR))
+  resolve(run.io.cwd, run.options<Options>().dir ?? (run.io.env['MESH_TESTNET_DIR'] || TESTNET_DIR))
 
 export const testnetOf = (run: Run): BackgroundTestnet => new BackgroundTestnet(testnetDir(run))
 

@@ -22,7 +22,7 @@ test('all conditions hold: exit 0, and the duration', async () => {
   const node = await healthy()
   const { code, out } = await cli(['wait', '--for', 'members=2,head,replicas-ok'], { node })
   expect(code).toBe(0)
-  expect(out).toMatch(/^after \d+ ms\n$/)
+  expect(out).toMatch(/^members=.*: reached after \d+ ms\n$/)
 })
 
 test('unfulfilled conditions are explained, and the exit code is 10', async () => {

@@ -61,7 +61,10 @@ A node that is not running yet is waited for, too. Exits 10 when the time is ove
       const waitedMs = Math.round(performance.now() - began)
       const listed = lacking.map(({ name, lacks }) => ({ condition: name, is: lacks }))
       if (lacking.length === 0) {
-        run.print({ ok: true, waitedMs, lacking: listed }, () => `after ${duration(waitedMs)}\n`)
+        run.print(
+          { ok: true, waitedMs, lacking: listed },
+          () => `${conditions.map(({ name }) => name).join(', ')}: reached after ${duration(waitedMs)}\n`,
+        )
         return EXIT.ok
       }
       if (performance.now() >= deadline) {

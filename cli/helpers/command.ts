@@ -4,6 +4,9 @@ import type { Command } from 'commander'
 import type { ExitCode } from './exit-codes.ts'
 import type { Io, Services } from './io.ts'
 
+/** Where a testnet in the background lives, unless its commands name another directory. */
+export const TESTNET_DIR = './mesh-testnet'
+
 /** Options that every command has. */
 export interface CommonOptions {
   readonly dataDir: string

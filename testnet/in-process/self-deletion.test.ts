@@ -20,7 +20,7 @@ class Shop extends Actor {
 const later = Promise.withResolvers<void>()
 
 class Cart extends Actor {
-  static readonly options = { readOnly: ['peek'] }
+  static readonly options = { readOnly: ['peek', 'size'] }
   override state = { items: [] as string[] }
   add(item: string) {
     return this.state.items.push(item)
@@ -30,6 +30,13 @@ class Cart extends Actor {
     if (this.state.items.includes('gold')) throw new Error('too dear')
     void this.context.actor(Shop, 'main').send.order(this.state.items)
     return 'thanks'
+  }
+  size() {
+    return this.state.items.length
+  }
+  addLast() {
+    this.add('receipt')
+    this.context.deleteSelf()
   }
   peek() {
     this.context.deleteSelf()
@@ -81,6 +88,26 @@ test('a send after the answer reaches a new actor', async () => {
     expect(await mesh.actor(Cart, name).add('tea')).toBe(2)
   }
   expect(await mesh.node.deadLetters()).toEqual([])
+})
+
+test('watchers get the last change before the end', async () => {
+  await using mesh = await createTestMesh(options)
+  const cart = mesh.actor(Cart, 'ada')
+  await cart.add('tea')
+  const watches = [mesh.node, ...mesh.peers.map((peer) => mesh.peer(peer))].map((node) =>
+    node.actor(Cart, 'ada').watch.size(),
+  )
+  const last = watches.map(async (watch) => {
+    let size = 0
+    await expect(async () => {
+      for await (size of watch);
+    }).rejects.toMatchObject({ code: 'ACTOR_DIED' })
+    return size
+  })
+  await Promise.all(watches.map((watch) => watch.fresh()))
+  await cart.add('milk')
+  await cart.addLast()
+  expect(await Promise.all(last)).toEqual([3, 3, 3, 3])
 })
 
 test('a method that throws or only reads deletes nothing', async () => {

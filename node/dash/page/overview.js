@@ -112,11 +112,11 @@ function Methods({ mesh }) {
   const shown = [...new Set(['perSecond', 'ms', 'failed'].flatMap(top))].sort((a, b) =>
     a.name.localeCompare(b.name),
   )
-  const most = Math.max(...shown.map(({ perSecond }) => perSecond))
+  const total = methods.reduce((sum, { perSecond }) => sum + perSecond, 0)
   const row = ({ name, perSecond, ms, failed, codes, lastError }) => html`<tbody key=${name}>
     <tr>
       <td><a href=${`#/actors/${encodeURIComponent(name.split('.')[0])}`}>${name}</a></td>
-      <td class="wide bar"><span class="track"><span class="active" style=${{ width: `${(100 * perSecond) / most || 0}%` }}></span></span></td>
+      <td class="wide bar"><span class="track"><span class="active" style=${{ width: `${(100 * perSecond) / total || 0}%` }}></span></span></td>
       <td class="number">${rate(perSecond)}</td>
       <td class="number">${duration(ms)}</td>
       <td class=${`number ${failed > 0 ? 'bad' : 'soft'}`}>${failed}</td>
@@ -134,7 +134,7 @@ function Methods({ mesh }) {
       shown.length === 0
         ? html`<p class="empty">No method was called.</p>`
         : html`<table>
-            <thead><tr><th>Method</th><th class="wide"></th><th class="number">Calls/s</th><th class="number">Time</th><th class="number">Errors</th></tr></thead>
+            <thead><tr><th>Method</th><th class="wide">Share of the calls</th><th class="number">Calls/s</th><th class="number">Time</th><th class="number">Errors</th></tr></thead>
             ${shown.map(row)}
           </table>`
     }
