@@ -47,6 +47,8 @@ import { StateCopies, type StateCopy } from './state-copies.ts'
 
 /** The number of changes that a snapshot lists. After a jam it may contain many more. */
 const MAX_FOLDED = 100
+/** A few states of this size fill a block. */
+const LARGE_COPY_BYTES = 16 * 1024
 
 /** The place of an acknowledged record. */
 export interface Position {
@@ -263,6 +265,9 @@ export class ActorLog implements RecordSource {
   /** About the size of the encoded state. */
   get bytes(): number {
     return this.#stateBytes
+  }
+  get isLargeCopy(): boolean {
+    return this.#stateBytes >= LARGE_COPY_BYTES && this.#pending.every(({ change }) => change === undefined)
   }
   /** Its last record is made, and may still be on its way (A7). */
   get isReleased(): boolean {

@@ -89,6 +89,24 @@ describe('batcher', () => {
       clock,
     })
 
+  test.each([10, 300_000])(
+    'batcher B5: copies of large states take turns with changes of %i bytes',
+    async (bytes) => {
+      const journal = new FakeJournal('j')
+      const batcher = make([journal])
+      for (const name of 'abcdef')
+        batcher.mark(Object.assign(new Source(name).add(500_000), { isLargeCopy: true }))
+      const called = new Source('x')
+      await settle()
+      for (let n = 0; n < 6; n++) {
+        if (called.acks.length === called.taken.length) batcher.mark(called.add(bytes))
+        journal.acknowledge()
+        await settle()
+      }
+      expect(journal.blocks.flatMap(names).join(' ')).toMatch(/^a1 x1 b1 .*x2 .*d1/)
+    },
+  )
+
   /** A block with that many changes was acknowledged after `tripMs`, and one more change has waited for it. */
   async function afterBlock(changes: number, tripMs: number, bytes = 10) {
     const [journal, clock] = [new FakeJournal('J'), new FakeClock()]

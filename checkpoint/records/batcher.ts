@@ -10,6 +10,8 @@
 //     records depend on them.
 //  B4 After a crowded block, the next one waits a moment for the callers that were just answered. Otherwise callers
 //     would split into two groups that take turns, with twice as many blocks.
+//  B5 Copies of large states take turns with all other records. After a loss there can be hundreds of megabytes of them,
+//     and a call would time out behind those.
 
 import type { LogKey } from '../mesh-types.ts'
 import { cut, type EncodedRecord, encodeBlock, PART_BYTES, type RecordPart } from './records.ts'
@@ -25,6 +27,8 @@ export interface BlockLog {
 export interface RecordSource {
   /** Its records belong to so many bytes that have to be in one journal. */
   readonly room?: number
+  /** It has a large state to write, and no change (B5). */
+  readonly isLargeCopy?: boolean
   /** Returns all pending changes as records for this journal (B1). They go into the block that is being formed. */
   take(journal: LogKey): readonly EncodedRecord[]
   /** All records up to this sequence are acknowledged. The last one is in block `index`, which has that size. */
@@ -82,6 +86,8 @@ export class Batcher {
   #backlog = 0
   /** Changes since the last block was formed. */
   #changes = 0
+  /** The last source was no large copy (B5). */
+  #isCopyDue = false
   /** The next block waits until there are that many (B4). */
   #delay: { readonly changes: number; readonly timer: { cancel(): void } } | undefined
 
@@ -208,7 +214,7 @@ export class Batcher {
     )
   }
 
-  /** Fills one block: first with parts that were left over, then with records of the actors in the order of their requests. */
+  /** Fills one block: first with parts that were left over, then with records of the actors in their turn. */
   #gather(journal: BlockLog): readonly Piece[] {
     const { blockBytes } = this.#options
     const pieces: Piece[] = []
@@ -219,8 +225,9 @@ export class Batcher {
       bytes += piece.part.bytes.length
     }
     while (this.#rest.length > 0 && room(this.#rest[0]!)) add(this.#rest.shift()!)
-    for (const source of this.#dirty) {
+    for (const source of this.#inTurn()) {
       if (this.#rest.length > 0 || bytes >= blockBytes || journal.rolled) break
+      this.#isCopyDue = source.isLargeCopy !== true
       this.#dirty.delete(source)
       for (const piece of piecesOf(source, journal.key)) {
         if (this.#rest.length === 0 && room(piece)) add(piece)
@@ -229,6 +236,14 @@ export class Batcher {
     }
     this.#restJournal = this.#rest.length > 0 ? journal : undefined
     return pieces
+  }
+
+  /** B5. Otherwise they come in the order of their requests. Each is removed before the next one is chosen. */
+  *#inTurn(): Iterable<RecordSource> {
+    const [oldest] = this.#dirty
+    if (this.#isCopyDue && oldest !== undefined) yield oldest
+    for (const source of this.#dirty) if (source.isLargeCopy !== true) yield source
+    yield* this.#dirty
   }
 
   #fail(cause: unknown): void {
