@@ -1,6 +1,6 @@
 import { once } from 'node:events'
-import { mkdtemp, rm, truncate, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:http'
+import { mkdir, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises'
+import { createServer, request } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -37,4 +37,30 @@ test('a client that reads nothing is cut off', async () => {
   serve()
   await once(response, 'close')
   expect(response.writableFinished).toBe(false)
+})
+
+test.each([
+  ['GET', '/?room=a', 200],
+  ['HEAD', '/index.html', 200],
+  ['POST', '/', 405],
+  ['GET', '/.git/config', 404],
+  ['GET', '/%2egit/config', 404],
+  ['GET', '/../secret', 403],
+  ['GET', '/..%2fsecret', 403],
+  ['GET', '/%00', 400],
+  ['GET', '/%', 400],
+])('%s %s is answered with %i', async (method, path, status) => {
+  const outside = await mkdtemp(join(tmpdir(), 'mesh-page-'))
+  await mkdir(join(outside, 'page/.git'), { recursive: true })
+  for (const file of ['secret', 'page/index.html', 'page/.git/config'])
+    await writeFile(join(outside, file), 'text')
+  const server = createServer(servePage(join(outside, 'page'))).listen(0, '127.0.0.1')
+  onTestFinished(async () => {
+    server.close().closeAllConnections()
+    await rm(outside, { recursive: true })
+  })
+  await once(server, 'listening')
+  const { port } = server.address() as AddressInfo
+  const [response] = await once(request({ host: '127.0.0.1', port, method, path }).end(), 'response')
+  expect(response.resume().statusCode).toBe(status)
 })
