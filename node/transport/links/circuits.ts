@@ -115,12 +115,17 @@ function confined(
 
 /**
  * C4: the relay of circuit-relay-v2 4.2 attaches two queues to the dialler's stream, and reads only the first. The second
- * would keep every byte for as long as the circuit lasts.
+ * would keep every byte for as long as the circuit lasts. So it gets a view of the stream, which takes one reader only.
  */
 function withOneReader(stream: Stream): Stream {
-  const { addEventListener } = stream
-  stream.addEventListener = (...args: Parameters<typeof addEventListener>) => {
-    if (args[0] !== 'message' || stream.listenerCount('message') === 0) addEventListener.apply(stream, args)
+  const addEventListener = (...args: Parameters<Stream['addEventListener']>): void => {
+    if (args[0] !== 'message' || stream.listenerCount('message') === 0) stream.addEventListener(...args)
   }
-  return stream
+  // Not `withParts`, because a stream has private fields.
+  return new Proxy(stream, {
+    get(_, name) {
+      const member = name === 'addEventListener' ? addEventListener : Reflect.get(stream, name)
+      return typeof member === 'function' && name !== 'log' ? member.bind(stream) : member
+    },
+  })
 }
