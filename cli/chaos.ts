@@ -20,7 +20,7 @@ import { EXIT } from './helpers/exit-codes.ts'
 import { LiveLines, type LiveState } from './helpers/live.ts'
 import { loadActors } from './helpers/load-actors.ts'
 import { MAX_TESTNET_PEERS, parseCount, parseDuration, parseNames } from './helpers/parse.ts'
-import { withoutDump } from './helpers/testnet-errors.ts'
+import { warnIfCrowded, withoutDump } from './helpers/testnet-errors.ts'
 
 interface Options extends CommonOptions {
   readonly peers: number
@@ -89,6 +89,7 @@ export const chaosCommand: CommandSpec = {
       json ? run.io.err : run.io.out,
       run.io.isTty && !json ? run.io.steer : undefined,
     )
+    warnIfCrowded(run.io, peers)
     const ends: (() => Promise<void>)[] = []
     const stopListening = run.io.onSignal(() => {
       void Promise.all(ends.map((end) => end())).finally(() => run.io.exit(EXIT.interrupted))

@@ -13,7 +13,7 @@ import { loadActors } from './helpers/load-actors.ts'
 import { loadGateway, pageFolder } from './helpers/load-gateway.ts'
 import { count, table } from './helpers/output.ts'
 import { MAX_TESTNET_PEERS, parseCount } from './helpers/parse.ts'
-import { withoutDump } from './helpers/testnet-errors.ts'
+import { warnIfCrowded, withoutDump } from './helpers/testnet-errors.ts'
 
 /** The testnet's directory if neither --dir nor MESH_TESTNET_DIR is set. */
 
@@ -60,6 +60,7 @@ export const upCommand: CommandSpec = {
     const page = pageFolder(run.options<UpOptions>(), dir, run.io.cwd)
     if (actors !== undefined) await loadActors(actors, run.io.cwd) // reports errors in the module here
     if (http !== undefined) await loadGateway(String(http), actors, page, run.io.cwd) // and those of its gateway
+    warnIfCrowded(run.io, peers)
     const ends: (() => Promise<void>)[] = []
     const stopListening = run.io.onSignal(() => {
       void Promise.all(ends.map((end) => end())).finally(() => run.io.exit(EXIT.interrupted))

@@ -6,7 +6,7 @@ import type { CommandSpec, CommonOptions } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
 import { LiveLines } from './helpers/live.ts'
 import { MAX_TESTNET_PEERS, parseCount } from './helpers/parse.ts'
-import { withoutDump } from './helpers/testnet-errors.ts'
+import { warnIfCrowded, withoutDump } from './helpers/testnet-errors.ts'
 import { resultJson, resultText } from './helpers/testnet-text.ts'
 import { downCommand, lsCommand, upCommand } from './testnet-background.ts'
 import { FAULT_COMMANDS } from './testnet-faults.ts'
@@ -47,6 +47,7 @@ The commands below are for a testnet that stays in the background: "mesh testnet
       json ? run.io.err : run.io.out,
       run.io.isTty && !json ? run.io.steer : undefined,
     )
+    warnIfCrowded(run.io, peers)
     const ends: (() => Promise<void>)[] = []
     const stopListening = run.io.onSignal(() => {
       void Promise.all(ends.map((end) => end())).finally(() => run.io.exit(EXIT.interrupted))

@@ -12,13 +12,13 @@ import { mkdirSync, mkdtempSync, readFileSync, statSync } from 'node:fs'
 import { rm } from 'node:fs/promises'
 import { availableParallelism, tmpdir } from 'node:os'
 import { basename, join } from 'node:path'
-import { defaultMeshSettings } from '../mesh/settings.ts'
 import { NOT_METHODS } from '../node/actors/call/ref.ts'
 import type { ActorClass, ActorRef, AnyActor } from '../node/api/actor.ts'
 import type { DeleteOptions } from '../node/api/actor-options.ts'
 import type { CallOptions } from '../node/api/call-options.ts'
 import { entryUrl } from '../node/entries.ts'
 import type { OperationEvent } from './chaos/workload.ts'
+import { crowding } from './crowding.ts'
 import { fillDisk } from './disk/full.ts'
 import { Front, type FrontOptions } from './front.ts'
 import { chooseIdentity } from './identity.ts'
@@ -37,19 +37,6 @@ const POLL_MS = 50
 const DEFAULT_WAIT_MS = 30_000
 /** Starting a peer is mostly processor time, so more starts than processors only slow each other down. */
 const PARALLEL_STARTS = Math.max(2, Math.min(8, availableParallelism()))
-
-/** Beyond this many peers, their ticks and probes alone would take the processors, so the protocol runs slower. */
-const CROWDED = 15 * Math.max(2, availableParallelism())
-const SLOWER = 5
-
-function slowed<Settings extends object>(settings: Settings): Settings {
-  const times = Object.entries(settings).filter(([name]) => name.endsWith('Ms'))
-  return { ...settings, ...Object.fromEntries(times.map(([name, ms]) => [name, ms * SLOWER])) }
-}
-const CROWDED_SETTINGS = {
-  ...slowed(defaultMeshSettings),
-  membership: slowed(defaultMeshSettings.membership),
-}
 
 /** Options of a peer that a test may choose; the testnet chooses the rest. */
 export type TestPeerOptions = Pick<
@@ -207,12 +194,13 @@ export class Testnet {
     if (wipe) peer.wipe()
     if (isLowest) await this.#giveLowestId(peer)
     const { actors = this.#options.actors ?? DEMO_ACTORS, ...own } = this.#options.peer?.(index) ?? {}
+    const crowded = crowding(this.peers.length)
     const getOptions = async () => {
       await after
       return {
         actors,
         name: `peer-${index}`,
-        ...(this.peers.length > CROWDED && { settings: CROWDED_SETTINGS }),
+        ...(crowded && { settings: crowded.settings }),
         ...own,
         ...this.#links?.options(index),
         // A peer with a disk needs neither, because it knows its mesh.

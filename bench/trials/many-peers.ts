@@ -1,6 +1,7 @@
 // Starts many peers on one machine, and checks that all see all others and agree on one head. Then kills a tenth of them
 // under load, the head first. Three copies do not survive any five losses at once, so each kill waits for `/readyz`.
 
+import { crowding } from '../../testnet/crowding.ts'
 import { Testnet } from '../../testnet/testnet.ts'
 import { answering, isSettled, type PeerView } from '../../testnet/view.ts'
 import { freeAddresses, LedgerLoad, untilReady } from './operated.ts'
@@ -41,6 +42,7 @@ export async function manyPeers({ peers, say, teardown }: Trial): Promise<Outcom
     ok: calls.ok && emptied.length === 0 && survivors === peers - readyMs.length,
     emptied,
     peers,
+    warning: crowding(peers)?.warning,
     upMs,
     rssMb: memoryOf(views),
     readyMs,
