@@ -100,8 +100,8 @@ test.each(['add', 'all'])(
     deadly.is = () => false
     expect(await at.call(caller, 'a', 'size')).toMatchObject({ size: 2 })
     for (const name of NEIGHBOURS) expect(setAsideOf(at, name)).toEqual([])
-    // Repaired, and then killed once by a person.
-    await at.mesh.await(at.runtimes.get(caller)!.kill('Ledger', 'a', true))
+    // Repaired, and then restarted by a person.
+    await at.mesh.await(at.runtimes.get(caller)!.restart('Ledger', 'a'))
     expect(
       await code(at.mesh.await(at.send(caller, 'a', method, method === 'add' ? ['deadly'] : []))),
     ).toMatch(/size/)
@@ -176,7 +176,7 @@ test('trials B1 B2: an actor that ends its hosts at its start has to wait, until
   await at.mesh.clock.run(20_000)
   expect(ended.length).toBe(length)
   deadly.is = () => false
-  await at.mesh.await(at.runtimes.get(caller)!.kill('Ledger', 'a', true))
+  await at.mesh.await(at.runtimes.get(caller)!.restart('Ledger', 'a'))
   expect(await at.mesh.await(waiting)).toMatchObject({ tokens: ['a1', 'a2'] })
 })
 

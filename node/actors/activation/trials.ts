@@ -291,7 +291,7 @@ export class Trials {
 /** An explanation for people, with what to do. */
 export function setAside({ key }: Pick<ActorEntry, 'key'>, { method }: Work): string {
   const what = method === '' ? `the start of ${key}` : `${key}.${method} with these arguments`
-  return `${what} is set aside: its peer or its thread ended three times while it ran. Look for an endless loop, a full heap or a crash of native code in it. It may run again after a pause, or at once after \`mesh restart --force ${key}\`. Correct it first, or it ends another peer`
+  return `${what} is set aside: its peer or its thread ended three times while it ran. Look for an endless loop, a full heap or a crash of native code in it. It may run again after a pause, or at once after \`mesh restart ${key}\`. Correct it first, or it ends another peer`
 }
 
 export const setAsideError = (entry: ActorEntry, work: Work): SetAsideError =>
