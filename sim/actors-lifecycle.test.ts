@@ -504,7 +504,7 @@ test.each(LEDGER_KINDS)(
     const boot = at.boot(one)
     at.split([one], at.others(one))
     const write = watch(at.send(one, 'a', 'add', ['lost']))
-    await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', 60_000), 60_000)
+    await at.mesh.await(at.runtimes.get(zero)!.delete('Ledger', 'a', { timeoutMs: 60_000 }), 60_000)
     expect(at.registry(zero).boots.get(boot)?.status).toBe('dead')
     expect(write.settled).toBe(false)
     await at.mesh.until('two knows it', () => !at.isNamed('a', two))
@@ -802,4 +802,17 @@ test('apply A7, outbox S5: a send to a free name does not reach a later actor of
   await at.call(zero, 'b', 'add', 'new')
   await at.mesh.clock.run(20_000)
   expect(await at.tokens(zero, 'b')).toEqual(['new'])
+})
+
+test('a forced deletion frees the name, although the peer that has asked for it crashes', async () => {
+  const at = await meshOf(5)
+  const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
+  await at.place('a', one, 'old')
+  watch(at.runtimes.get(two)!.delete('Ledger', 'a', { force: true }))
+  await at.mesh.until('it is ending', () => at.entry('a')?.status.kind === 'stopping')
+  expect(at.entry('a')!.status).toMatchObject({ killed: true })
+  at.mesh.kill(two)
+  await at.mesh.until('its name is free', () => !at.isNamed('a', zero))
+  await at.call(zero, 'a', 'add', 'new')
+  expect(await at.tokens(zero, 'a')).toEqual(['new'])
 })

@@ -85,3 +85,10 @@ test('the host of actors in workers is killed in the middle of their calls: noth
   expect(where.restored).toBe(true)
   expect(where.thread).not.toBe(0)
 })
+
+test('an actor in a worker deletes itself', async () => {
+  const net = await createTestnet(1, { actors, teardown: onTestFinished })
+  await net.call(0, 'IsolatedLedger', 'x', 'add', ['first'])
+  expect(await net.call(0, 'IsolatedLedger', 'x', 'close')).toBe(1)
+  expect(await net.call(0, 'IsolatedLedger', 'x', 'add', ['second'])).toBe(1)
+})

@@ -47,11 +47,14 @@ export function kill(
   return done
 }
 
-export function deleteActor(table: RegistryTable, { actor: key, incarnation }: Of<'delete'>): CommandResult {
+export function deleteActor(
+  table: RegistryTable,
+  { actor: key, incarnation, force }: Of<'delete'>,
+): CommandResult {
   const actor = table.actors.get(key)
   if (actor?.incarnation !== incarnation) return done
   const status = actor.status.kind === 'stopping' ? actor.status : { kind: 'stopping' as const }
-  const next: ActorEntry = { ...actor, status: { ...status, deleted: true } }
+  const next: ActorEntry = { ...actor, status: { ...status, deleted: true, ...(force && { killed: true }) } }
   const isOver = actor.status.kind === 'stopped' || actor.status.kind === 'dead'
   if (isOver || actor.home === null) end(table, next)
   else table.actors.set(key, next)

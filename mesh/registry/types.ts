@@ -506,8 +506,13 @@ export type Command =
     }
   /** Forgets the actor's failures, and starts it again once its running calls have ended. */
   | { readonly kind: 'restart'; readonly actor: ActorKey; readonly incarnation: number }
-  /** Stops the actor and then forgets it, so its name is free. */
-  | { readonly kind: 'delete'; readonly actor: ActorKey; readonly incarnation: number }
+  /** Stops the actor and then forgets it, so its name is free. With `force`, its calls are interrupted. */
+  | {
+      readonly kind: 'delete'
+      readonly actor: ActorKey
+      readonly incarnation: number
+      readonly force?: boolean
+    }
   /** The host has drained these actors. Their release records are acknowledged below `length` of `journal`. */
   | {
       readonly kind: 'released'

@@ -57,11 +57,12 @@ export class Ending {
     return this.#end(actorKey(type, name), 'restarted', command, isRestarted, TIMEOUT_MS)
   }
 
-  delete(type: string, name: string, timeoutMs = TIMEOUT_MS): Promise<void> {
+  delete(type: string, name: string, { force = false, timeoutMs = TIMEOUT_MS } = {}): Promise<void> {
     const command = ({ key: actor, incarnation }: ActorEntry): Command => ({
       kind: 'delete',
       actor,
       incarnation,
+      ...(force && { force }),
     })
     return this.#end(actorKey(type, name), 'deleted', command, () => false, timeoutMs)
   }

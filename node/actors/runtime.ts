@@ -413,9 +413,9 @@ export class Runtime {
     return this.#ending.restart(type, name)
   }
   /** Stops and forgets an actor; resolves when the name is free. */
-  async delete(type: string, name: string, timeoutMs?: number): Promise<void> {
+  async delete(type: string, name: string, how?: { force?: boolean; timeoutMs?: number }): Promise<void> {
     refuseReserved(type)
-    return this.#ending.delete(type, name, timeoutMs)
+    return this.#ending.delete(type, name, how)
   }
 
   /** Resolves when this boot has no actors in the registry any more. Issue the command `leaving` first. */

@@ -1,7 +1,6 @@
 // The part of a node that needs neither files nor sockets. A real peer and a peer of a test mesh share it.
 
-import { type ActorKey, actorKey, peerId } from '../../mesh/ids.ts'
-import { isOver } from '../../mesh/registry/actor-table.ts'
+import { peerId } from '../../mesh/ids.ts'
 import type { Report } from '../../mesh/registry/types.ts'
 import type { ActorClass, ActorRef, AnyActor, AnyRef, DeactivateReason } from '../api/actor.ts'
 import type { ActorPage, ActorQuery } from '../api/actor-list.ts'
@@ -140,15 +139,8 @@ export abstract class BaseNode {
     checkNames(options, { force: true, keepName: true }, 'options')
     const { runtime } = this.#parts
     const typeName = runtime.nameOf(type)
-    if (options.force) await runtime.kill(typeName, name, false)
-    else if (options.keepName) await runtime.stop(typeName, name)
-    // The kill completes an earlier deletion that waited for a call, and then the name may be a new actor's.
-    const isLeft = !options.force || this.#isOver(actorKey(typeName, name))
-    if (isLeft && !options.keepName) await runtime.delete(typeName, name)
-  }
-  #isOver(key: ActorKey): boolean {
-    const entry = this.#parts.driver.registry?.actors.get(key)
-    return entry !== undefined && (isOver(entry) || entry.status.kind === 'stopping')
+    if (!options.keepName) return runtime.delete(typeName, name, { force: Boolean(options.force) })
+    return options.force ? runtime.kill(typeName, name, false) : runtime.stop(typeName, name)
   }
 
   on<E extends keyof NodeEvents>(event: E, listener: (detail: NodeEvents[E]) => void): () => void {

@@ -237,7 +237,7 @@ export const commands: Variants<Command, 'kind'> = {
   stop: { actor: singleActor, incarnation: count },
   kill: { actor: singleActor, incarnation: count, epoch: count, restart: flag },
   restart: { actor: singleActor, incarnation: count },
-  delete: { actor: singleActor, incarnation: count },
+  delete: { actor: singleActor, incarnation: count, force: optional(flag) },
   released: {
     boot,
     journal: log,

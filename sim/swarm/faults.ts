@@ -248,7 +248,7 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     const { lives } = world.work.history
     const start = world.now
     lives.asked(actor.key)
-    runtime.delete(actor.type, actor.name, 5000).then(
+    runtime.delete(actor.type, actor.name, { timeoutMs: 5000 }).then(
       // A read that is answered later could fall between the last reads, which the checker considers simultaneous.
       () => {
         if (world.work.running) lives.deleted(actor.key, start, world.now)

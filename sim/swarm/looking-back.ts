@@ -64,7 +64,7 @@ export class LookingBack {
     const read =
       made && ((await quietly(runtime.call(type, as, 'all', [], { timeoutMs }))) as Listed | undefined)
     if (read && alive()) this.#history.read(key, 'copy', read, start, end)
-    await quietly(runtime.delete(type, as, timeoutMs))
+    await quietly(runtime.delete(type, as, { timeoutMs }))
   }
 }
 

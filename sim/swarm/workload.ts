@@ -215,7 +215,7 @@ export class Workload {
     lives.asked(key)
     this.#renewing.add(isAlive)
     try {
-      await runtime.delete(type, name, this.#profile.callTimeoutMs)
+      await runtime.delete(type, name, { timeoutMs: this.#profile.callTimeoutMs })
       if (!alive()) return
       lives.deleted(key, start, now())
       await then()

@@ -22,6 +22,10 @@ class Ledger extends Actor<{ tokens: string[] }> {
   tokens(): readonly string[] {
     return this.state.tokens
   }
+  close(): number {
+    this.context.deleteSelf()
+    return this.state.tokens.length
+  }
   where(): Where {
     const { peer, boot, restored } = this.context
     return { peer, boot, thread: threadId, restored }
