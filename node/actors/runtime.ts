@@ -35,7 +35,7 @@ import { Backups } from './backup.ts'
 import { CallNumbers } from './call/call-numbers.ts'
 import type { CallServices } from './call/call-services.ts'
 import { Client } from './call/client.ts'
-import { CREATE, Creation, optionsFor } from './call/creation.ts'
+import { CREATE, type Created, Creation, optionsFor } from './call/creation.ts'
 import { Cycles } from './call/cycles.ts'
 import { Exchange } from './call/exchange.ts'
 import { checkedOptions, type Invoke, makeRef } from './call/ref.ts'
@@ -556,12 +556,12 @@ export class Runtime {
       throw new MeshUnavailableError('this node is closed: create another', { executed: 'no' })
   }
 
-  async #createFor({ type, name, init }: Referent): Promise<string> {
+  async #createFor({ type, name, init }: Referent): Promise<Created> {
     const info = this.#types.find(type)
     if (info === undefined)
-      return `${knownNames(this.#mesh)(this.#mesh.self)} does not have the class ${type}`
+      throw new UnknownTypeError(`${knownNames(this.#mesh)(this.#mesh.self)} does not have the class ${type}`)
     decodeInit(init, this.#makeRef)
-    return this.#creation.create({ ...makeTarget(type, name, info, []), init })
+    return this.#creation.createFor({ ...makeTarget(type, name, info, []), init })
   }
 
   #follow(store: LogStore): void {

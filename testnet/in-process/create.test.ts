@@ -299,3 +299,21 @@ test('mistakes in a test say what to do, and change nothing', async () => {
   await expect(mesh.actor(Forgotten, 'a').ping()).rejects.toThrow('Forgotten')
   expect(mesh.peer(0).status().members).toBe(4)
 })
+
+test.each([0, 2])(
+  'arguments that the registry cannot store fail their own call only, at peer %i',
+  async (peer) => {
+    class Model extends Counter {
+      static readonly options: ActorOptions = { resources: { gpu: 1 } }
+    }
+    await using mesh = await createTestMesh({
+      actors: { Model },
+      peers: [{ resources: { gpu: 1 } }, {}, { actors: {} }],
+    })
+    const calls = [9e6, 9].map((size) => mesh.peer(peer).actor('Model', 'a', new Uint8Array(size))['add']!())
+    expect(await Promise.allSettled(calls)).toMatchObject([
+      { reason: { code: 'BAD_INPUT', message: expect.stringContaining('8 MiB') } },
+      { value: 1 },
+    ])
+  },
+)

@@ -4,13 +4,13 @@
 import { isError } from '../../../checkpoint/realms.ts'
 import type { Keyring } from '../../../checkpoint/records/keyring.ts'
 import type { Referent } from '../../../checkpoint/records/reference.ts'
-import { bytes, object, text } from '../../../checkpoint/shapes.ts'
+import { bytes, flag, object, text } from '../../../checkpoint/shapes.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
 import { peerId } from '../../../mesh/ids.ts'
 import type { Member } from '../../../mesh/membership/types.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'
 import { hasKey } from '../../../mesh/placement/candidates.ts'
-import type { GroupOptions, RegistryState } from '../../../mesh/registry/types.ts'
+import type { CommandResult, GroupOptions, RegistryState } from '../../../mesh/registry/types.ts'
 import { BadInputError, UnknownTypeError } from '../../api/errors.ts'
 import { type MeshHandle, question, SilentPeer } from '../../driver/mesh-handle.ts'
 import { live } from '../../driver/presence.ts'
@@ -26,11 +26,18 @@ const ATTEMPT_MS = 5000
 /** Within this time, a peer that has just joined knows the types of the others. */
 const TYPE_GRACE_MS = 2000
 
-/** To a peer that has the class. The answer is empty if the actor exists now, and otherwise says why it does not. */
+export interface Created {
+  /** Empty if the actor exists now. */
+  readonly why: string
+  /** Its name or its arguments are at fault, so another attempt is of no use. */
+  readonly isBadInput: boolean
+}
+
+/** To a peer that has the class. */
 export const CREATE = question(
   'create',
   object<Referent>({ type: text(), name: text(), init: bytes }),
-  text(),
+  object<Created>({ why: text(), isBadInput: flag }),
   'call',
 )
 
@@ -43,7 +50,7 @@ export interface CreationParts {
 export class Creation {
   readonly #mesh: MeshHandle
   readonly #clock: Clock
-  readonly #running = new Map<ActorKey, Promise<string>>()
+  readonly #running = new Map<ActorKey, { readonly init: Uint8Array; readonly why: Promise<string> }>()
   readonly #waiting = new Map<ActorKey, Set<() => void>>()
   readonly #cipher: Keyring | undefined
   readonly #startedAt: number
@@ -60,12 +67,26 @@ export class Creation {
    * can avoid.
    */
   create(target: Target): Promise<string> {
-    let running = this.#running.get(target.key)
-    if (running === undefined) {
-      running = this.#attempt(target).finally(() => this.#running.delete(target.key))
-      this.#running.set(target.key, running)
+    const { key, init } = target
+    const running = this.#running.get(key)
+    // Nobody gets the error of another caller's arguments.
+    if (running !== undefined)
+      return Buffer.compare(running.init, init) === 0
+        ? running.why
+        : running.why.catch(() => this.create(target))
+    const why = this.#attempt(target).finally(() => this.#running.delete(key))
+    this.#running.set(key, { init, why })
+    return why
+  }
+
+  /** Makes an attempt for another peer. */
+  async createFor(target: Target): Promise<Created> {
+    try {
+      return { why: await this.create(target), isBadInput: false }
+    } catch (error) {
+      if (error instanceof BadInputError) return { why: error.message, isBadInput: true }
+      throw error
     }
-    return running
   }
 
   /** Puts a call in line for its actor (outgoing-call C13). Returns the function that takes it out. */
@@ -119,19 +140,22 @@ export class Creation {
     }
     const options = optionsFor(info, name, this.#mesh.registry)
     const made = encrypted(key, { options, init }, this.#cipher)
+    let result: CommandResult
     try {
-      const result = await this.#mesh.command(
+      result = await this.#mesh.command(
         isSharded(info)
           ? { kind: 'shard', actor: key, options: made.options, home: null }
           : { kind: 'create', again: false, actor: key, ...made, home: null },
         ATTEMPT_MS,
       )
-      return result.ok || result.why === 'name-taken' || result.why === 'in-shard'
-        ? ''
-        : `the head refused to create it: ${result.detail}`
     } catch (error) {
       return `creating it failed: ${isError(error) ? error.message : String(error)}`
     }
+    if (result.ok || result.why === 'name-taken' || result.why === 'in-shard') return ''
+    if (result.why !== 'not-storable') return `the head refused to create it: ${result.detail}`
+    throw new BadInputError(
+      `${key} can't be created: ${result.detail}. Give large data to a method, and not to the constructor`,
+    )
   }
 
   #othersWith(type: string): readonly Member[] {
@@ -151,7 +175,8 @@ export class Creation {
     this.checkKnown(type)
     for (const { peer } of this.#othersWith(type)) {
       try {
-        return await this.#mesh.ask(peer, CREATE, { type, name, init }, ATTEMPT_MS)
+        const { why, isBadInput } = await this.#mesh.ask(peer, CREATE, { type, name, init }, ATTEMPT_MS)
+        return isBadInput ? Promise.reject(new BadInputError(why)) : why
       } catch (error) {
         const { message } = error as Error
         if (!(error instanceof SilentPeer)) return message
