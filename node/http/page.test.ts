@@ -1,5 +1,5 @@
 import { once } from 'node:events'
-import { mkdir, mkdtemp, rm, truncate, writeFile } from 'node:fs/promises'
+import { mkdir, mkdtemp, rm, symlink, truncate, writeFile } from 'node:fs/promises'
 import { createServer, request } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -47,6 +47,8 @@ test.each([
   ['GET', '/%2egit/config', 404],
   ['GET', '/../secret', 403],
   ['GET', '/..%2fsecret', 403],
+  ['GET', '/device', 404],
+  ['GET', 'http://elsewhere/../..', 404],
   ['GET', '/%00', 400],
   ['GET', '/%', 400],
 ])('%s %s is answered with %i', async (method, path, status) => {
@@ -54,6 +56,7 @@ test.each([
   await mkdir(join(outside, 'page/.git'), { recursive: true })
   for (const file of ['secret', 'page/index.html', 'page/.git/config'])
     await writeFile(join(outside, file), 'text')
+  await symlink('/dev/null', join(outside, 'page/device'))
   const server = createServer(servePage(join(outside, 'page'))).listen(0, '127.0.0.1')
   onTestFinished(async () => {
     server.close().closeAllConnections()

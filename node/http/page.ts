@@ -1,5 +1,6 @@
 // Serves the files of a page beside a gateway, so that a small app needs no web server.
 
+import type { Stats } from 'node:fs'
 import type { RequestListener } from 'node:http'
 import { pipeline } from 'node:stream'
 import send from '@fastify/send'
@@ -11,14 +12,21 @@ import { inTurns } from '../http-turns.ts'
  */
 export const servePage = (folder: string | undefined, patienceMs = 30_000): RequestListener =>
   inTurns(async (request, response) => {
-    if (folder === undefined) return void response.writeHead(404).end()
+    if (!folder || !request.url!.startsWith('/')) return void response.writeHead(404).end()
     if (request.method !== 'GET' && request.method !== 'HEAD')
       return void response.writeHead(405, { allow: 'GET, HEAD' }).end()
     const path = request.url!.split('?')[0]!
-    const found = await send(request, path, { root: folder, dotfiles: 'ignore' }).catch(() => undefined)
-    if (found === undefined) return void response.writeHead(400).end()
+    const found = await send(request, path, { root: folder, dotfiles: 'ignore', onFile }).catch(
+      () => undefined,
+    )
+    if (found === undefined) return void response.writeHead(404).end()
     // The client has hung up, and `pipeline` would throw.
     if (response.destroyed) return void found.stream.on('error', () => {}).destroy()
     response.writeHead(found.statusCode, found.headers)
     pipeline(found.stream, response.setTimeout(patienceMs), () => {})
   })
+
+/** Opening a named pipe would block one of the few threads that do all work on files. */
+function onFile(path: string, stats: Stats): void {
+  if (!stats.isFile()) throw new Error(`${path} is no regular file`)
+}
