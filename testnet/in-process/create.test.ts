@@ -310,10 +310,25 @@ test.each([0, 2])(
       actors: { Model },
       peers: [{ resources: { gpu: 1 } }, {}, { actors: {} }],
     })
-    const calls = [9e6, 9].map((size) => mesh.peer(peer).actor('Model', 'a', new Uint8Array(size))['add']!())
+    const calls = [9e6, 1, 2, 1].map((size) =>
+      mesh.peer(peer).actor('Model', 'a', new Uint8Array(size))['add']!(),
+    )
     expect(await Promise.allSettled(calls)).toMatchObject([
       { reason: { code: 'BAD_INPUT', message: expect.stringContaining('8 MiB') } },
       { value: 1 },
+      { value: 2 },
+      { value: 3 },
     ])
   },
 )
+
+test('arguments of an actor that exists are not refused by a peer that has not heard of it', async () => {
+  class Model extends Counter {
+    static readonly options: ActorOptions = { resources: { gpu: 1 } }
+  }
+  await using mesh = await createTestMesh({ actors: { Model }, peers: [{ resources: { gpu: 1 } }, {}, {}] })
+  await mesh.partition(1)
+  await mesh.actor(Model, 'a').add()
+  const called = mesh.peer(1).actor('Model', 'a', new Uint8Array(9e6))['add']!()
+  expect(await Promise.all([called, mesh.heal()])).toEqual([2, undefined])
+})

@@ -68,15 +68,16 @@ export class Creation {
    */
   create(target: Target): Promise<string> {
     const { key, init } = target
-    const running = this.#running.get(key)
-    // Nobody gets the error of another caller's arguments.
-    if (running !== undefined)
-      return Buffer.compare(running.init, init) === 0
-        ? running.why
-        : running.why.catch(() => this.create(target))
-    const why = this.#attempt(target).finally(() => this.#running.delete(key))
-    this.#running.set(key, { init, why })
-    return why
+    const running = this.#running.get(key) ?? {
+      init,
+      why: this.#attempt(target).finally(() => this.#running.delete(key)),
+    }
+    this.#running.set(key, running)
+    // All callers take the same number of steps from here, which keeps their order.
+    return running.why.catch((error) => {
+      if (!(error instanceof BadInputError) || Buffer.compare(running.init, init) === 0) throw error
+      return 'an attempt with the arguments of another caller has failed'
+    })
   }
 
   /** Makes an attempt for another peer. */
@@ -148,11 +149,14 @@ export class Creation {
           : { kind: 'create', again: false, actor: key, ...made, home: null },
         ATTEMPT_MS,
       )
+      // This peer refuses by itself, and may not have heard of the actor yet.
+      if (!result.ok && result.why === 'not-storable') await this.#mesh.catchUp(ATTEMPT_MS)
     } catch (error) {
       return `creating it failed: ${isError(error) ? error.message : String(error)}`
     }
     if (result.ok || result.why === 'name-taken' || result.why === 'in-shard') return ''
     if (result.why !== 'not-storable') return `the head refused to create it: ${result.detail}`
+    if (this.#mesh.registry?.actors.groupOf(key)) return ''
     throw new BadInputError(
       `${key} can't be created: ${result.detail}. Give large data to a method, and not to the constructor`,
     )

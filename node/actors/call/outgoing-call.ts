@@ -639,7 +639,11 @@ export class OutgoingCall implements Waiting, Listener {
     }
     if (located.kind === 'missing')
       this.#leaveLine = this.#services.creation.wait(target.key, () => this.#sendAtOnce())
-    const found = await createOrConfirm(this.#services, target, located, leftMs, this.#executed)
+    const found = await createOrConfirm(this.#services, target, located, leftMs, this.#executed).catch(
+      (error) => {
+        if (this.#sent === before) throw error // Otherwise somebody else has made the actor, and the call is under way.
+      },
+    )
     if (this.#sent !== before) return // C13
     if (typeof found === 'string') return this.#unavailable(found)
     if (found === undefined) return
