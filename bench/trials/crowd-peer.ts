@@ -143,6 +143,14 @@ export async function checkRung(users: Users): Promise<number> {
   return last
 }
 
+/** Each beginning of a user's number is the number of a user, too, who must come first. */
+export const search = (users: number) =>
+  each(60, 1, async (n) => {
+    const prefix = `user-${String(Math.floor(Math.random() * users)).slice(0, 1 + (n % 6))}`
+    const { actors } = await node.actors({ type: User, prefix })
+    if (actors[0]?.name !== prefix || actors.some(({ name }) => !name.startsWith(prefix))) wrong++
+  })
+
 export async function countListed(): Promise<number> {
   let count = 0
   for (let after: string | undefined; ; ) {

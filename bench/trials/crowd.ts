@@ -1,6 +1,7 @@
 // Three hosts with very many actors, of which 10,000 are awake. Its parts, which --only chooses:
 //
 //   table     memory, speed and recovery, against the same mesh while it had only those 10,000
+//   search    names are looked for by their beginning, as the dashboard does while somebody types
 //   replace   a host is killed under load and replaced by an empty one; then every actor is read
 //   alarms    a tenth of the actors sleep with an alarm, and a host is killed while these ring
 //   backup    a backup is restored; its actors are listed, and every hundredth is read
@@ -142,6 +143,11 @@ class Crowd {
     return { alarms: users.count, asleepS, lastLateS: round((last - at - overMs) / 1000) }
   }
 
+  async search(): Promise<Figures> {
+    const { p50Ms, p99Ms } = await this.#caller.run('search', this.#users)
+    return { p50Ms: round(p50Ms), p99Ms: round(p99Ms) }
+  }
+
   async backup(): Promise<Figures> {
     const [file, dataDir] = [join(this.#directory, 'backup'), join(this.#directory, 'restored')]
     const peer = await this.#process()
@@ -246,7 +252,10 @@ export async function crowd(trial: Trial): Promise<Outcome> {
     return [figure, `${base.toFixed(1)} → ${many.toFixed(1)}: ${(many / base).toFixed(2)} ×`]
   })
   const parts: Record<string, Figures> = {}
-  for (const part of [...(['replace', 'alarms', 'backup'] as const).filter(isWanted), 'end' as const]) {
+  for (const part of [
+    ...(['search', 'replace', 'alarms', 'backup'] as const).filter(isWanted),
+    'end' as const,
+  ]) {
     parts[part] = await mesh[part]()
     trial.say(`${part}: ${JSON.stringify(parts[part])}`)
   }
