@@ -11,8 +11,10 @@ export class ChaosList extends Actor<{ values: string[] }> {
     this.state.values.push(value)
     return this.state.values.length
   }
-  read(): readonly string[] {
-    return [...this.state.values]
+  /** Only the length, if there are more than `most` values. */
+  read(most = Number.POSITIVE_INFINITY): readonly string[] | number {
+    const { values } = this.state
+    return values.length > most ? values.length : [...values]
   }
 }
 
@@ -83,7 +85,9 @@ export class ChaosAccount extends Actor<{ balance: number; book: BookEntry[] }> 
   look(): Balance {
     return { size: this.state.book.length, balance: this.state.balance }
   }
-  book(): Balance & { readonly entries: readonly BookEntry[] } {
+  /** Without the entries, if there are more than `most`. */
+  book(most = Number.POSITIVE_INFINITY): Balance & { readonly entries?: readonly BookEntry[] } {
+    if (this.state.book.length > most) return this.look()
     return { ...this.look(), entries: [...this.state.book] }
   }
 

@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import type { Recorded } from '../workload.ts'
 import type { BookEntry } from './actors.ts'
 import { bank } from './bank.ts'
+import { mostToRead } from './lists.ts'
 
 type Rest = Partial<Recorded>
 
@@ -74,6 +75,22 @@ test('a correct history passes, even while money is on its way', () => {
     { promise: 'lost', text: 'no client left account-0 and never came to account-1' },
     { promise: 'conserved', text: '800 in all accounts at first, 770 at last' },
   ])
+})
+
+test("it is no fault that the sender's book was read before the receiver's", () => {
+  const history = [
+    books([], [], -5)[0]!,
+    X,
+    books([], [came('x')], 5)[1]!,
+    look('account-0', 'later', 9, 1, 70),
+  ]
+  expect(bank.check(history, false)).toEqual([])
+})
+
+test('the answers that a history keeps do not grow with the books', () => {
+  const limits = Array.from({ length: 1000 }, (_, n) => mostToRead({ random: () => n / 1000 }))
+  for (const length of [300, 3000, 30_000])
+    expect(limits.filter((most) => length <= most).length * length).toBe(300_000)
 })
 
 test('the run ends when all money has arrived', () => {

@@ -9,7 +9,7 @@
 import { checkList, type ListOperation } from '../../check/linearizability.ts'
 import type { Draw, Operation, Problem, Recorded, Workload } from '../workload.ts'
 import { type Audited, type Balance, type BookEntry, OPENING_BALANCE } from './actors.ts'
-import { promiseOf } from './lists.ts'
+import { mostToRead, promiseOf } from './lists.ts'
 
 const ACCOUNTS = Array.from({ length: 8 }, (_, i) => `account-${i}`)
 const AUDITORS = ['auditor-0', 'auditor-1']
@@ -37,6 +37,8 @@ interface Moved {
   readonly cameAt?: number
 }
 
+type Arrived = Required<Moved>
+
 export const bank: Workload = {
   name: 'bank',
   next,
@@ -50,12 +52,13 @@ export const bank: Workload = {
     const ours = history.filter(({ type }) => type === 'ChaosAccount' || type === 'ChaosAuditor')
     const books = booksOf(ours)
     const moves = movesOf(books)
+    const arrivals = arrivalsOf(moves, books)
     const looks = ours.flatMap(looksOf)
     return [
       ...checkBooks(ours),
       ...checkBalances(looks, books),
-      ...checkSent(looks, moves),
-      ...checkAudits(ours, moves),
+      ...checkSent(looks, arrivals),
+      ...checkAudits(ours, arrivals),
       ...(over ? checkEnd(books, moves) : []),
     ]
   },
@@ -70,7 +73,7 @@ function next(draw: Draw): Operation {
     return { type: 'ChaosAuditor', name: pick(AUDITORS), method: 'audit', args: [names] }
   }
   const name = pick(ACCOUNTS)
-  if (kind < 0.08) return { type: 'ChaosAccount', name, method: 'book', args: [] }
+  if (kind < 0.08) return { type: 'ChaosAccount', name, method: 'book', args: [mostToRead(draw)] }
   if (kind < 0.2) return { type: 'ChaosAccount', name, method: 'look', args: [] }
   const other = pick(ACCOUNTS.filter((each) => each !== name))
   const amount = 1 + Math.floor(draw.random() * MOST_SENT)
@@ -78,12 +81,14 @@ function next(draw: Draw): Operation {
 }
 
 const answered = ({ outcome, end }: Recorded): boolean => outcome === 'ok' && end !== undefined
+const hasBook = (operation: Recorded): boolean =>
+  operation.method === 'book' && answered(operation) && 'entries' in (operation.result as Balance)
 
 /** The longest book of each account. Entries are never removed, so it is the last one. */
 function booksOf(history: readonly Recorded[]): ReadonlyMap<string, Book> {
   const books = new Map<string, Book>()
   for (const operation of history) {
-    if (operation.method !== 'book' || !answered(operation)) continue
+    if (!hasBook(operation)) continue
     const book = operation.result as Book
     if (book.size >= (books.get(operation.name)?.size ?? 0)) books.set(operation.name, book)
   }
@@ -102,6 +107,12 @@ function movesOf(books: ReadonlyMap<string, Book>): readonly Moved[] {
     }
   return [...moves.values()]
 }
+
+/** Books are read at different times. What the sender's lacks may be its very next entry. */
+const arrivalsOf = (moves: readonly Moved[], books: ReadonlyMap<string, Book>): readonly Arrived[] =>
+  moves.flatMap(({ cameAt, ...move }) =>
+    cameAt === undefined ? [] : [{ wentAt: (books.get(move.from)?.size ?? 0) + 1, cameAt, ...move }],
+  )
 
 function looksOf(operation: Recorded): readonly Look[] {
   const { name, id, start, end, result } = operation
@@ -129,7 +140,7 @@ function checkBooks(history: readonly Recorded[]): readonly Problem[] {
       const place = answered(operation) ? { place: placeOf(result as Balance), end: end! } : {}
       add(name, { kind: 'append', value: `${id} went`, start, ...place })
       add(args[1] as string, { kind: 'append', value: `${id} came`, start })
-    } else if (method === 'book' && answered(operation)) {
+    } else if (hasBook(operation)) {
       const { entries, ...balance } = result as Book
       const values = entries.map((entry) => `${entry.id} ${entry.amount < 0 ? 'went' : 'came'}`)
       add(name, { kind: 'read', what: id, start, end: end!, place: placeOf(balance), values })
@@ -165,14 +176,13 @@ function runningSums(entries: readonly BookEntry[]): readonly number[] {
 }
 
 /** M2, between any two answers. */
-function checkSent(looks: readonly Look[], moves: readonly Moved[]): readonly Problem[] {
+function checkSent(looks: readonly Look[], moves: readonly Arrived[]): readonly Problem[] {
   const bounds = new Map(
     ACCOUNTS.map((name) => [name, boundsOf(looks.filter(({ account }) => account === name))]),
   )
   return moves.flatMap(({ id, from, to, wentAt, cameAt }): Problem[] => {
-    if (cameAt === undefined) return []
     const seen = bounds.get(to)?.earliestWith(cameAt)
-    const missed = bounds.get(from)?.latestWithout(wentAt ?? Number.POSITIVE_INFINITY)
+    const missed = bounds.get(from)?.latestWithout(wentAt)
     if (seen === undefined || missed === undefined || missed.start <= seen.end) return []
     return [leaked(id, seen.who, to, missed.who, from)]
   })
@@ -220,20 +230,33 @@ function boundsOf(looks: readonly Look[]): Bounds {
 }
 
 /** M2, within an audit: it looks at one account after the other. */
-function checkAudits(history: readonly Recorded[], moves: readonly Moved[]): readonly Problem[] {
+function checkAudits(history: readonly Recorded[], moves: readonly Arrived[]): readonly Problem[] {
+  const byPair = Map.groupBy(moves, ({ from, to }) => `${from} ${to}`)
+  const lastSent = new Map([...byPair].map(([pair, some]) => [pair, lastSentBySize(some)]))
   return history.flatMap((operation) => {
     if (operation.method !== 'audit' || !answered(operation)) return []
-    const seen = new Map(
-      (operation.result as readonly Audited[]).map((look, at) => [look.name, { ...look, at }]),
+    const seen = operation.result as readonly Audited[]
+    return seen.flatMap((target, at) =>
+      seen.slice(at + 1).flatMap((source) => {
+        const bySize = lastSent.get(`${source.name} ${target.name}`) ?? []
+        const move = bySize[Math.min(target.size, bySize.length - 1)]
+        return move && move.wentAt > source.size
+          ? [leaked(move.id, operation.id, move.to, 'the same', move.from)]
+          : []
+      }),
     )
-    return moves.flatMap(({ id, from, to, wentAt, cameAt }): Problem[] => {
-      const [source, target] = [seen.get(from), seen.get(to)]
-      if (!source || !target || source.at < target.at || cameAt === undefined) return []
-      const came = cameAt <= target.size
-      const went = wentAt !== undefined && wentAt <= source.size
-      return came && !went ? [leaked(id, operation.id, to, 'the same', from)] : []
-    })
   })
+}
+
+/** For each size of the receiver's book: which of the transfers in it left last. If that one has left, all have. */
+function lastSentBySize(moves: readonly Arrived[]): readonly (Arrived | undefined)[] {
+  const bySize: (Arrived | undefined)[] = []
+  for (const move of moves.toSorted((a, b) => a.cameAt - b.cameAt)) {
+    const before = bySize.at(-1)
+    while (bySize.length < move.cameAt) bySize.push(before)
+    bySize.push(before && before.wentAt > move.wentAt ? before : move)
+  }
+  return bySize
 }
 
 /** M3. Other checks report accounts that could not be read, and nothing is known about their books. */

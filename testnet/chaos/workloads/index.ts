@@ -2,7 +2,7 @@
 
 import type { Draw, Workload } from '../workload.ts'
 import { bank } from './bank.ts'
-import { checkLists } from './lists.ts'
+import { checkLists, mostToRead } from './lists.ts'
 import { mistakes } from './mistakes.ts'
 
 /** Actors per workload: few enough that clients meet, enough that every peer hosts some. */
@@ -19,7 +19,7 @@ const append: Workload = {
     const name = pick(draw, lists)
     return draw.random() < 0.9
       ? { type: 'ChaosList', name, method: 'append', args: [draw.id] }
-      : { type: 'ChaosList', name, method: 'read', args: [] }
+      : { type: 'ChaosList', name, method: 'read', args: [mostToRead(draw)] }
   },
   final: () => lists.map((name) => ({ type: 'ChaosList', name, method: 'read', args: [] })),
   check: (history) =>
@@ -28,6 +28,7 @@ const append: Workload = {
       ({ method, id }) => (method === 'append' ? id : undefined),
       ({ method, id, result }) => {
         if (method === 'append') return { size: result as number, appended: id }
+        if (typeof result === 'number') return { size: result }
         const values = result as readonly string[]
         return { size: values.length, values }
       },

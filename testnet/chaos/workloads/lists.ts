@@ -2,7 +2,16 @@
 // it does, and each answer says how long the list was.
 
 import { checkList, type ListOperation } from '../../check/linearizability.ts'
-import type { Problem, Recorded } from '../workload.ts'
+import type { Draw, Problem, Recorded } from '../workload.ts'
+
+const VALUES_PER_READ = 300
+
+/**
+ * Up to which length a read asks for the whole list. The history keeps every answer, and would grow with the square of
+ * a run's time. So a list of twice the length is read whole half as often. The last read of a run always gets all.
+ */
+export const mostToRead = ({ random }: Pick<Draw, 'random'>): number =>
+  Math.round(VALUES_PER_READ / (1 - random()))
 
 /** What one acknowledged operation shows of the list: it made, or saw, state number `size`. */
 export interface Says {
