@@ -159,6 +159,28 @@ test('outgoing-call C2 believeALateError: an error of the old home does not end 
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })
 
+test('outgoing-call C2 believeALateResult: the old home has changed nothing, but the new one does', async () => {
+  const at = await meshOf(5)
+  const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
+  await at.place('a', one, 'a1')
+  const held: SentFrame[] = []
+  at.onFrame = (sent) => {
+    const isHeld = sent.to === three && sent.frame.kind === 'answer' && sent.frame.answer.kind === 'result'
+    if (isHeld) held.push(sent)
+    return !isHeld
+  }
+  const call = at.send(three, 'a', 'addAfter', ['a3', 'a2'])
+  await at.mesh.until('the old home has said no', () => held.length > 0)
+  await at.call(zero, 'a', 'add', 'a2')
+  await at.move('a', two)
+  await at.mesh.until('the new home has said yes', () => held.some(({ from }) => from === two))
+  at.onFrame = () => true
+  at.repeat(held[0]!, three)
+  const answer = await at.mesh.await(call, 90_000)
+  expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2', 'a3'])
+  expect(answer).toBe(true)
+})
+
 test('outgoing-call C4 believeAnOldEnd: a caller with an old registry asks the head before it reports that an actor has ended', async () => {
   const at = await meshOf(5)
   const [zero, , , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]

@@ -3,8 +3,8 @@
 // unusual starts the loop of `#run`, which continues until the call is answered, or on its way again.
 //
 //  C1 The ID of a call never changes once it was sent. So the call takes effect once, whoever executes it.
-//  C2 Only the answer to the latest attempt counts, except for results. A result is durable wherever it comes from, but
-//     an error from a replaced host says nothing about its successor.
+//  C2 Only the answer to the latest attempt counts. An earlier host may have thrown or changed nothing, and then its
+//     successor runs the call again, on another state. If it did change something, the successor has the same answer.
 //  C3 Once sent, a call belongs to one incarnation of the actor. Another incarnation is another actor.
 //  C4 If this peer's registry says that an actor is stopped or dead, the call first catches up with the head.
 //  C5 If the mesh replaced this peer's boot, it refuses the boot's calls. A call that nobody has executed then gets
@@ -121,8 +121,6 @@ interface Sent extends Address {
   /** Its host has answered that it does not run the call. */
   isSentBack: boolean
   readonly token: string
-  /** The attempt before this one. Its result would still count. */
-  readonly before: Sent | undefined
   /** When the frame was last put on a stream. -∞: it must be sent now. */
   at: number
   delivered: boolean
@@ -316,8 +314,7 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   #stopListening(): void {
-    const { exchange } = this.#services
-    for (let sent = this.#sent; sent !== undefined; sent = sent.before) exchange.forget(sent.token)
+    if (this.#sent !== undefined) this.#services.exchange.forget(this.#sent.token)
   }
 
   async #step(): Promise<void> {
@@ -465,6 +462,7 @@ export class OutgoingCall implements Waiting, Listener {
     const now = clock.now()
     const isLate = !isNew && Number.isFinite(this.#sent?.at)
     if (isNew || this.#sent === undefined) {
+      this.#stopListening() // C2
       const token = exchange.token()
       this.#sent = {
         boot: home,
@@ -474,7 +472,6 @@ export class OutgoingCall implements Waiting, Listener {
         mayBeAbsent: entry.mayBeAbsent,
         isSentBack: false,
         token,
-        before: this.#sent,
         at: now,
         delivered: false,
         frames: 0,
@@ -533,9 +530,7 @@ export class OutgoingCall implements Waiting, Listener {
     this.#end(undefined, cancelled(target, method, signal, this.#executed))
   }
 
-  hear(token: string, answer: Answer): void {
-    const isLatest = this.#sent?.token === token
-    if (!isLatest && answer.kind !== 'result') return // C2
+  hear(_token: string, answer: Answer): void {
     if (answer.kind === 'result') {
       this.#isFinal = true
       noteExists(this.#init.target, true)

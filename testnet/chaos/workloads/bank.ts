@@ -56,6 +56,7 @@ export const bank: Workload = {
     const looks = ours.flatMap(looksOf)
     return [
       ...checkBooks(ours),
+      ...checkDeclined(ours, moves),
       ...checkBalances(looks, books),
       ...checkSent(looks, arrivals),
       ...checkAudits(ours, arrivals),
@@ -153,6 +154,20 @@ function checkBooks(history: readonly Recorded[]): readonly Problem[] {
       (text): Problem => ({ promise: promiseOf(text), text: `ChaosAccount/${name}: ${text}` }),
     ),
   )
+}
+
+/** {@link checkBooks} finds these, too, but cannot say what their clients were told. */
+function checkDeclined(history: readonly Recorded[], moves: readonly Moved[]): readonly Problem[] {
+  const moved = new Set(moves.map(({ id }) => id))
+  return history.flatMap(({ id, outcome, code, result }): Problem[] => {
+    if (!moved.has(id) || outcome === 'unknown' || (result as { done: boolean } | undefined)?.done) return []
+    return [
+      {
+        promise: 'order',
+        text: `${id} has moved money, but its client got ${code ?? JSON.stringify(result)}`,
+      },
+    ]
+  })
 }
 
 const placeOf = ({ size }: Balance) => ({ life: 0, size })
