@@ -250,7 +250,20 @@ export class Execution {
     job.waits = waits
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
     const workflows = kind === 'read' && !info.localReads ? listerOf(log.agenda) : undefined
-    const scope = { id, floors, chain, deadline, cancellation, gate, goesOn, agenda, waits, span, workflows }
+    const scope = {
+      id,
+      floors,
+      chain,
+      deadline,
+      cancellation,
+      gate,
+      goesOn,
+      isOver,
+      agenda,
+      waits,
+      span,
+      workflows,
+    }
     if (key !== undefined) {
       const keyed = this.#init.keyed()
       Object.assign(

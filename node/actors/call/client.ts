@@ -362,7 +362,7 @@ export class Client {
   async #startNested(scope: CallScope, init: OutgoingCallInit, done: Resolve, failed: Reject): Promise<void> {
     const { target, method, args } = init
     // Hooks and generators have no ID from which their calls could derive theirs.
-    const { keyed } = scope
+    const { keyed, isOver: isOrphan } = scope
     const id = scope.id && scope.nestedId(keyed?.root ?? scope.id, target.key, method, args, init.key)
     const floors = { own: 0, all: scope.floors.all }
     const key = init.key ?? (id && !init.system ? keyOfNested(scope, id.path, init) : undefined)
@@ -370,7 +370,7 @@ export class Client {
     await pass(scope, init)
     this.#start(
       scope,
-      id ? { ...init, key, failures: scope.attempt, identity: { id, floors: () => floors } } : init,
+      id ? { ...init, key, isOrphan, failures: scope.attempt, identity: { id, floors: () => floors } } : init,
       done,
       failed,
     )

@@ -26,6 +26,8 @@
 //     created meanwhile. After that it belongs to no incarnation.
 //  C13 An actor is in the registry a moment before its creation ends. A call that begins then first sends the calls that
 //     wait for the creation, or it would overtake them.
+//  C14 A call of a run that was given up begins no further attempt. The next run makes the same call, and may have heard
+//     that it threw or changed nothing. The target's next home does not know that answer, and would run it again.
 
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import {
@@ -88,6 +90,8 @@ export interface OutgoingCallInit extends Outgoing {
    * is sent.
    */
   readonly identity?: CallIdentity
+  /** True once the run that has made the call was given up (C14). */
+  readonly isOrphan?: (() => boolean) | undefined
   /** -1: no limit except the time. */
   readonly retries: number
   /** An abort ends the call at once, and it is never sent again. */
@@ -237,7 +241,7 @@ export class OutgoingCall implements Waiting, Listener {
   #sendAtOnce(): boolean {
     const { clock, closed, mesh, repeats } = this.#services
     const { target, incarnation, isTooLate } = this.#init
-    if (closed() || isTooLate || clock.now() >= this.#deadline) return false
+    if (closed() || isTooLate || this.#init.isOrphan?.() || clock.now() >= this.#deadline) return false
     const located = locate(mesh, target.key)
     if (located.kind !== 'home' || repeats.holds(located.home, target.key)) return false // C7
     if (incarnation !== undefined && hasEnded(mesh, target.key, incarnation)) return false // C3
@@ -396,6 +400,10 @@ export class OutgoingCall implements Waiting, Listener {
     const sent = this.#sent
     const now = this.#services.clock.now()
     const isNew = sent === undefined || sent.boot !== home || sent.epoch !== entry.epoch
+    if (isNew && this.#init.isOrphan?.())
+      throw new MeshUnavailableError(`${this.#init.chain.at(-1)} has given up the run that made this call`, {
+        executed: 'unknown',
+      })
     const due = isNew || now >= sent.at + this.#resendMs
     const turnAt = due ? this.#turnAt(home, !isNew && Number.isFinite(sent.at), now) : now
     if (turnAt > now) return turnAt - now > PAUSE_MOST_MS ? this.#rest() : this.#wait(turnAt - now)

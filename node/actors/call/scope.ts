@@ -89,6 +89,8 @@ export interface CallScopeInit {
   readonly gate: () => Promise<void>
   /** False once the actor's life here is over. The call may still run, but can make no further calls. */
   readonly goesOn?: () => boolean
+  /** True once another run may make this one's calls again, with the same IDs (outgoing-call C14). */
+  readonly isOver?: () => boolean
   /** Undefined for reads of a copy, and in a worker, whose calls the peer's thread makes. */
   readonly waits?: Waits
   readonly span?: RunSpan | undefined
@@ -112,6 +114,7 @@ export class CallScope implements RunningCall {
   open = true
   readonly #gate: () => Promise<void>
   readonly #goesOn: (() => boolean) | undefined
+  readonly isOver: (() => boolean) | undefined
   readonly #agenda: AgendaView | undefined
   readonly waits: Waits | undefined
   readonly strayed: Strayed | undefined
@@ -133,6 +136,7 @@ export class CallScope implements RunningCall {
     this.#cancellation = init.cancellation
     this.#gate = init.gate
     this.#goesOn = init.goesOn
+    this.isOver = init.isOver
     this.#agenda = init.agenda
     this.waits = init.waits
     this.strayed = strayed

@@ -68,6 +68,7 @@ export class Attempt {
         attempt,
         cancellation: this.#cancellation,
         goesOn: () => !this.#isOver,
+        isOver: () => this.#isOver,
         waits: waits(),
         span: this.#span,
         flow: { place: 'step', ask: (request) => this.#hear(request) },
