@@ -50,6 +50,8 @@ interface State {
 interface Surroundings {
   readonly mesh: MeshHandle
   readonly clock: Clock
+  /** The object that started last here. A passivated one still publishes its notice, but only until the next starts. */
+  newest?: DeadLetterStore
 }
 
 const sizeOf = ({ args, init }: FailedWork): number => args.length + init.length
@@ -76,6 +78,7 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
 
   /** Its last host may have been lost before the registry had the notice. */
   protected override onActivate(): void {
+    this.#around.newest = this
     this.#note()
     outside(() => this.#publishing.ask())
   }
@@ -195,7 +198,8 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   }
 
   async #publish(): Promise<void> {
-    const { mesh } = this.#around
+    const { mesh, newest = this } = this.#around
+    if (newest !== this) return newest.#publishing.ask() // The last command from here may have replaced its notice.
     const { epoch } = this.context
     const entry = mesh.registry?.actors.get(DEAD_LETTERS)
     const text = this.#notice
