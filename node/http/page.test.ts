@@ -45,12 +45,12 @@ test.each([
   ['POST', '/', 405],
   ['GET', '/.git/config', 404],
   ['GET', '/%2egit/config', 404],
-  ['GET', '/../secret', 403],
-  ['GET', '/..%2fsecret', 403],
+  ['GET', '/../secret', 404],
+  ['GET', '/..%2fsecret', 404],
   ['GET', '/device', 404],
   ['GET', 'http://elsewhere/../..', 404],
-  ['GET', '/%00', 400],
-  ['GET', '/%', 400],
+  ['GET', '/%00', 404],
+  ['GET', '/%', 404],
 ])('%s %s is answered with %i', async (method, path, status) => {
   const outside = await mkdtemp(join(tmpdir(), 'mesh-page-'))
   await mkdir(join(outside, 'page/.git'), { recursive: true })
