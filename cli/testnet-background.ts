@@ -15,8 +15,6 @@ import { count, table } from './helpers/output.ts'
 import { MAX_TESTNET_PEERS, parseCount } from './helpers/parse.ts'
 import { warnIfCrowded, withoutDump } from './helpers/testnet-errors.ts'
 
-/** The testnet's directory if neither --dir nor MESH_TESTNET_DIR is set. */
-
 interface Options extends CommonOptions {
   readonly dir?: string
 }

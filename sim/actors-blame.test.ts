@@ -176,7 +176,7 @@ test('trials B1 B2: an actor that ends its hosts at its start has to wait, until
   await at.mesh.clock.run(20_000)
   expect(ended.length).toBe(length)
   deadly.is = () => false
-  await at.mesh.await(at.runtimes.get(caller)!.restart('Ledger', 'a'))
+  await at.mesh.await(at.runtimes.get(caller)!.kill('Ledger', 'a', true))
   expect(await at.mesh.await(waiting)).toMatchObject({ tokens: ['a1', 'a2'] })
 })
 
