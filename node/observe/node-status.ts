@@ -11,6 +11,7 @@ import {
   typeOfActor,
 } from '../../mesh/ids.ts'
 import type { Keeper } from '../../mesh/log-types.ts'
+import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { knownNames, withNames } from '../../mesh/peer-names.ts'
 import { isExpelled, memberOf } from '../../mesh/registry/access.ts'
 import { livingIn, sizeOf } from '../../mesh/registry/actor-table.ts'
@@ -113,6 +114,16 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
     const [role, by] = [driver.roleOf(peer), registry && memberOf(registry, peer)?.invitedBy]
     return { ...(role && { role }), ...(by && { invitedBy: { peerId: by, name: nameOf(by) } }) }
   }
+  // The registry decides what a peer is used for. Gossip can still have what it offered before its admission.
+  const dutiesOf = (
+    peer: PeerId,
+    boot: BootId,
+    offer: PeerDescription,
+  ): Pick<MemberStatus, 'host' | 'keep'> => {
+    const entry = registry?.peers.get(peer)
+    const { canHost, canKeep } = entry?.boot === boot ? entry : offer
+    return { host: canHost, keep: canKeep }
+  }
   const seen = driver.members().map(
     ({ peer, boot, liveness, since, description }): MemberStatus => ({
       peerId: peer,
@@ -128,8 +139,7 @@ export function memberStatuses(driver: MeshDriver): MemberStatus[] {
       resources: resourcesOf(driver, boot, description.resources),
       types: description.types.filter((type) => !isReserved(type)),
       actors: livingIn(hosted.get(boot) ?? []),
-      host: description.canHost,
-      keep: description.canKeep,
+      ...dutiesOf(peer, boot, description),
       ...(description.keyId !== undefined && { keyId: description.keyId }),
       sinceMs: Math.max(0, Math.round(now - since)),
     }),
