@@ -3,7 +3,7 @@
 
 import type { DeadLetter } from '../node/api/dead-letters.ts'
 import { checkList, type ListOperation } from '../testnet/check/linearizability.ts'
-import { ABSENT, brief, type Listed, type Seen } from './ledger.ts'
+import { ABSENT, brief, type Listed, type Seen, type Tried } from './ledger.ts'
 import { Lives } from './lives.ts'
 
 /** An entry of an actor's agenda, which must still take effect, with the life of the actor. */
@@ -20,7 +20,7 @@ export class LedgerHistory {
   readonly lives = new Lives()
   readonly #appends = new Map<string, Map<string, ListOperation & { kind: 'append' }>>()
   readonly #reads = new Map<string, ListOperation[]>()
-  /** Tokens that must never appear in the ledger. */
+  /** Tokens that must never appear in a ledger, or in one life of it. */
   readonly #never = new Map<string, Set<string>>()
   readonly #owed: Owed[] = []
   #answered = 0
@@ -46,6 +46,12 @@ export class LedgerHistory {
     this.#answered++
     this.begin(actor, token, start)
     this.#appends.get(actor)?.set(token, { kind: 'append', value: token, start, end, place: { life, size } })
+  }
+  /** A call that has answered that it changed nothing must not take effect later. */
+  tried(actor: string, token: string, tried: Tried, start: number, end: number): void {
+    if (tried.isAdded) return this.wrote(actor, token, tried, start, end)
+    this.never(`${actor} ${tried.life}`, token)
+    this.read(actor, 'no change', tried, start, end)
   }
   read(actor: string, what: string, seen: Seen | Listed, start: number, end: number): void {
     this.#answered++
@@ -111,6 +117,8 @@ export class LedgerHistory {
     for (const token of tokens) {
       if (token === undefined) continue
       if (this.#never.get(actor)?.has(token)) this.wrong.push(`${key}: ${token} was said not to be executed`)
+      if (this.#never.get(key)?.has(token))
+        this.wrong.push(`${key}: ${token} was said to have changed nothing`)
       const saw = token.split(' saw ')[1]
       if (saw === undefined && !this.#appends.get(actor)?.has(token))
         this.wrong.push(`${key}: nobody appended ${token}`)

@@ -25,6 +25,10 @@ export interface Relayed extends Seen {
   readonly other: Seen
 }
 
+export interface Tried extends Seen {
+  readonly isAdded: boolean
+}
+
 export class Ledger extends Actor<LedgerState> {
   static readonly options: ActorOptions = {
     readOnly: ['all', 'watch'],
@@ -62,6 +66,15 @@ export class Ledger extends Actor<LedgerState> {
     const may = this.state.tokens.includes(other)
     if (may) this.state.tokens.push(token)
     return may
+  }
+  /** Changes nothing in every other state, so a second execution can have another outcome than the first. */
+  addIfEven(token: string): Tried {
+    const isAdded = this.state.tokens.length % 2 === 0
+    return { ...(isAdded ? this.add(token) : this.#seen()), isAdded }
+  }
+  /** The same in another ledger. */
+  async addThereIfEven(token: string, type: string, name: string): Promise<Tried> {
+    return (await this.context.actor(type, name).addIfEven!(token)) as Tried
   }
   /** Writes here, then in another ledger, and here again. All of it happens once, whatever fails in between. */
   async relay(token: string, type: string, name: string): Promise<Relayed> {

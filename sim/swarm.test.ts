@@ -46,9 +46,11 @@ test.each(FIXTURES)(
     damage = false,
     withAllWork = false,
     peersAsDrawn = false,
+    conditional = false,
   }) => {
     const without = { kv: false, daemons: false, encrypted: false, looksBack: false, renews: false }
     await run([seed], () => ({
+      conditional,
       ...(!peersAsDrawn && FIXED_PEERS),
       ...(!withAllWork && { nested: false, keys: false, workflows: false }),
       ...(damage ? withDamage(seed) : asDrawn ? {} : { agenda, ...without }),

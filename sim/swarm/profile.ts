@@ -131,6 +131,8 @@ export interface Profile {
   readonly looksBack: boolean
   /** Clients delete actors, and create others with the same names. */
   readonly renews: boolean
+  /** Clients also make calls that change a ledger only in some states. */
+  readonly conditional: boolean
   /**
    * The network is partly broken from time to time. Callers wait only for their actor, and sim/availability.ts checks
    * for how long.
@@ -190,6 +192,7 @@ export function profileOf(seed: number): Profile {
     isSliced: seed % 4 === 3,
     looksBack: false,
     renews: drawLater(seed, 0x4e3a, 0.25),
+    conditional: drawLater(seed, 0xc04d, 0.4),
     isolated: drawLater(seed, 0x7eed, 0.15),
     loose: false,
     own: false,

@@ -8,7 +8,7 @@ import type { ActorClass } from '../../node/api/actor.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { LedgerHistory } from '../history.ts'
-import { type Listed, partsOf, type Relayed, type Seen } from '../ledger.ts'
+import { type Listed, partsOf, type Relayed, type Seen, type Tried } from '../ledger.ts'
 import { ONLY_READ } from '../lives.ts'
 import { SimThreads } from '../sim-thread.ts'
 import type { Named } from './looking-back.ts'
@@ -155,6 +155,16 @@ export class Workload {
     }
     if (this.#profile.agenda && actor !== other && this.#random() < 0.3) {
       await this.#putOff(actor, other, token, start, now, call)
+      return
+    }
+    if (this.#profile.conditional && this.#random() < 0.5) {
+      const isNested = draw < 0.4 && actor !== other && !this.#profile.halfBroken
+      const [target, added] = isNested ? [other, `${token}.other`] : [actor, token]
+      history.begin(target.key, added, start)
+      const tried = await (isNested
+        ? call<Tried>('addThereIfEven', added, other.type, other.name)
+        : call<Tried>('addIfEven', added))
+      if (tried && !this.#isLoose(target)) history.tried(target.key, added, tried, start, now())
       return
     }
     const loose = this.#isLoose(actor)
