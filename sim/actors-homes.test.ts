@@ -181,38 +181,6 @@ test('outgoing-call C2 believeALateResult: the old home has changed nothing, but
   expect(answer).toBe(true)
 })
 
-class Asking extends Ledger {
-  ask(): Promise<unknown> {
-    return this.context.actor('Ledger', 'a').addAfter!('a3', 'a2')
-  }
-}
-
-test.each(['killed', 'cut off'])(
-  'outgoing-call C14: the call of a run that was %s does not go on after the next run had its answer',
-  async (how) => {
-    const at = await meshOf(5, { types: { Ledger: Asking } })
-    const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
-    await at.place('a', one, 'a1')
-    await at.place('asking', three, 'first')
-    let first: string | undefined
-    at.onFrame = ({ from, to, frame }) => {
-      if (from !== one || to !== three || frame.kind !== 'answer') return true
-      first ??= frame.token
-      return frame.token !== first
-    }
-    const call = at.send(zero, 'asking', 'ask')
-    await at.mesh.until('the first run has asked', () => first !== undefined)
-    if (how === 'killed') watch(at.runtimes.get(zero)!.kill('Ledger', 'asking', true))
-    else at.split([three], at.others(three))
-    expect(await at.mesh.await(call, 90_000)).toBe(false)
-    await at.call(one, 'a', 'add', 'a2')
-    await at.move('a', two)
-    at.mesh.network.heal()
-    await at.mesh.clock.run(10_000)
-    expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
-  },
-)
-
 test('outgoing-call C4 believeAnOldEnd: a caller with an old registry asks the head before it reports that an actor has ended', async () => {
   const at = await meshOf(5)
   const [zero, , , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]

@@ -13,7 +13,7 @@ const SHAPES = [
 
 export const spawn: Case = {
   name: 'spawn',
-  about: 'creation of actors, a synced command of the registry each',
+  about: 'creation of actors',
   async run(bench) {
     const libp2p = await startLibp2p(bench)
     const disk = await startDisk(bench)

@@ -68,7 +68,7 @@ export class CallExpiredError extends MeshError {
   }
 }
 
-/** The call's `signal` was aborted. `executed: 'no'`: the call was not sent yet; otherwise it may have run, or still be running. */
+/** The call's `signal` was aborted. `executed: 'no'`: the call was never sent; otherwise it may have run, or still be running. */
 export class CallCancelledError extends MeshError {
   override name = 'CallCancelledError'
   constructor(message: string, options?: MeshErrorOptions) {

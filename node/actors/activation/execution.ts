@@ -268,7 +268,7 @@ export class Execution {
       const keyed = this.#init.keyed()
       Object.assign(
         scope,
-        kind === 'write' ? keyed.scopeOfWrite(job, key, goesOn) : keyed.scopeOfRead(job, key),
+        kind === 'write' ? keyed.scopeOfWrite(job, key, goesOn, isOver) : keyed.scopeOfRead(job, key),
       )
     }
     const since = services.clock.now()

@@ -111,7 +111,12 @@ export class KeyedCalls {
   }
 
   /** The same for a write. Call it before the method can take numbers: they must not be below the floor of its calls. */
-  scopeOfWrite(job: Job, key: CallKey, goesOn: () => boolean): Partial<CallScopeInit> {
+  scopeOfWrite(
+    job: Job,
+    key: CallKey,
+    goesOn: () => boolean,
+    isGivenUp: () => boolean,
+  ): Partial<CallScopeInit> {
     const { log, services } = this.#init
     const { method, args } = job.frame
     const id = entryIdOf(key)
@@ -126,7 +131,9 @@ export class KeyedCalls {
       const changes = [['entered', id, n, key, method, args, this.#until(key)] as const]
       await this.#agenda.record(changes, () => log.commitAgenda(changes)) // which proves that this is still its home
     }
-    return { id: this.#idOf(key), keyed, floors: { own: 0, all: floor }, deadline, gate }
+    // A run that ends without a record may be repeated by this very object (U6).
+    const isOver = (): boolean => !goesOn() && (!job.isRecorded || isGivenUp())
+    return { id: this.#idOf(key), keyed, floors: { own: 0, all: floor }, deadline, gate, isOver }
   }
 
   /** U1 */

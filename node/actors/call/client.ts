@@ -8,7 +8,13 @@ import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import { hasMethod } from '../../../mesh/abilities.ts'
 import type { PeerId } from '../../../mesh/ids.ts'
 import type { CallOptions } from '../../api/call-options.ts'
-import { BadInputError, MeshUnavailableError, OverloadedError, TooLargeError } from '../../api/errors.ts'
+import {
+  BadInputError,
+  type Executed,
+  MeshUnavailableError,
+  OverloadedError,
+  TooLargeError,
+} from '../../api/errors.ts'
 import { outside } from '../../api/running-call.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
 import { type RuntimeLimits, weightOfCall } from '../../runtime-limits.ts'
@@ -255,7 +261,7 @@ export class Client {
       throw tooDeep(chain, target.key)
     checkDurability(options)
     const signal = anySignal(options.signal, scope?.signal)
-    if (signal?.aborted) throw cancelled(target, method, signal, 'no')
+    if (signal?.aborted) throw cancelled(target, method, signal, executedBefore(scope))
     const encoded = this.#encode(target, method, args)
     const timeoutMs = timeoutOf(options)
     if (how === 'system')
@@ -469,9 +475,12 @@ const keyOfNested = (
 ): CallKey | undefined =>
   id && keyed?.ofRead && derivedKey({ ...id, path }, keyed.ofRead.isSession, method, args)
 
+/** Of a call that has not left. If its run has an ID, an earlier run may have made it. */
+const executedBefore = (scope: CallScope | undefined): Executed => (scope?.id ? 'unknown' : 'no')
+
 /** Resolves when a call from inside an actor may leave. */
 const pass = (scope: CallScope, { target, method, signal }: OutgoingCallInit): Promise<void> =>
-  unlessAborted(signal, scope.pass(), () => cancelled(target, method, signal, 'no'))
+  unlessAborted(signal, scope.pass(), () => cancelled(target, method, signal, executedBefore(scope)))
 
 /**
  * A chain of calls can return to an actor that does not have to wait. With this many returns, it is probably endless.

@@ -577,7 +577,7 @@ export class OutgoingCall implements Waiting, Listener {
       throw halted(
         this.#init.target,
         answer.why,
-        this.#attempts > 1 || this.#sent?.frames !== 1 ? 'unknown' : 'no',
+        this.#attempts > 1 || this.#sent?.frames !== 1 || this.#mayBeRepeat ? 'unknown' : 'no',
       )
     if (answer.kind === 'lost') this.#tryAgain(answer.why)
     else if (this.#sent !== undefined) this.#sent.isSentBack = true
@@ -591,13 +591,13 @@ export class OutgoingCall implements Waiting, Listener {
     await this.#wait(this.#outage.pause.next())
   }
 
-  /** C11. Calls of actors get the same ID in each run of their method, so their first frame may be a retry. */
+  /** C11 */
   async #refused(error: ErrorFrame): Promise<void> {
     const { clock, makeRef } = this.#services
     const isForLoad = error.code === 'OVERLOADED' || error.code === 'MAILBOX_FULL'
     let { executed } = error
     if (this.#sent?.frames !== 1) executed = isForLoad ? 'unknown' : executed
-    else if (this.#attempts === 1 && this.#init.identity === undefined) executed = 'no'
+    else if (this.#attempts === 1 && !this.#mayBeRepeat) executed = 'no'
     if (isForLoad) await sleep(clock, REFUSAL_PAUSE_MS)
     throw fromFrame({ ...error, executed }, makeRef)
   }
@@ -609,7 +609,7 @@ export class OutgoingCall implements Waiting, Listener {
 
   /** The host refuses this peer's boot (C5). */
   #expire(why: string, executed: Executed): void {
-    if (executed === 'unknown' || this.#hadOthers || this.#init.identity !== undefined) {
+    if (executed === 'unknown' || this.#hadOthers || this.#mayBeRepeat) {
       this.#isFinal = true
       throw new CallExpiredError(why, { executed: 'unknown' })
     }
@@ -681,8 +681,13 @@ export class OutgoingCall implements Waiting, Listener {
     throw retriesUsedUp(target, retries, why)
   }
 
+  /** Calls of actors get the same ID in each run of their method, so an earlier run may have made this one. */
+  get #mayBeRepeat(): boolean {
+    return this.#init.identity !== undefined
+  }
+
   get #executed(): Executed {
-    return this.#attempts > 0 ? 'unknown' : 'no'
+    return this.#attempts > 0 || this.#mayBeRepeat ? 'unknown' : 'no'
   }
 
   #recreated(): Error {
