@@ -16,6 +16,7 @@ interface Options {
   readonly first: number
   readonly seed?: number
   readonly trace?: true
+  readonly stacks?: true
   readonly damage?: true
   readonly workers: number
   readonly json?: true
@@ -40,14 +41,18 @@ function parse(argv: readonly string[]): Options {
       new Option('--seed <seed>', 'run this one alone').argParser(integer(0)).conflicts(['seeds', 'first']),
     )
     .addOption(new Option('--trace', 'with --seed: tell everything that happens, with its virtual time'))
+    .addOption(
+      new Option('--stacks', 'with --seed: give errors their stack traces, which can change the run'),
+    )
     .addOption(new Option('--damage', 'damage disks in every seed, not only in some'))
     .addOption(new Option('--workers <n>', 'processes to run in').argParser(integer(1)).default(2))
     .addOption(new Option('--json', 'one JSON object at the end, instead of text'))
     .exitOverride()
     .parse([...argv], { from: 'user' })
   const options = program.opts<Options>()
-  if (options.trace && options.seed === undefined)
-    program.error('error: --trace tells of one run: name it with --seed', { exitCode: EXIT.usage })
+  for (const flag of ['trace', 'stacks'] as const)
+    if (options[flag] && options.seed === undefined)
+      program.error(`error: --${flag} tells of one run: name it with --seed`, { exitCode: EXIT.usage })
   return options
 }
 
@@ -71,8 +76,8 @@ async function main(): Promise<number> {
     clearInterval(progress)
     isWhole = !pool.isStopped
   } else {
-    const trace = options.trace ? { trace: say } : {}
-    say(report.add(await runSeed(seed, { ...trace, ...(options.damage && { bias: withDamage(seed) }) })))
+    const shown = { ...(options.trace && { trace: say }), stacks: options.stacks === true }
+    say(report.add(await runSeed(seed, { ...shown, ...(options.damage && { bias: withDamage(seed) }) })))
   }
   print(json ? JSON.stringify(report.toJson(first, last)) : report.summary())
   return isWhole || report.outcome !== 'ok' ? EXIT[report.outcome] : EXIT.interrupted

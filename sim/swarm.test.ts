@@ -80,6 +80,14 @@ test('the same seed gives the same trace, byte for byte; another seed another on
   expect((await trace(8, false)).hash).not.toBe(first.hash)
 })
 
+test('a run does not depend on its folder: errors have stack traces only on request', async () => {
+  for (const stacks of [true, false]) {
+    const lines: string[] = []
+    await runSeed(7, { stacks, trace: (line) => lines.push(line) })
+    expect(lines.some((line) => line.includes('ledger.ts'))).toBe(stacks)
+  }
+})
+
 test('a run with encoded messages is the same run: nobody changes a message after sending or receiving it', async () => {
   expect(await trace(9, true)).toEqual(await trace(9, false))
 })

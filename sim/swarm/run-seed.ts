@@ -35,6 +35,11 @@ export interface RunOptions {
   readonly bias?: Partial<Profile>
   /** Gets a line for every message of the protocol, and for every event of a peer. */
   readonly trace?: (line: string) => void
+  /**
+   * Gives errors their stack traces. Some errors are stored, so the path of the sources then decides when a journal is
+   * full, and the run may be another one.
+   */
+  readonly stacks?: boolean
 }
 
 /** Limits of the liveness phase in virtual milliseconds: several times the time limit of the slowest step. */
@@ -56,11 +61,14 @@ export async function runSeed(seed: number, options: RunOptions = {}): Promise<S
   const thrown: { error: unknown }[] = []
   const unhandled = (error: unknown): void => void thrown.push({ error })
   process.on('unhandledRejection', unhandled)
+  const { stackTraceLimit } = Error
+  if (!options.stacks) Error.stackTraceLimit = 0
   try {
     await play(world)
   } catch (error) {
     thrown.push({ error })
   } finally {
+    Error.stackTraceLimit = stackTraceLimit
     await world.end()
     process.off('unhandledRejection', unhandled)
   }
