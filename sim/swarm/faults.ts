@@ -296,12 +296,14 @@ const REFUSED_MS = 30_000
 /** Heals the world, and waits until a disk may be lost. Gives up after a while, because liveness is checked later. */
 async function isExpendable(world: World): Promise<boolean> {
   world.heal()
-  // Two peers can never spare a disk. Their clients would use up the events of the run while each fault waits.
-  if (world.ids.length < 3) return false
-  for (let tries = 0; tries < 100; tries++) {
+  if (world.ids.length < 3) return false // Two peers can never spare a disk.
+  // The obstacle may stay, such as an archive whose keepers' systems have restarted. Then the clients would use
+  // up the events of the run if each fault waited as long as the first.
+  for (let tries = world.hasWaitedInVain ? 10 : 100; tries > 0; tries--) {
     if (world.live.some(({ id }) => world.mayLose(id))) return true
     await world.mesh.clock.run(200)
   }
+  world.hasWaitedInVain = true
   return false
 }
 

@@ -78,6 +78,8 @@ export class World {
   readonly images = new Map<PeerId, { readonly image: DiskImage; readonly boot: BootId }>()
   /** Peers with an old state of their disk, which they have to notice. */
   readonly outdated = new Set<PeerId>()
+  /** A fault has waited its full time for a disk that may be lost, and there was none. */
+  hasWaitedInVain = false
   /** Called for each new process, after the world's own checkers. */
   onStarted: (peer: SimPeer) => void = () => {}
   readonly #trace: (line: string) => void
