@@ -57,6 +57,7 @@ async function start(checkout: string, index: number): Promise<Subject> {
     return admitted && members === 4 && registryKeepers >= 3 && head !== null
   }
   while (!isSettled()) await new Promise((resume) => setTimeout(resume, 50))
+  for (let n = 0; n < ACTORS; n++) await caller.createActor('Echo', `${n}`)
   const data = payload(BYTES)
   return {
     name: checkout,

@@ -26,8 +26,8 @@ export const calls: Case = {
     const libp2p = await startLibp2p(bench)
     const mesh = await startMesh(bench, 1)
     const names = named('echo', 1000)
-    await mesh.client.run('once', { type: 'Echo', method: 'echo', names, inFlight: 64, bytes: 64 })
-    await mesh.client.run('once', { type: 'ReadCart', method: 'total', names, inFlight: 64, bytes: 64 })
+    // A read creates no actor, and that of an absent actor takes another path.
+    for (const type of ['Echo', 'ReadCart']) await mesh.client.run('create', { type, names, inFlight: 64 })
     const rows: Row[] = []
     for (const { inFlight, actors, bytes } of SHAPES) {
       const plan = { inFlight, bytes, forMs: bench.forMs }

@@ -19,8 +19,7 @@ export const reads: Case = {
     const libp2p = await startLibp2p(bench)
     const mesh = await startMesh(bench, 3)
     const names = named('read', 100)
-    for (const type of ['Echo', 'CertainEcho'])
-      await mesh.client.run('once', { type, method: 'echo', names, inFlight: 64, bytes: BYTES })
+    for (const type of ['Echo', 'CertainEcho']) await mesh.client.run('create', { type, names, inFlight: 64 })
     const rows: Row[] = []
     for (const { inFlight, actors } of SHAPES) {
       const plan = { inFlight, bytes: BYTES, forMs: bench.forMs }

@@ -35,6 +35,7 @@ export const strangers: Case = {
     const address = whole.addresses[0]!
     // Otherwise a new peer would just join through the client.
     const invite = encodeInvite({ ...whole, addresses: [address] })
+    await client.run('create', { type: 'Echo', names: ['one'], inFlight: 1 })
     const calls = (forMs: number) =>
       client.run('calls', { type: 'Echo', method: 'echo', names: ['one'], inFlight: 1, bytes: 64, forMs })
 

@@ -33,7 +33,7 @@ export const peersCalls: Case = {
     const libp2p = await startLibp2p(bench)
     const mesh = await startMesh(bench, 1)
     const names = named('echo', 1000)
-    await mesh.client.run('once', { type: 'Echo', method: 'echo', names, inFlight: 64, bytes: BYTES })
+    await mesh.client.run('create', { type: 'Echo', names, inFlight: 64 })
     const note = (version: string): NoteRow => ({ kind: 'note', text: version })
     const rows: Row[] = [
       erlang ? note(erlang.version) : skipped('Erlang/OTP', ERLANG_HOW),
