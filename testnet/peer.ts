@@ -113,9 +113,7 @@ export class Peer {
     child.on('error', (error) => this.#gone(child, error.message))
     try {
       const options = await getOptions()
-      const isListeningThere = this.#addresses.length > 0 && options.announce === undefined
-      const listen = isListeningThere ? { listen: this.#addresses } : {}
-      const snapshot = await this.request('start', { ...listen, ...options, dataDir: this.dir }, START_MS)
+      const snapshot = await this.request('start', { ...options, dataDir: this.dir }, START_MS)
       this.#peerId = snapshot.status.peerId
       const self = snapshot.members.find((member) => member.self)
       this.#addresses = (self?.addresses ?? []).map((each) => each.replace(/\/p2p\/\w+$/, ''))

@@ -17,6 +17,7 @@ import type { ActorClass, ActorRef, AnyActor } from '../node/api/actor.ts'
 import type { DeleteOptions } from '../node/api/actor-options.ts'
 import type { CallOptions } from '../node/api/call-options.ts'
 import { entryUrl } from '../node/entries.ts'
+import { ReservedPorts } from '../node/platform/reserved-ports.ts'
 import type { OperationEvent } from './chaos/workload.ts'
 import { crowding } from './crowding.ts'
 import { fillDisk } from './disk/full.ts'
@@ -125,6 +126,9 @@ export class Testnet {
   readonly front: Front | undefined
   readonly #options: TestnetOptions
   readonly #links: TestnetLinks | undefined
+  readonly #reserved = new ReservedPorts()
+  /** By index, for peers whose links bring no address. */
+  readonly #ports: number[] = []
   /** The newest secret of the mesh; undefined until it is founded. */
   #secret: { readonly text: string; readonly at: number } | undefined
   #ended = false
@@ -201,6 +205,7 @@ export class Testnet {
         actors,
         name: `peer-${index}`,
         ...(crowded && { settings: crowded.settings }),
+        ...(this.#links === undefined && { listen: [await this.#addressOf(index)] }),
         ...own,
         ...this.#links?.options(index),
         // A peer with a disk needs neither, because it knows its mesh.
@@ -213,6 +218,11 @@ export class Testnet {
     this.#readSecret()
     if (this.front !== undefined) await peer.serve(actors)
     return snapshot
+  }
+
+  async #addressOf(index: number): Promise<string> {
+    this.#ports[index] ??= await this.#reserved.take()
+    return `127.0.0.1:${this.#ports[index]}`
   }
 
   /** Any peer may have changed the secret. Unlike an invite, it lets a new peer connect while the mesh has no head. */
@@ -386,6 +396,7 @@ export class Testnet {
     this.#ended = true
     await Promise.all(this.peers.map((peer) => peer.kill()))
     this.#links?.end()
+    this.#reserved.release()
     this.front?.close()
     this.#keepLogs()
     const own = this.peers.flatMap(({ dir, logFile }) => [dir, logFile])

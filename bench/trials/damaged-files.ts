@@ -78,7 +78,9 @@ class Mesh {
 
   static async found(teardown: Trial['teardown']): Promise<Mesh> {
     const actors = new URL('./synced-ledger.ts', import.meta.url).href
-    const mesh = new Mesh(await createTestnet(3, { teardown, actors, peer: () => ({ encryption }) }))
+    // Only a peer that chooses its own port has a listen.json.
+    const peer = () => ({ encryption, listen: ['127.0.0.1:0'] })
+    const mesh = new Mesh(await createTestnet(3, { teardown, actors, peer }))
     await mesh.#add(0, 0)
     return mesh
   }

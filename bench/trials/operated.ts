@@ -1,21 +1,16 @@
 // A testnet as its operator sees it: peers with `/readyz`, and a steady load whose answers are checked at the end.
 
-import { once } from 'node:events'
-import type { AddressInfo } from 'node:net'
+import { ReservedPorts } from '../../node/platform/reserved-ports.ts'
 import { Tally } from '../../testnet/demo/tally.ts'
 import type { LoadReport } from '../../testnet/ipc.ts'
-import { reservePorts } from '../../testnet/links/proxied.ts'
 import type { Testnet } from '../../testnet/testnet.ts'
 import { type Outcome, round, running, sleep } from './trial.ts'
 
 const PATIENCE_MS = 600_000
 
-/** On a loopback address of their own, so that no outgoing connection takes one of the ports meanwhile (Linux). */
+/** They stay reserved until the trial's process ends. */
 export async function freeAddresses(count: number): Promise<readonly string[]> {
-  const servers = await reservePorts(count)
-  const addresses = servers.map((server) => `127.0.0.2:${(server.address() as AddressInfo).port}`)
-  await Promise.all(servers.map((server) => once(server.close(), 'close')))
-  return addresses
+  return (await new ReservedPorts().takeMany(count)).map((port) => `127.0.0.1:${port}`)
 }
 
 /** Resolves with the milliseconds until the peer with that metrics address says ok. */

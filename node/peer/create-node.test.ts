@@ -10,6 +10,7 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { JournalReader } from '../actors/journal/journal-reader.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import { Actor, createNode, MeshError } from '../index.ts'
+import { ReservedPorts } from '../platform/reserved-ports.ts'
 import { decodeInvite } from '../transport/index.ts'
 import { LibP2pNetwork } from '../transport/network.ts'
 import { SPREAD_MS } from './joining.ts'
@@ -251,12 +252,10 @@ test('all peers return at other addresses, and each knows the new address of onl
   expect(await early[0]!.actor(Counter, 'x').value()).toBe(7)
 })
 
-async function freePort(): Promise<number> {
-  const server = createServer()
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
-  const { port } = server.address() as { port: number }
-  await new Promise((resolve) => server.close(resolve))
-  return port
+function freePort(): Promise<number> {
+  const reserved = new ReservedPorts()
+  onTestFinished(() => reserved.release())
+  return reserved.take()
 }
 
 test('a port that is taken: PORT_IN_USE with the port', async () => {

@@ -1,29 +1,27 @@
 // Identical peers with real disks and sockets found one mesh. sim/founding.test.ts has the races.
 
 import { randomBytes } from 'node:crypto'
-import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
-import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
 import { createNode, type MeshNode, type NodeOptions } from '../index.ts'
+import { ReservedPorts } from '../platform/reserved-ports.ts'
 
 /** Machines behind the same addresses, of which the first `listed` are known. */
 async function group(size: number) {
   const root = mkdtempSync(join(tmpdir(), 'founding-'))
-  const servers = Array.from({ length: size }, () => createServer().listen(0, '127.0.0.1'))
-  await Promise.all(servers.map((server) => once(server, 'listening')))
-  const ports = servers.map((server) => (server.address() as AddressInfo).port)
+  const reserved = new ReservedPorts()
+  const ports = await reserved.takeMany(size)
   const secret = randomBytes(32).toString('hex')
   const open: MeshNode[] = []
   onTestFinished(async () => {
     await Promise.all(open.map((node) => node.close()))
+    reserved.release()
     rmSync(root, { recursive: true, force: true })
   })
   const start = async (index: number, listed: number, options: Partial<NodeOptions> = {}) => {
-    servers[index]!.close()
     const node = await createNode({
       dataDir: join(root, `${index}`),
       listen: [`127.0.0.1:${ports[index]}`],

@@ -4,6 +4,7 @@ import { once } from 'node:events'
 import { type AddressInfo, createServer } from 'node:net'
 import { afterEach, describe, expect, it, onTestFinished } from 'vitest'
 import { bootId } from '../../mesh/ids.ts'
+import { ReservedPorts } from '../platform/reserved-ports.ts'
 import { createIdentity } from './identity.ts'
 import { confirm, factOf, Peers, ping, secretOf, type TestPeer, until } from './test-support/peers.ts'
 
@@ -200,13 +201,15 @@ it('a new boot of a peer uses the existing connections, even with peers that wou
 describe('a lost peer', () => {
   it('that stopped is reported as refused, and found again when it returns on the same port', async () => {
     const identity = await createIdentity()
-    const [a, b] = [await peers.start(), await peers.start({ identity })]
+    const reserved = new ReservedPorts()
+    onTestFinished(() => reserved.release())
+    const listen = [`127.0.0.1:${await reserved.take()}`]
+    const [a, b] = [await peers.start(), await peers.start({ identity, listen })]
     a.want(b)
     await until(() => a.isLinked(b) && b.isLinked(a), [a, b])
-    const address = b.addresses[0] as string
     await b.network.stop()
     await until(() => a.of('disconnected').some(({ refused }) => refused), [a])
-    const again = await peers.start({ identity, listen: [address.replace(/\/p2p\/.*/, '')] })
+    const again = await peers.start({ identity, listen })
     await until(() => a.isLinked(again), [a, again])
     expect(a.of('connected').length).toBe(2)
   })

@@ -5,7 +5,7 @@
 //  K2 A condition belongs to a direction between two peers, whoever opened the connection.
 //  K3 The proxies of a dead peer refuse connections, as its own port does (target.ts).
 
-import { type AddressInfo, createServer, type Server } from 'node:net'
+import { ReservedPorts } from '../../node/platform/reserved-ports.ts'
 import type { PeerOptions } from '../ipc.ts'
 import { type LinkChange, TestnetLinks } from './links.ts'
 import { LinkProxy } from './proxy.ts'
@@ -14,12 +14,14 @@ import { LinkTarget } from './target.ts'
 
 export class ProxiedLinks extends TestnetLinks {
   readonly ports: readonly number[]
+  readonly #reserved: ReservedPorts
   readonly #targets: readonly LinkTarget[]
   readonly #proxies: readonly (readonly (LinkProxy | undefined)[])[]
 
-  private constructor(ports: readonly number[]) {
+  private constructor(ports: readonly number[], reserved: ReservedPorts) {
     super(ports.length)
     this.ports = ports
+    this.#reserved = reserved
     this.#targets = ports.map((port, to) => new LinkTarget(port, (open) => void this.#reachable(to, open)))
     this.#proxies = ports.map((_, from) =>
       ports.map((__, to) =>
@@ -36,14 +38,13 @@ export class ProxiedLinks extends TestnetLinks {
 
   /** Reserves a port for each peer, and opens the proxies between them. */
   static async open(peers: number): Promise<ProxiedLinks> {
-    const reserved = await reservePorts(peers)
-    const links = new ProxiedLinks(reserved.map((server) => (server.address() as AddressInfo).port))
-    // Opened once while the peers' ports are reserved, so that each proxy gets its own port. Then closed until its target listens.
+    const reserved = new ReservedPorts()
+    const links = new ProxiedLinks(await reserved.takeMany(peers), reserved)
+    // Opened once, so that each proxy gets a port. Then closed until its target listens.
     for (const proxy of links.#proxies.flat()) {
       await proxy?.open()
       proxy?.close()
     }
-    await Promise.all(reserved.map((server) => new Promise((resolve) => server.close(resolve))))
     for (const target of links.#targets) void target.look()
     return links
   }
@@ -83,6 +84,7 @@ export class ProxiedLinks extends TestnetLinks {
   end(): void {
     for (const target of this.#targets) target.end()
     for (const row of this.#proxies) for (const proxy of row) proxy?.end()
+    this.#reserved.release()
   }
 
   #between(a: number, b: number): readonly LinkProxy[] {
@@ -99,16 +101,3 @@ export class ProxiedLinks extends TestnetLinks {
     }
   }
 }
-
-export const reservePorts = (count: number): Promise<readonly Server[]> =>
-  Promise.all(
-    Array.from(
-      { length: count },
-      () =>
-        new Promise<Server>((resolve, reject) => {
-          const server = createServer()
-          server.once('error', reject)
-          server.listen({ host: '127.0.0.1', port: 0 }, () => resolve(server))
-        }),
-    ),
-  )
