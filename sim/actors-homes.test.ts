@@ -337,6 +337,9 @@ async function roll(at: ActorMesh, name: string): Promise<void> {
   await at.mesh.until('it is rolled', () => present() !== journal)
 }
 
+const isUnsaved = (at: ActorMesh, name: string): boolean =>
+  at.runtimes.get(at.home(name))!.savedOf(at.key(name))!.unsaved > 0
+
 describe('actor-log A9: a record lies in a journal that no keeper answers, and that journal is rolled', () => {
   /** A few round trips. The old journal is closed only after 2 s. */
   const AT_ONCE_MS = 200
@@ -429,13 +432,28 @@ describe('actor-log A9: a record lies in a journal that no keeper answers, and t
     expect(await at.tokens(zero, 'a')).toEqual(['a1'])
   })
 
-  test('a read does not wait for the copy that an earlier roll has begun', async () => {
-    const { at, zero, one } = await withSilentJournal()
+  test('the copy that an earlier roll has begun ends at once', async () => {
+    const { at } = await withSilentJournal()
     const { order } = at.journals('a').at(-1)!
     silenceLogs(at, (log) => at.registry().journals.get(log)?.order === order + 1)
     await roll(at, 'a')
-    await at.mesh.until('it is being copied', () => at.runtimes.get(one)!.savedOf(at.key('a'))!.unsaved > 0)
-    const seen = watch(at.send(zero, 'a', 'all'))
-    await expectAfterRoll(at, () => seen.settled)
+    await at.mesh.until('it is being copied', () => isUnsaved(at, 'a'))
+    await expectAfterRoll(at, () => !isUnsaved(at, 'a'))
   })
+})
+
+test('calls that change nothing are answered while their actor is copied into another journal', async () => {
+  const at = await meshOf(5)
+  const [zero, one] = at.ids as [PeerId, PeerId]
+  await at.place('a', one, 'a1')
+  const { order } = at.journals('a').at(-1)!
+  at.mesh.network.fate = (_from, _to, message) =>
+    message.kind === 'ack' && (at.registry().journals.get(message.log)?.order ?? 0) > order ? 'lost' : 0
+  await roll(at, 'a')
+  await at.mesh.until('it is being copied', () => isUnsaved(at, 'a'))
+  expect(await at.tokens(zero, 'a')).toEqual(['a1'])
+  const [threw, changed] = [at.send(zero, 'a', 'addThenThrow', ['never']), at.send(zero, 'a', 'add', ['a2'])]
+  const calls = [threw, changed, at.send(zero, 'a', 'all')].map(watch)
+  await at.mesh.clock.run(200)
+  expect(calls.map(({ settled }) => settled)).toEqual([true, false, false])
 })

@@ -180,6 +180,7 @@ export class ActorLog implements RecordSource {
   #version: number
   #fields: readonly string[]
   #sequence: number
+  #changed: number
   #durable: number
   /** Held, from {@link keepDurable} on. */
   #durableCopy: StateCopy | undefined
@@ -235,6 +236,7 @@ export class ActorLog implements RecordSource {
     this.#version = version
     this.#fields = fields
     this.#sequence = sequence
+    this.#changed = Math.max(sequence, 1)
     this.#durable = sequence
     this.#asked = sequence
     this.#stateBytes = bytes
@@ -261,6 +263,10 @@ export class ActorLog implements RecordSource {
   }
   get sequence(): number {
     return this.#sequence
+  }
+  /** The last record that made or changed something. Any later ones are snapshots that only repeat it. */
+  get changed(): number {
+    return this.#changed
   }
   /** About the size of the encoded state. */
   get bytes(): number {
@@ -319,6 +325,7 @@ export class ActorLog implements RecordSource {
       this.#waiters.push({ sequence: this.#sequence + 1, resolve, reject: () => {} }),
     )
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta' }, putOff)
+    this.#changed = this.#sequence
     if (call !== undefined) this.calls.settle(call, this.#sequence)
     if (key !== undefined) {
       this.keys ??= new KeyTable()
@@ -334,6 +341,7 @@ export class ActorLog implements RecordSource {
     this.#copies.replace(state)
     this.#version = version
     this.#push({ sequence: this.#sequence + 1, kind: 'snapshot' })
+    this.#changed = this.#sequence
   }
 
   /** Changes the agenda without a call. Resolves when that is durable, like {@link whenDurable}. */

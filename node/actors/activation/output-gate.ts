@@ -65,7 +65,10 @@ export class OutputGate {
 
   /** Resolves when a call that changed nothing and called nobody may be answered. */
   unchanged(frame: CallFrame, base: number): Promise<void> {
-    return this.relaxed(frame) === undefined ? this.confirmed(base) : this.#init.journal.confirm()
+    const { log, journal } = this.#init
+    // The copy of a large state into another journal takes seconds, and has nothing that the answer depends on.
+    const needed = Math.min(base, log.changed)
+    return this.relaxed(frame) === undefined ? this.confirmed(needed) : journal.confirm()
   }
 
   /** For a call with this record. */
