@@ -19,6 +19,14 @@ test('a reserved port refuses connections, and takes one server after the other'
   expect([await listenOnce(port), await listenOnce(port)]).toEqual([port, port])
 })
 
+test('a release does not leave a reservation waiting', async () => {
+  const reserved = new ReservedPorts()
+  const taking = reserved.take()
+  for (let ticks = 0; ticks < 3; ticks++) await new Promise((resolve) => process.nextTick(resolve))
+  reserved.release()
+  await expect(taking).rejects.toThrow('released')
+})
+
 test.runIf(process.platform === 'linux')(
   'nobody else gets a reserved port after its server has ended',
   async () => {

@@ -21,6 +21,7 @@ export class ReservedPorts {
       const own = this.#hold(connect(port, HOST))
       await new Promise((resolve, reject) => {
         own.once('error', reject)
+        own.once('close', () => reject(new Error('the port was released before it was reserved')))
         server.on('connection', (socket) => {
           // Somebody may still be dialling the last owner of the port.
           if (socket.remotePort === own.localPort) resolve(this.#hold(socket))
