@@ -352,7 +352,7 @@ describe('the head', () => {
     cutPairs(at.mesh.network, around(spare, at.ids))
     const waits = commands(at, rest)
     await at.mesh.clock.run(ANSWERED_MS)
-    expect(waits.longestMs).toBeLessThan(1000)
+    expect(waits.longestMs).toBeLessThan(AT_ONCE_MS)
   })
 
   test('changes once if two peers with lower IDs come one after the other', async () => {
