@@ -212,6 +212,13 @@ test('what is pinned follows the head, also where nothing else moves, and stays 
   expect(balance(others, true)).toBe(0)
 })
 
+test('B3 two moves do not count on the same room', () => {
+  const town = new Town(counters(2, { preferLabels: { disk: 'ssd' }, resources: { slots: 1 } }))
+  town.join(plain('a', { resources: { slots: 2 } }))
+  town.join(plain('b', { labels: { disk: 'ssd' }, resources: { slots: 1 } }))
+  expect(town.propose(2)).toHaveLength(1)
+})
+
 test('nothing is sent to a peer that has just come', () => {
   const town = new Town(counters(20))
   town.join(plain('a'))
