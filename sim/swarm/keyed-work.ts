@@ -9,6 +9,7 @@ import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import { sleep } from '../../node/timing.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
+import { lastCall } from './last-calls.ts'
 import type { Named } from './looking-back.ts'
 import type { Profile } from './profile.ts'
 
@@ -92,7 +93,7 @@ export class KeyedWork {
       if (this.#open.has(request)) await sleep(peer.clock, 1000).then(() => answer(request))
     }
     const read = ({ type, name }: Named): Promise<number[]> =>
-      runtime.call(type, name, 'all', [], { timeoutMs: ms }) as Promise<number[]>
+      lastCall(mesh, peer, () => runtime.call(type, name, 'all', [], { timeoutMs: ms })) as Promise<number[]>
     await mesh.await(Promise.all([...this.#open].map(answer)), ms)
     const states = await mesh.await(Promise.all(this.actors.map(read)), 2 * ms)
     for (const [{ token }, places] of this.#answers)

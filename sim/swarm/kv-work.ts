@@ -10,6 +10,7 @@ import { MeshError } from '../../node/api/errors.ts'
 import type { KeyValueStore, KvEntry } from '../../node/api/kv.ts'
 import { checkList, type ListOperation } from '../../testnet/check/linearizability.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
+import { lastCall } from './last-calls.ts'
 import type { Named } from './looking-back.ts'
 import type { Profile } from './profile.ts'
 
@@ -77,7 +78,10 @@ export class KvWork {
   async caughtUp(mesh: SimMesh, runtimeOf: (peer: SimPeer) => Runtime, ms: number): Promise<void> {
     const [first] = mesh.peers.values()
     const { kv } = runtimeOf(first!)
-    const read = KEYS.map(async (key) => [key, await this.#read(mesh, first!, kv, key, ms)] as const)
+    const read = KEYS.map(
+      async (key) =>
+        [key, await lastCall(mesh, first!, () => this.#read(mesh, first!, kv, key, ms))] as const,
+    )
     const newest = await mesh.await(Promise.all(read), ms * 2)
     for (const [peer, { told }] of this.#watchers) {
       if (mesh.peers.get(peer.id) !== peer) continue

@@ -10,6 +10,7 @@ import { TooManyEvents } from '../../testnet/in-process/clock.ts'
 import { NotInTime } from '../../testnet/in-process/mesh.ts'
 import { ABSENT, type Listed, type Seen } from '../ledger.ts'
 import { inject } from './faults.ts'
+import { lastCall } from './last-calls.ts'
 import type { Named } from './looking-back.ts'
 import { type FaultKind, type Profile, profileOf } from './profile.ts'
 import { World } from './world.ts'
@@ -113,14 +114,16 @@ async function play(world: World): Promise<void> {
   const reader = world.live[0]!
   await world.nested?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
   await world.keyed?.finish(mesh, reader, work.runtimes.get(reader.id)!, ANSWERED_MS * 2)
-  await world.workflows?.finish(mesh, work.runtimes.get(reader.id)!, AGENDAS_MS)
+  await world.workflows?.finish(mesh, reader, work.runtimes.get(reader.id)!, AGENDAS_MS)
   // Sends are repeated, and their methods may call other actors each time.
   const endsMs = profile.agenda ? AGENDAS_MS : profile.callTimeoutMs + 10_000
   await mesh.until('every call has ended', () => work.pending(mesh) === 0, endsMs)
   await agendas(world)
   const letters = profile.agenda
     ? await mesh.await(
-        work.runtimes.get(world.live[0]!.id)!.deadLetters.list({}, ANSWERED_MS),
+        lastCall(mesh, world.live[0]!, () =>
+          work.runtimes.get(world.live[0]!.id)!.deadLetters.list({}, ANSWERED_MS),
+        ),
         ANSWERED_MS * 2,
       )
     : []
@@ -197,25 +200,9 @@ async function answers(world: World): Promise<ReadonlyMap<string, Listed>> {
 
 async function ask(world: World, { type, name, key }: Named, from: PeerId): Promise<Listed | undefined> {
   const runtime = world.work.runtimes.get(from)!
-  const { driver } = world.mesh.peers.get(from)!
-  const pause = (ms: number): Promise<void> =>
-    new Promise((resolve) => void world.mesh.clock.set(ms, resolve))
-  const call = async (method: string, ...args: string[]): Promise<unknown> => {
-    for (;;) {
-      const { boot } = driver
-      try {
-        return await runtime.call(type, name, method, args, { timeoutMs: ANSWERED_MS })
-      } catch (error) {
-        const code = error instanceof MeshError ? error.code : undefined
-        // If all killed hosts were running this call, it is blamed for their end and set aside. It works again later.
-        if (code === 'SET_ASIDE') await pause(1000)
-        // A recovery may still end the caller's boot. Then its calls are refused, and it tries again under the next
-        // boot.
-        else if (code === 'CALL_EXPIRED') while (driver.boot === boot || !driver.admitted) await pause(100)
-        else throw error
-      }
-    }
-  }
+  const peer = world.mesh.peers.get(from)!
+  const call = (method: string, ...args: string[]): Promise<unknown> =>
+    lastCall(world.mesh, peer, () => runtime.call(type, name, method, args, { timeoutMs: ANSWERED_MS }))
   try {
     const listed = (await call('all')) as Listed
     const token = `${from}#last`

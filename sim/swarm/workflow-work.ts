@@ -11,6 +11,7 @@ import type { Step, Workflow } from '../../node/api/workflow-types.ts'
 import { sleep } from '../../node/timing.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
 import { SIM_ISOLATION } from '../sim-thread.ts'
+import { lastCall } from './last-calls.ts'
 import type { Named } from './looking-back.ts'
 import type { Profile } from './profile.ts'
 
@@ -144,9 +145,9 @@ export class WorkflowWork {
   }
 
   /** Waits until all workflows have ended, by a watch, which wakes no actor. Then checks what they have done. */
-  async finish(mesh: SimMesh, runtime: Runtime, ms: number): Promise<void> {
+  async finish(mesh: SimMesh, peer: SimPeer, runtime: Runtime, ms: number): Promise<void> {
     const call = (name: string, method: string) =>
-      runtime.call(WORKFLOW_TYPE, name, method, [0], { timeoutMs: ms })
+      lastCall(mesh, peer, () => runtime.call(WORKFLOW_TYPE, name, method, [0], { timeoutMs: ms }))
     const ended = async (): Promise<void> => {
       await call('front', 'approve') // after the last starts
       for await (const open of runtime.ref(WORKFLOW_TYPE, 'front').watch['open']!())

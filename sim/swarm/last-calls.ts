@@ -1,0 +1,26 @@
+// The calls with which a seed is checked after its faults. Two refusals can still be late effects of these.
+
+import { MeshError } from '../../node/api/errors.ts'
+import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
+
+/** Repeats a call of that peer after such a refusal. Its user limits the time. */
+export async function lastCall<Result>(
+  { clock }: SimMesh,
+  { driver }: SimPeer,
+  call: () => Promise<Result>,
+): Promise<Result> {
+  const pause = (ms: number): Promise<void> => new Promise((resolve) => void clock.set(ms, resolve))
+  for (;;) {
+    const { boot } = driver
+    try {
+      return await call()
+    } catch (error) {
+      const code = error instanceof MeshError ? error.code : undefined
+      // If all killed hosts were running this call, it is blamed for their end and set aside. It works again later.
+      if (code === 'SET_ASIDE') await pause(1000)
+      // A recovery may still end the caller's boot. Then its calls are refused, and it tries again under the next boot.
+      else if (code === 'CALL_EXPIRED') while (driver.boot === boot || !driver.admitted) await pause(100)
+      else throw error
+    }
+  }
+}
