@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { logKey } from '../ids.ts'
 import { Bench, peer, pointerOf } from '../test-support/role.ts'
 import { snapshotBlocks } from './blocks.ts'
@@ -59,6 +59,20 @@ test('F3 who catches up asks once at a time, however much is pushed to it and co
   env.now += env.settings.resendMs
   records(10, [commands()], 11)
   expect(asked()).toEqual([2])
+})
+
+test('without a link to the head, it mostly asks its relay, and sometimes the others', () => {
+  const { env } = new Bench('z', ['b', 'c', 'd', 'e', 'f'])
+  vi.spyOn(env.relays, 'answering').mockImplementation((of) => (of === peer('a') ? peer('d') : undefined))
+  const send = vi.spyOn(env, 'send')
+  const follower = new Follower(env)
+  follower.moveTo(pointerOf('a', ['a']))
+  for (const draw of [0, 0.3, 0.6, 0.9]) {
+    vi.spyOn(env.random, 'number').mockReturnValue(draw)
+    env.now += env.settings.resendMs
+    follower.tick()
+  }
+  expect(send.mock.calls.map(([to]) => to)).toEqual(['d', 'd', 'd', 'f'].map(peer))
 })
 
 test('who was cut off learns what was decided meanwhile from the first peer that it meets', () => {

@@ -242,7 +242,7 @@ export class Follower {
     return this.#env.now - this.#progressAt >= this.#env.settings.headTimeoutMs / 2
   }
 
-  /** Asks again for missing blocks: the writer first, otherwise another connected peer. */
+  /** Asks again for missing blocks: the writer or its relay first, otherwise another connected peer. */
   tick(): void {
     const pointer = this.#pointer
     if (!pointer) return
@@ -251,7 +251,9 @@ export class Follower {
     const unheard = !this.#env.reaches(writer) || this.#isUnheard
     const behind = this.#blocks.length < this.#knownCommit || this.#blocks.length === 0 || unheard
     if (!behind || !this.#overdue) return
-    if (!unheard && this.#env.random.number() < 0.7) return this.#askFrom(writer)
+    // Whoever has just passed on a message of the head has a link to it. Others may be as far behind as this peer.
+    const nearest = unheard ? this.#env.relays.answering(writer) : writer
+    if (nearest && this.#env.random.number() < 0.7) return this.#askFrom(nearest)
     const others = [...this.#env.connected.keys()].filter((peer) => this.#env.isHost(peer))
     const other = others[Math.floor(this.#env.random.number() * others.length)]
     if (other) this.#askFrom(other)
