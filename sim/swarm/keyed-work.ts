@@ -27,8 +27,8 @@ interface Request {
   readonly does: 'calls' | 'returns' | 'throws'
 }
 
-/** The token's place at each of the two actors; -1 if it is not there. */
-type Places = readonly [number, number]
+/** The token's place at each of the two actors; -1 if it is not there, and undefined if it may be there once. */
+type Places = readonly [number, number | undefined]
 
 export class KeyedWork {
   readonly wrong: string[] = []
@@ -99,7 +99,7 @@ export class KeyedWork {
     for (const [{ token }, places] of this.#answers)
       for (const [index, tokens] of states.entries()) {
         const [first, last] = [tokens.indexOf(token), tokens.lastIndexOf(token)]
-        if (first === places[index] && last === first) continue
+        if (first === (places[index] ?? first) && last === first) continue
         const where = `${this.actors[index]!.key} has it first at ${first} and last at ${last}`
         this.wrong.push(`guarantees G3: an answer had keyed call ${token} at ${places[index]}, but ${where}`)
       }
@@ -133,8 +133,12 @@ export class KeyedWork {
       const hasThrown = error instanceof ActorError && error.message === 'boom'
       const isFault =
         error instanceof MeshError && !(error instanceof ActorError) && error.code !== 'KEY_REUSED'
-      if (!hasThrown && !isFault && isAlive()) this.wrong.push(`keyed call ${token}: ${error}`)
-      if (!hasThrown) return
+      // Three kills in a row can set the second actor's work aside, so that the call to it fails (trials B2).
+      const isHeldUp = error instanceof ActorError && /its own call failed.* set aside/.test(error.message)
+      if (!hasThrown && !isFault && !isHeldUp && isAlive()) this.wrong.push(`keyed call ${token}: ${error}`)
+      // A session keeps that error, and a key runs again (keyed-calls U5, U6).
+      if (isHeldUp && isInSession) places = [-1, undefined]
+      else if (!hasThrown) return
     }
     if (!isAlive()) return
     this.#answers.push([request, places])
