@@ -9,10 +9,16 @@ import type { JournalEntry, RegistryState } from '../registry/types.ts'
 
 /** After a cut, links return one after the other, and the first of them lets a host start again. */
 const PATIENCE_MS = 500
+/**
+ * A verdict holds for this long, although the links of a lossy host come and go. The seals are sent at once, so a
+ * recovery that was dropped before their answers would leave its actors with a journal that takes nothing.
+ */
+const VERDICT_MS = 500
 
 export class CutOffHosts {
   readonly #parts: Parts
   readonly #since = new Map<BootId, number>()
+  readonly #judgedAt = new Map<BootId, number>()
 
   constructor(parts: Parts) {
     this.#parts = parts
@@ -20,10 +26,18 @@ export class CutOffHosts {
 
   reset(): void {
     this.#since.clear()
+    this.#judgedAt.clear()
   }
 
   /** The host has been cut off for a moment, and at least one of its actors has a better home elsewhere. */
   has(state: RegistryState, boot: BootId): boolean {
+    const { now } = this.#parts.env
+    for (const [each, at] of this.#judgedAt) if (now - at >= VERDICT_MS) this.#judgedAt.delete(each)
+    if (this.#isCutOff(state, boot)) this.#judgedAt.set(boot, now)
+    return this.#judgedAt.has(boot)
+  }
+
+  #isCutOff(state: RegistryState, boot: BootId): boolean {
     const { env, plan } = this.#parts
     if (!journalsOf(state, boot).some((journal) => this.#isOutOfReach(peerOfBoot(boot), journal))) {
       this.#since.delete(boot)
