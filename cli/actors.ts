@@ -67,5 +67,4 @@ const columns = (nameOf: NameOf): readonly Column<ActorStatus>[] => [
   { title: 'host', value: ({ peer }) => (peer === null ? '-' : nameOf(peer.peerId)) },
   { title: 'restarts', value: (actor) => actor.restarts, align: 'right' },
   { title: 'keepers', value: (actor) => actor.keepers.map(({ peerId }) => nameOf(peerId)).join(' ') },
-  { title: 'durability', value: (actor) => actor.durability },
 ]

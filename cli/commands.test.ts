@@ -81,8 +81,8 @@ test('peers have unique names, and whole IDs only with --verbose', async () => {
   ]
   const { out } = await cli(['actors'], { node })
   expect(out.replace(/ +/g, ' ')).toBe(
-    'ACTOR STATE HOST RESTARTS DURABILITY\n' +
-      'Probe/shop…bbbbBBBB running shop…bbbbBBBB 2 replicated\n' +
+    'ACTOR STATE HOST RESTARTS\n' +
+      'Probe/shop…bbbbBBBB running shop…bbbbBBBB 2\n' +
       ' it waits for shop…aaaaAAAA, which is away, and for everybody else who keeps its copies, as long as\n that takes\n',
   )
   expect((await cli(['actors', '--verbose'], { node })).out).toContain(two)
@@ -96,9 +96,7 @@ test('peers have unique names, and whole IDs only with --verbose', async () => {
 
 test('actors: live ones, with --all also the others', async () => {
   const node = await fakeNode()
-  expect((await cli(['actors'], { node })).out).toMatch(
-    /Counter\/visits +running +shop-2 +2 +shop-1 +replicated\n$/,
-  )
+  expect((await cli(['actors'], { node })).out).toMatch(/Counter\/visits +running +shop-2 +2 +shop-1\n$/)
   expect((await cli(['actors', '--all'], { node })).out).toContain('Counter/old')
   expect((await cli(['actors', '--type', 'Basket'], { node })).out).toBe('no actors\n')
   expect(JSON.parse((await cli(['actors', '--json'], { node })).out)).toHaveLength(1)

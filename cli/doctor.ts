@@ -24,7 +24,7 @@ export interface Check {
 
 const MIN_NODE = [22, 18] as const
 const MIN_FREE_BYTES = 200 * 1024 * 1024
-/** A spinning disk syncs in about 10 ms. Slower disks delay `synced` actors noticeably. */
+/** A spinning disk syncs in about 10 ms. Slower disks delay calls noticeably. */
 const SLOW_SYNC_MS = 50
 
 export const doctorCommand: CommandSpec = {
@@ -129,7 +129,7 @@ async function checkSync(directory: string, dataDir: string): Promise<Check> {
     ? {
         name: 'disk',
         state: 'warning',
-        text: `a sync takes ${ms.toFixed(1)} ms: "synced" actors will be slow here`,
+        text: `a sync takes ${ms.toFixed(1)} ms: calls that change state will be slow here`,
       }
     : { name: 'disk', state: 'ok', text: `a sync takes ${ms.toFixed(1)} ms` }
 }

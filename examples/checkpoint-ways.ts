@@ -1,5 +1,5 @@
 // The four ways to checkpoint that Ray's page names, side by side. Each one survives the end of its actor's host. In
-// Ray, your code has to do all of this. Here the first two are options. The other two are written as in Ray, to show
+// Ray, your code has to do all of this. Here the first two are built in. The other two are written as in Ray, to show
 // what they leave to you.
 //
 //   node examples/checkpoint-ways.ts
@@ -29,9 +29,9 @@ export class OnDisks extends Actor<Sum> {
   }
 }
 
-/** 2. "…and sync it across the cluster": it is also synced there, so it survives a power failure of all machines. */
-export class OnSyncedDisks extends OnDisks {
-  static readonly options: ActorOptions = { durability: 'synced' }
+/** 2. "…and sync it across the cluster": that is done already. `keepers` says how far, here to five peers. */
+export class OnMoreDisks extends OnDisks {
+  static readonly options: ActorOptions = { keepers: 5 }
 }
 
 /** Gives an actor the node on which it runs, because several share this process. An app has only one. */
@@ -73,7 +73,7 @@ export class OnTheHead extends Actor<Record<string, never>> {
 type Way = ActorClass<OnDisks> | ActorClass<InKv> | ActorClass<OnTheHead>
 const WAYS: readonly (readonly [string, Way])[] = [
   ['on disks', OnDisks],
-  ['on synced disks', OnSyncedDisks],
+  ['on more disks', OnMoreDisks],
   ['in the kv store', InKv],
   ['in an actor on the head', OnTheHead],
 ]

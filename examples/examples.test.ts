@@ -57,7 +57,7 @@ test('worker-controller.ts: both ways complete the task with every state restore
 
 test('checkpoint-ways.ts: four ways, each with everything after the end of its host', async () => {
   const out = await runProgram([path('./checkpoint-ways.ts')])
-  const ways = ['on disks', 'on synced disks', 'in the kv store', 'in an actor on the head']
+  const ways = ['on disks', 'on more disks', 'in the kv store', 'in an actor on the head']
   expect(out.split('\n').map((line) => line.split(', after')[0])).toEqual([
     ...ways.map((way) => `${way}: 66`),
     '',

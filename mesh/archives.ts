@@ -37,7 +37,7 @@ export class Archives {
       if (!archive?.wanted.some(({ store }) => store === env.store) || archive.whole.includes(env.store))
         continue
       const log = logs.get(key)
-      if (log?.stored !== true) logs.hold(key, journal.class.level, order)
+      if (log?.stored !== true) logs.hold(key, 'journal', order)
       else if (soundLength(log) < endOf(journal)) short.push(journal)
       else this.#report(key)
     }

@@ -50,7 +50,6 @@ export interface CoreInit {
   /** The facts in the store, and the contiguous length of each log. */
   readonly facts: StoreFacts
   readonly lengths: ReadonlyMap<LogKey, number>
-  readonly systemBoot: string
   /** Found a mesh if the store knows none. Never set together with a join address. */
   readonly found: boolean
   /** Found a mesh together with others, if so many are there and none of them knows one. */
@@ -98,7 +97,7 @@ export class MeshCore {
       this.#leadership.moved(pointer, before),
     )
     if (facts.pointer) follower.moveTo(facts.pointer)
-    const logs = new KeptLogs(env, facts, init.systemBoot, init.lengths)
+    const logs = new KeptLogs(env, facts, init.lengths)
     const issuer = new Issuer(env, pointers, follower)
     const plan = new Plan(env, membership, follower)
     const parts = { env, membership, follower, pointers, logs, issuer, plan }
@@ -204,10 +203,8 @@ export class MeshCore {
     const { logs } = this.#parts
     return logs.held().flatMap((log) => {
       const { key } = log.facts
-      const status = this.registry?.journals.get(key)?.status.kind
-      const isSound =
-        status === undefined ? key === this.pointer?.key : status !== 'open' || !logs.isTainted(log)
-      return isSound ? [[key, soundLength(log)] as const] : []
+      const isInUse = key === this.pointer?.key || this.registry?.journals.has(key)
+      return isInUse ? [[key, soundLength(log)] as const] : []
     })
   }
 
@@ -284,8 +281,6 @@ export class MeshCore {
         return this.#journals.append(input.journal, input.block, input.token, input.recordBytes)
       case 'confirmJournal':
         return this.#journals.confirm(input.journal, input.token)
-      case 'syncJournal':
-        return this.#journals.sync(input.journal, input.index, input.token)
       case 'probed':
         if (peerOfBoot(input.boot) === env.self) return this.#admission.probed(input.boot, input.result)
         return input.result === 'accepted' ? this.#member({ type: 'accepted', boot: input.boot }) : undefined

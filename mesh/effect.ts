@@ -101,7 +101,6 @@ export type Effect =
   /** The block will never be acknowledged: its journal was closed without it. */
   | { readonly type: 'abandoned'; readonly token: number }
   | { readonly type: 'confirmed'; readonly token: number }
-  | { readonly type: 'journalSynced'; readonly token: number }
   /** Everything issued under `old` is void, and its open tokens get no answer. */
   | { readonly type: 'fenced'; readonly old: BootId; readonly boot: BootId }
   | { readonly type: 'rolled'; readonly from: LogKey; readonly to: LogKey }

@@ -42,13 +42,6 @@ export type Input =
       readonly recordBytes?: number | undefined
     }
   | { readonly type: 'confirmJournal'; readonly token: number; readonly journal: LogKey }
-  /** Sync the block with that index, and all before it, at a majority. */
-  | {
-      readonly type: 'syncJournal'
-      readonly token: number
-      readonly journal: LogKey
-      readonly index: number
-    }
   /** Whether anything still listens where that boot did. */
   | { readonly type: 'probed'; readonly boot: BootId; readonly result: ProbeResult }
   /** The other peers behind the addresses to join; undefined while one of these does not answer (founding F2). */

@@ -14,7 +14,7 @@
 import type { Env } from './env.ts'
 import type { LogKey, PeerId } from './ids.ts'
 import { added, isMostlyHistory, NOTHING, type Size } from './journal-size.ts'
-import type { JournalClass, LogClass, LogCopy } from './log-types.ts'
+import type { JournalClass, LogCopy } from './log-types.ts'
 import { LogWriter } from './logs/writer.ts'
 import type { LogMessage } from './messages.ts'
 import type { Parts } from './parts.ts'
@@ -39,8 +39,6 @@ interface Opening {
   /** The key of its log, once the log exists. */
   key?: LogKey
 }
-
-const logClassOf = ({ level }: JournalClass): LogClass => (level === 'synced' ? 'synced' : 'replicated')
 
 export class Journals {
   readonly #env: Env
@@ -94,11 +92,6 @@ export class Journals {
 
   confirm(key: LogKey, token: number): void {
     this.#written.get(key)?.writer.confirm(() => this.#env.emit({ type: 'confirmed', token }))
-  }
-
-  /** Never settles if the journal is closed: its records are then in the next one, too. */
-  sync(key: LogKey, index: number, token: number): void {
-    this.#written.get(key)?.writer.sync(index + 1, () => this.#env.emit({ type: 'journalSynced', token }))
   }
 
   /** Continues in a new journal. The old one is closed once everything in it is acknowledged. */
@@ -173,12 +166,12 @@ export class Journals {
       if (env.boot !== boot) return env.drop(key)
       opening.key = key
       // It gets its order when it is open, and nothing is appended before (J1).
-      logs.hold(key, logClassOf(journalClass), -1)
+      logs.hold(key, 'journal', -1)
       issuer.issue({ kind: 'open', journal: key, boot, class: journalClass, keepers: [] }, (result) => {
         const isOver = () => env.boot !== boot || this.#opening.get(name) !== opening
         if (isOver()) return
         if (result.ok)
-          return logs.hold(key, logClassOf(journalClass), -1, () => {
+          return logs.hold(key, 'journal', -1, () => {
             if (isOver()) return
             this.#opening.delete(name)
             this.#opened(key, opening)
@@ -196,15 +189,14 @@ export class Journals {
     // J1: the issuer answers only when this peer's registry has the journal, unless it is already retired.
     const entry = this.#parts.follower.state?.journals.get(key)
     if (entry?.status.kind !== 'open') return
-    const logClass = logClassOf(entry.class)
-    this.#parts.logs.hold(key, logClass, entry.order)
+    this.#parts.logs.hold(key, 'journal', entry.order)
     const old = this.#current(opening.class)
     const lost = new Set<string>()
     const writer: LogWriter = new LogWriter(
       env,
       {
         key,
-        class: logClass,
+        class: 'journal',
         order: entry.order,
         keepers: entry.keepers,
         length: 0,

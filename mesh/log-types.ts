@@ -8,8 +8,7 @@ export interface Keeper {
   readonly store: StoreId
 }
 
-/** `registry` and `synced` logs are synced to disk before they are acknowledged; `replicated` ones are written. */
-export type LogClass = 'registry' | 'replicated' | 'synced'
+export type LogClass = 'registry' | 'journal'
 
 /** A Paxos ballot: the number decides, the boot breaks ties. */
 export interface Ballot {
@@ -48,12 +47,10 @@ export interface Pointer extends ChosenLog {
 export interface LogFacts {
   readonly key: LogKey
   readonly class: LogClass
-  /** The start of the operating system in which this store first wrote the log. If it is not the present one, the log is tainted. */
-  readonly systemBoot: string
   /** The journal's opening order in the registry; a registry log's term. */
   readonly order: number
   /** Set once the log is sealed, and never changed: the length and tree hash with which the seal was answered. */
-  readonly seal?: { readonly length: number; readonly hash: string; readonly tainted: boolean }
+  readonly seal?: { readonly length: number; readonly hash: string }
   /** Set once the copy was damaged: it had this many blocks, and may have acknowledged them. It is whole when it has them again. */
   readonly owed?: number
   readonly promised?: Ballot
@@ -129,7 +126,6 @@ export interface FactsPatch {
 
 /** Which peers may keep an actor's journal, and how many. One open journal per boot and distinct class in use. */
 export interface JournalClass {
-  readonly level: 'replicated' | 'synced'
   /** The number of keepers. The host's own store counts if it may keep the journal. */
   readonly keepers: number
   /** Only peers with all these labels may keep. */

@@ -27,16 +27,12 @@ export type LogMessage =
       readonly length: number
       readonly commit: number
       readonly pointer?: Pointer
-      /** Sync the blocks before acknowledging them, whatever the class of the log. */
-      readonly sync?: true
     }
   | {
       readonly kind: 'ack'
       readonly log: LogKey
       readonly store: StoreId
       readonly length: number
-      /** The part of `length` that is certainly on the disk. */
-      readonly synced: number
       readonly copied?: true
     }
   | { readonly kind: 'logSealed'; readonly log: LogKey; readonly store: StoreId }
@@ -58,7 +54,6 @@ export type LogMessage =
       readonly ballot: Ballot
       readonly length: number
       readonly hash: string
-      readonly tainted: boolean
       /** The copy is damaged. It has `length` blocks, and may have acknowledged this many (promises K13). */
       readonly owed?: number
       /** For a journal: the length that a repair has reached since, if that is on the disk (promises K4). */

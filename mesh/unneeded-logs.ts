@@ -37,7 +37,7 @@ export function retireUnneededLogs(
     const kept = [...state.journals.values()].filter(({ keepers }) =>
       keepers.some((keeper) => keeper.store === store),
     )
-    return kept.map(({ key, order, class: { level } }) => ({ key, class: level, order }))
+    return kept.map(({ key, order }) => ({ key, class: 'journal', order }))
   })
 }
 

@@ -43,7 +43,7 @@ export type {
   RestartOptions,
   RetryOptions,
 } from './api/actor-options.ts'
-export type { CallOptions, CallSession, Durability } from './api/call-options.ts'
+export type { CallOptions, CallSession } from './api/call-options.ts'
 export type {
   ActorActivated,
   BlockAppended,

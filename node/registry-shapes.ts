@@ -67,7 +67,6 @@ export const resources = optional(record(name, amount(MAX_AMOUNT)))
 export const types = list(name, 10_000)
 
 export const journalClass = object<JournalClass>({
-  level: oneOf('replicated', 'synced'),
   keepers: integer(1),
   labels: optional(labels),
   peers: optional(list(name, 1_000)),

@@ -28,7 +28,7 @@ import { describeKeys } from '../node/encryption-key.ts'
 import type { AlarmFailed, SendFailed } from '../node/runtime-events.ts'
 import { SimMesh, type SimOptions, type SimPeer } from '../testnet/in-process/mesh.ts'
 import { seededRandom } from '../testnet/random.ts'
-import { Ledger, type Listed, SyncedLedger } from './ledger.ts'
+import { Ledger, type Listed, WideLedger } from './ledger.ts'
 import { overcommitted } from './room.ts'
 import { SimThreads } from './sim-thread.ts'
 
@@ -91,7 +91,7 @@ export class ActorMesh {
       (self) =>
         new SimMesh({
           seed: options.seed ?? 1,
-          types: [KV_TYPE, DEAD_LETTERS_TYPE, 'Ledger', 'SyncedLedger'],
+          types: [KV_TYPE, DEAD_LETTERS_TYPE, 'Ledger', 'WideLedger'],
           ...(options.settings ? { settings: options.settings } : {}),
           describe: (id) => ({ ...options.describe?.(id), ...describeKeys(ciphersOf(options, id)) }),
           onStart: (peer) => self.#start(peer),
@@ -124,7 +124,7 @@ export class ActorMesh {
     return group !== undefined && namesIn(group).includes(this.key(name))
   }
   key(name: string): ActorKey {
-    return name.startsWith('synced') ? actorKey('SyncedLedger', name) : actorKey('Ledger', name)
+    return name.startsWith('wide') ? actorKey('WideLedger', name) : actorKey('Ledger', name)
   }
   /** The actor's home. Throws if it has none. */
   home(name: string, at?: PeerId): PeerId {
@@ -217,7 +217,7 @@ export class ActorMesh {
   }
 
   #start(peer: SimPeer): void {
-    const { types: given = [Ledger, SyncedLedger] } = this.#options
+    const { types: given = [Ledger, WideLedger] } = this.#options
     const types = typeof given === 'function' ? given(peer.id) : given
     const threads = new SimThreads(types, peer.clock, seededRandom(this.#options.seed ?? 1))
     this.threads.set(peer.id, threads)

@@ -3,7 +3,7 @@
 import { afterEach } from 'vitest'
 import { MeshError } from '../node/api/errors.ts'
 import { ActorMesh } from './actor-mesh.ts'
-import { Ledger, SyncedLedger } from './ledger.ts'
+import { Ledger, WideLedger } from './ledger.ts'
 
 const made: ActorMesh[] = []
 /** Makes a mesh that ends with its test. The test fails if anything else went wrong in the mesh. */
@@ -49,6 +49,6 @@ class Unsharded extends Ledger {
  * the others in the mailbox.
  */
 export const LEDGER_KINDS = [
-  ['in a shard', [Ledger, SyncedLedger]],
-  ['with an entry of its own', [Unsharded, SyncedLedger]],
+  ['in a shard', [Ledger, WideLedger]],
+  ['with an entry of its own', [Unsharded, WideLedger]],
 ] as const

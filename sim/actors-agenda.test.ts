@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { ActorMesh, SentFrame } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
-import { Ledger as PlainLedger, SyncedLedger } from './ledger.ts'
+import { Ledger as PlainLedger, WideLedger } from './ledger.ts'
 
 const isDelivery = ({ frame }: SentFrame): boolean =>
   frame.kind === 'call' && frame.id.caller.startsWith('actor:') && frame.id.path === ''
@@ -99,7 +99,7 @@ test('outbox S3: an alarm that begins during a call does not raise the floor abo
       await this.context.actor('Ledger', 'slow').size!()
     }
   }
-  const at = await meshOf(5, { types: { Ledger, SyncedLedger } })
+  const at = await meshOf(5, { types: { Ledger, WideLedger } })
   const [zero, one, two, three, four] = at.ids as [PeerId, PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   await at.place('b', two, 'b1')
@@ -286,11 +286,11 @@ test('an alarm runs at the next home if its host is dead, and only once although
 test('whole-mesh-restart: waiting sends are delivered, and alarms of the meantime run once', async () => {
   const at = await meshOf(5)
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
-  await at.place('synced-a', one, 'a1')
-  await at.place('synced-b', two, 'b1')
+  await at.place('wide-a', one, 'a1')
+  await at.place('wide-b', two, 'b1')
   at.onFrame = (sent) => !isDelivery(sent)
-  await at.call(zero, 'synced-a', 'post', 's', 'SyncedLedger', 'synced-b')
-  await at.call(zero, 'synced-a', 'arm', 'armed', 1000)
+  await at.call(zero, 'wide-a', 'post', 's', 'WideLedger', 'wide-b')
+  await at.call(zero, 'wide-a', 'arm', 'armed', 1000)
   for (const id of at.ids) at.mesh.kill(id, true)
   at.onFrame = () => true
   await at.mesh.clock.run(20_000)
@@ -298,8 +298,8 @@ test('whole-mesh-restart: waiting sends are delivered, and alarms of the meantim
   await at.mesh.until('everybody is admitted', () => at.live.every(({ driver }) => driver.admitted), 120_000)
   await at.mesh.clock.run(20_000)
   await quiet(at)
-  expect(await at.tokens(zero, 'synced-b')).toEqual(['b1', 's.sent'])
-  expect(await at.tokens(zero, 'synced-a')).toEqual(['a1', 's', 'armed', 'armed.rung'])
+  expect(await at.tokens(zero, 'wide-b')).toEqual(['b1', 's.sent'])
+  expect(await at.tokens(zero, 'wide-a')).toEqual(['a1', 's', 'armed', 'armed.rung'])
 })
 
 test('a wrong clock makes alarms early or late, and has no other effect', async () => {

@@ -7,7 +7,7 @@ import { isSetAside } from '../mesh/registry/trials.ts'
 import { STEADY_MS } from '../node/actors/activation/restarts.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
-import { Ledger, SyncedLedger } from './ledger.ts'
+import { Ledger, WideLedger } from './ledger.ts'
 
 /** Ends the process in which it runs, and records that. */
 const deadly = {
@@ -47,7 +47,7 @@ class Drowsy extends Deadly {
 /** Restarts every process that ends, like a supervisor. */
 async function supervised(type = Deadly): Promise<{ readonly at: ActorMesh; readonly ended: string[] }> {
   Object.assign(deadly, { is: () => false })
-  const at = await meshOf(5, { types: [type, SyncedLedger] })
+  const at = await meshOf(5, { types: [type, WideLedger] })
   const ended: string[] = []
   deadly.end = (peer) => {
     ended.push(peer)
@@ -279,7 +279,7 @@ test.each([
   ['', Ledger],
   [', whatever holds them up', Clinging],
 ])('trials B1: the work of hosts that close in good order is not blamed%s', async (_, type) => {
-  const at = await meshOf(5, { types: [type, SyncedLedger] })
+  const at = await meshOf(5, { types: [type, WideLedger] })
   const [zero, one, two, three, four] = at.ids as [PeerId, PeerId, PeerId, PeerId, PeerId]
   await at.place('b', zero, 'b1')
   await at.place('a', one, 'a1')

@@ -5,7 +5,7 @@ import type { PeerId } from '../mesh/ids.ts'
 import type { Answer } from '../node/actors/messages/frames.ts'
 import type { ActorMesh, SentFrame } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
-import { Ledger, SyncedLedger } from './ledger.ts'
+import { Ledger, WideLedger } from './ledger.ts'
 
 /** A ledger with a generator. */
 class ReadLedger extends Ledger {
@@ -138,7 +138,7 @@ test('outgoing-call C5: a host never says that a call was not executed if it had
 })
 
 test('outgoing-call C5: a generator whose caller is fenced before the first item begins again under the next boot', async () => {
-  const at = await meshOf(5, { types: [ReadLedger, SyncedLedger] })
+  const at = await meshOf(5, { types: [ReadLedger, WideLedger] })
   const [, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   const tell = await giveUpUnheard(at, three)

@@ -7,7 +7,7 @@ import { BECOME } from '../node/actors/type/reserved.ts'
 import type { ActorHistory } from '../node/api/history.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
-import { Ledger, type Listed, SyncedLedger } from './ledger.ts'
+import { Ledger, type Listed, WideLedger } from './ledger.ts'
 
 /** A ledger whose type promises its history. */
 class Kept extends Ledger {
@@ -179,7 +179,7 @@ async function expectAll(at: ActorMesh, from: PeerId, tokens: readonly string[])
 
 test('history-carrier C1: hosts die one after the other while a promised history is copied: all of it survives', async () => {
   for (let moment = 0; moment < 6; moment++) {
-    const at = await meshOf(6, { seed: moment + 1, types: [Kept, SyncedLedger] })
+    const at = await meshOf(6, { seed: moment + 1, types: [Kept, WideLedger] })
     const [zero] = at.ids as [PeerId]
     // A former host would have a journal already, which could lose two keepers at once.
     await at.call(zero, 'a', 'add', 'a1')
@@ -206,7 +206,7 @@ test('history-carrier C1: hosts die one after the other while a promised history
 })
 
 test('history-carrier C1: an actor moves before its history is copied: all of it survives', async () => {
-  const at = await meshOf(5, { types: [Kept, SyncedLedger] })
+  const at = await meshOf(5, { types: [Kept, WideLedger] })
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   await at.call(zero, 'a', 'add', 'a2')

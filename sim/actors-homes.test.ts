@@ -5,7 +5,7 @@ import type { LogKey, PeerId } from '../mesh/ids.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
-import { Ledger, type LedgerState, type Seen, SyncedLedger } from './ledger.ts'
+import { Ledger, type LedgerState, type Seen, WideLedger } from './ledger.ts'
 
 /** Asks the head for a move, and waits only for its commit. */
 async function beginMove(at: ActorMesh, name: string, to: PeerId): Promise<void> {
@@ -199,29 +199,6 @@ test('outgoing-call C4 believeAnOldEnd: a caller with an old registry asks the h
   expect(await at.mesh.await(reading, 90_000)).toMatchObject({ tokens: ['new'] })
 })
 
-test('copier T1: old data survives a power failure after a move, because old journals are retired only when the copy is synced', async () => {
-  const at = await meshOf(12, { seed: 4 })
-  const [zero, one] = at.ids as [PeerId, PeerId]
-  await at.place('a', one, 'a1')
-  const { pointer } = at.mesh.peers.get(at.head)!.driver
-  // Peers without another reason to sync, because they keep neither the registry nor the old journals.
-  const busy = new Set([...pointer!.keepers.map(({ peer }) => peer), ...at.keepers('a')])
-  let to: PeerId | undefined
-  for (const id of at.others(...busy)) {
-    await at.place(`of-${id}`, id, 'x')
-    if (!at.keepers(`of-${id}`).some((keeper) => busy.has(keeper))) to ??= id
-  }
-  await at.mesh.await(Promise.all(at.live.map(({ store }) => store.sync())))
-  await at.move('a', to!)
-  await at.settled('a')
-  expect(at.entry('a')!.sources).toEqual([])
-  for (const id of at.ids) at.mesh.kill(id, true)
-  await at.mesh.clock.run(5000)
-  for (const id of at.ids) await at.mesh.start(id)
-  await at.mesh.until('everybody is admitted', () => at.live.every(({ driver }) => driver.admitted), 120_000)
-  expect(await at.tokens(zero, 'a')).toEqual(['a1'])
-})
-
 test('guarantees R10 mixedLengths: who follows another actor from the same journal brings what was written there since', async () => {
   const at = await meshOf(7)
   const [zero, one] = at.ids as [PeerId, PeerId]
@@ -285,7 +262,7 @@ test('copier T3: an actor whose start fails keeps no journal of its lost host', 
       if (fails) throw new Error('its database is down')
     }
   }
-  const at = await meshOf(5, { types: [Failing, SyncedLedger] })
+  const at = await meshOf(5, { types: [Failing, WideLedger] })
   const [, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
   const lost = at.boot(one)
@@ -308,7 +285,7 @@ test.each([1, 2, 3])(
       seed,
       settings: { rebalanceMoves: 0 },
       describe: (id) => ({ labels: { seat: id } }),
-      types: [Near, SyncedLedger],
+      types: [Near, WideLedger],
     })
     const names = Array.from({ length: 40 }, (_, n) => `no ${n}`)
     for (const name of names) await at.call(busy, name, 'add', 'first')
@@ -391,7 +368,7 @@ describe('actor-log A9: a record lies in a journal that no keeper answers, and t
     const one = nameOf(1)
     const at = await meshOf(5, {
       describe: (id) => ({ canHost: id === one }),
-      types: () => [type, SyncedLedger],
+      types: () => [type, WideLedger],
     })
     await at.call(one, 'a', 'add', 'a1')
     type = Next

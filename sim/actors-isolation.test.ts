@@ -24,7 +24,7 @@ class FieldsLedger extends OwnLedger {
 }
 /** A ledger in the peer's own thread. */
 class Other extends Actor<{ added: string[] }> {
-  static readonly actorName = 'SyncedLedger'
+  static readonly actorName = 'WideLedger'
   override state = { added: [] as string[] }
   add(token: string): number {
     return this.state.added.push(token)
@@ -43,7 +43,7 @@ const lose = (at: ActorMesh, name: string): void => {
   expect(at.threads.get(at.home(name))!.lose()).toBe(true)
 }
 const others = (at: ActorMesh, name: string): Promise<unknown> =>
-  at.mesh.await(at.runtimes.get(at.head)!.call('SyncedLedger', name, 'added', []))
+  at.mesh.await(at.runtimes.get(at.head)!.call('WideLedger', name, 'added', []))
 
 test('executor I2: a thread works on the state of the last record, however its host got that', async () => {
   const at = await mesh()
@@ -58,7 +58,7 @@ test('executor I1, guarantees G3: a thread is lost at every moment of a call: it
     const at = await mesh(3, ms + 1)
     const [zero, one] = at.ids as [PeerId, PeerId]
     await at.place('a', one, 'first')
-    const call = at.send(zero, 'a', 'relay', ['t', 'SyncedLedger', 'o'])
+    const call = at.send(zero, 'a', 'relay', ['t', 'WideLedger', 'o'])
     await at.mesh.clock.run(ms)
     lose(at, 'a')
     await at.mesh.await(call)
@@ -73,8 +73,8 @@ test('outbox S1 S3: a thread is lost: its sends arrive once, and its alarms run'
     const [zero, one] = at.ids as [PeerId, PeerId]
     await at.place('a', one, 'first')
     const calls = [
-      at.send(zero, 'a', 'post', ['p', 'SyncedLedger', 'o']),
-      at.send(zero, 'a', 'post', ['q', 'SyncedLedger', 'o']),
+      at.send(zero, 'a', 'post', ['p', 'WideLedger', 'o']),
+      at.send(zero, 'a', 'post', ['q', 'WideLedger', 'o']),
       at.send(zero, 'a', 'arm', ['r', 30]),
     ]
     await at.mesh.clock.run(ms)
@@ -94,7 +94,7 @@ test('outbox S3: a new object starts only when the answered calls of the former 
   const at = await meshOf(7, { types: [IsolatedLedger, Other] })
   const [, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
-  await at.call(one, 'a', 'post', 'p', 'SyncedLedger', 'o')
+  await at.call(one, 'a', 'post', 'p', 'WideLedger', 'o')
   await at.mesh.clock.run(120) // the call was answered, and its answer waits for the next record
   const unsaved = (): number => at.runtimes.get(one)!.savedOf(at.key('a'))!.unsaved
   expect(unsaved()).toBe(0)
@@ -124,7 +124,7 @@ test('a call without retries fails with the reason why the thread ended, and ano
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'first')
   const runtime = at.runtimes.get(zero)!
-  const call = runtime.call('Ledger', 'a', 'slowly', ['t', 'SyncedLedger', 'o', 20], { maxRetries: 0 })
+  const call = runtime.call('Ledger', 'a', 'slowly', ['t', 'WideLedger', 'o', 20], { maxRetries: 0 })
   const seen = watch(call)
   await at.mesh.clock.run(40)
   expect(seen.settled).toBe(false)
@@ -194,7 +194,7 @@ test('the host dies just after a thread did, and while it starts another', async
     const [zero, one] = at.ids as [PeerId, PeerId]
     await at.place('a', one, 'first')
     await at.call(zero, 'a', 'add', 'told')
-    const call = at.send(zero, 'a', 'relay', ['t', 'SyncedLedger', 'o'])
+    const call = at.send(zero, 'a', 'relay', ['t', 'WideLedger', 'o'])
     await at.mesh.clock.run(20)
     lose(at, 'a')
     await at.mesh.clock.run(ms)

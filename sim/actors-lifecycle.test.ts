@@ -7,7 +7,7 @@ import { isHalted } from '../mesh/registry/endings.ts'
 import type { DeactivateReason } from '../node/api/actor.ts'
 import type { ActorMesh, SentFrame } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
-import { Ledger, SyncedLedger } from './ledger.ts'
+import { Ledger, WideLedger } from './ledger.ts'
 
 const IDLE_MS = 2000
 
@@ -174,11 +174,11 @@ class Announcing extends Ledger {
   }
 }
 const announcingMesh = (): Promise<ActorMesh> =>
-  meshOf(5, { idleMs: IDLE_MS, types: [Announcing, SyncedLedger] })
+  meshOf(5, { idleMs: IDLE_MS, types: [Announcing, WideLedger] })
 
 const hookedMesh = (): Promise<ActorMesh> => {
   Object.assign(hooked, { reasons: [], starts: 0, failing: 0, slow: false })
-  return meshOf(5, { idleMs: IDLE_MS, types: [Hooked, SyncedLedger] })
+  return meshOf(5, { idleMs: IDLE_MS, types: [Hooked, WideLedger] })
 }
 
 test('hooks: their changes stay in the state wherever the actor goes; a crash runs none', async () => {
@@ -248,7 +248,7 @@ test('activation H3: an actor that is moved while onActivate runs reveals nothin
     }
   }
   Object.defineProperty(Newborn, 'name', { value: 'Ledger' })
-  const at = await meshOf(5, { types: [Newborn, SyncedLedger] })
+  const at = await meshOf(5, { types: [Newborn, WideLedger] })
   const [zero, , two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('other', two, 'o1')
   const added = at.send(zero, 'a', 'add', ['a1'])
@@ -291,7 +291,7 @@ test('kill: a running method can make no more calls', async () => {
     }
   }
   Object.defineProperty(Looping, 'name', { value: 'Ledger' })
-  const at = await meshOf(5, { types: [Looping, SyncedLedger] })
+  const at = await meshOf(5, { types: [Looping, WideLedger] })
   const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   await at.place('b', two, 'b1')
@@ -318,7 +318,7 @@ test.each(['passivated', 'stopping', 'moving'] as const)(
   'kill: onDeactivate calls nobody any more and is not waited for, %s',
   async (reason) => {
     const idleMs = reason === 'passivated' ? IDLE_MS : 0
-    const at = await meshOf(5, { idleMs, types: [Talkative, SyncedLedger] })
+    const at = await meshOf(5, { idleMs, types: [Talkative, WideLedger] })
     const [zero, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
     await at.place('a', one, 'a1')
     await at.place('b', two, 'b1')
@@ -349,7 +349,7 @@ test.each(['passivated', 'stopping', 'moving'] as const)(
 )
 
 test('guarantees G5: a hook that took too long can make no more calls', async () => {
-  const at = await meshOf(5, { idleMs: IDLE_MS, types: [Talkative, SyncedLedger] })
+  const at = await meshOf(5, { idleMs: IDLE_MS, types: [Talkative, WideLedger] })
   const [, one, two, three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   await at.place('b', two, 'b1')
@@ -432,7 +432,7 @@ test('delete: a caller that waits for items does not create the actor again', as
     }
   }
   Object.defineProperty(Waiting, 'name', { value: 'Ledger' })
-  const at = await meshOf(5, { types: [Waiting, SyncedLedger] })
+  const at = await meshOf(5, { types: [Waiting, WideLedger] })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   const items = at.runtimes.get(zero)!.iterate('Ledger', 'a', 'never', [])[Symbol.asyncIterator]()
@@ -552,7 +552,7 @@ class Listing extends Ledger {
 
 /** Ledger `a` was deleted, and the registry of `behind` still has it at `host`. */
 async function deletedUnheard(): Promise<{ at: ActorMesh; host: PeerId; behind: PeerId }> {
-  const at = await meshOf(5, { types: [Listing, SyncedLedger] })
+  const at = await meshOf(5, { types: [Listing, WideLedger] })
   const [zero, host, , behind] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', host, 'old')
   await at.place('b', host, 'other')
@@ -655,7 +655,7 @@ test('guarantees R4: a late report of failed starts halts an actor, which keeps 
   class Brittle extends Hooked {
     static override readonly options = { ...Ledger.options, maxRestarts: 0 }
   }
-  const at = await meshOf(5, { idleMs: IDLE_MS, types: [Brittle, SyncedLedger] })
+  const at = await meshOf(5, { idleMs: IDLE_MS, types: [Brittle, WideLedger] })
   Object.assign(hooked, { reasons: [], starts: 0, failing: 0, slow: false })
   const one = at.others(at.head)[0]!
   await at.place('a', one, 'a1')
@@ -699,7 +699,7 @@ test('crash loop: an actor that ends its hosts is slowed down, and halted after 
       throw new Error('its process is gone')
     }
   }
-  const at = await meshOf(5, { types: [Doomed, SyncedLedger] })
+  const at = await meshOf(5, { types: [Doomed, WideLedger] })
   await at.place('a', at.ids[1]!, 'a1')
   meltdown = (peer) => {
     down.push(at.mesh.clock.now)

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest'
 import { Actor, type ActorClass } from '../node/api/actor.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import { meshOf } from './actor-stage.ts'
-import { SyncedLedger } from './ledger.ts'
+import { WideLedger } from './ledger.ts'
 
 const KEPT: ActorOptions = { history: { records: 20 }, readOnly: ['all'] }
 
@@ -55,7 +55,7 @@ class OwnPost extends Actor {
 
 /** Record 2 of post `a` is from before the release. */
 async function released(type: ActorClass) {
-  const types: ActorClass[] = [Post, SyncedLedger]
+  const types: ActorClass[] = [Post, WideLedger]
   const at = await meshOf(3, { types: () => types })
   const from = at.ids[0]!
   await at.call(from, 'a', 'set', 'title', 'old')

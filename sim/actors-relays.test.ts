@@ -5,7 +5,7 @@ import { type BootId, bootId, type PeerId } from '../mesh/ids.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 import { cutPairs } from './cuts.ts'
-import { Ledger, SyncedLedger } from './ledger.ts'
+import { Ledger, WideLedger } from './ledger.ts'
 import { slowLoop } from './slow-loop.ts'
 import { calls } from './waits.ts'
 
@@ -169,7 +169,7 @@ class Told extends Ledger {
 }
 
 test('items, large results, creations and backups also work through other peers', async () => {
-  const at = await meshOf(5, { types: { Ledger: Told, SyncedLedger } })
+  const at = await meshOf(5, { types: { Ledger: Told, WideLedger } })
   const { host, caller, other } = await placed(at)
   await at.call(host, 'a', 'add', 'x'.repeat(5_000_000))
   for (let n = 0; n < 200; n++) await at.call(host, 'a', 'add', `a${n}`)

@@ -6,7 +6,7 @@ import { Actor, type ActorClass } from '../node/api/actor.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
-import { SyncedLedger } from './ledger.ts'
+import { WideLedger } from './ledger.ts'
 
 const IDLE_MS = 2000
 /** Starts that have met the bad state. */
@@ -45,7 +45,7 @@ async function meet(tokens: readonly string[]): Promise<boolean> {
 
 /** Record 2 of ledger `a` is sound, and record 3 has the token. */
 async function spoiled(token: string, type: ActorClass = Touchy, idleMs = 0) {
-  const types = [type, SyncedLedger]
+  const types = [type, WideLedger]
   const at = await meshOf(5, { types: () => types, idleMs })
   await at.call(at.ids[0]!, 'a', 'add', 'good')
   await at.call(at.ids[0]!, 'a', 'add', token)

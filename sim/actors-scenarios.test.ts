@@ -494,7 +494,7 @@ test('guarantees G5: a new actor answers nothing before its first record is ackn
 test('power-loss-of-a-keeper-then-host-dies: no acknowledged call is lost, in both classes', async () => {
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
-  for (const name of ['a', 'synced-a']) {
+  for (const name of ['a', 'wide-a']) {
     await at.place(name, one, `${name}1`)
     await at.call(zero, name, 'add', `${name}2`)
   }
@@ -505,20 +505,20 @@ test('power-loss-of-a-keeper-then-host-dies: no acknowledged call is lost, in bo
   at.mesh.kill(one)
   await at.mesh.start(one)
   await at.recovered(boot)
-  for (const name of ['a', 'synced-a']) expect(await at.tokens(zero, name)).toEqual([`${name}1`, `${name}2`])
+  for (const name of ['a', 'wide-a']) expect(await at.tokens(zero, name)).toEqual([`${name}1`, `${name}2`])
 })
 
-test('whole-mesh-restart after the power failed everywhere: synced actors have every acknowledged call', async () => {
+test('whole-mesh-restart after the power failed everywhere: actors have every acknowledged call', async () => {
   const at = await meshOf(5)
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
-  await at.place('synced-a', one, 's1')
-  await at.place('synced-b', two, 't1')
-  for (let n = 2; n < 9; n++) await at.call(zero, 'synced-a', 'add', `s${n}`)
+  await at.place('wide-a', one, 's1')
+  await at.place('wide-b', two, 't1')
+  for (let n = 2; n < 9; n++) await at.call(zero, 'wide-a', 'add', `s${n}`)
   for (const id of at.ids) at.mesh.kill(id, true)
   for (const id of at.ids) await at.mesh.start(id)
   await at.mesh.until('everybody is admitted', () => at.live.every(({ driver }) => driver.admitted), 120_000)
-  expect((await at.tokens(zero, 'synced-a')).length).toBe(8)
-  expect(await at.tokens(zero, 'synced-b')).toEqual(['t1'])
+  expect((await at.tokens(zero, 'wide-a')).length).toBe(8)
+  expect(await at.tokens(zero, 'wide-b')).toEqual(['t1'])
 })
 
 test('a frozen caller is fenced: its running calls take effect at most once', async () => {
@@ -615,7 +615,7 @@ test('missOneJournal: a recovery that does not name every open journal of the bo
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', one, 'a1')
-  await at.place('synced-a', one, 's1')
+  await at.place('wide-a', one, 's1')
   const boot = at.boot(one)
   const { driver } = at.mesh.peers.get(zero)!
   const open = at.journals('a').filter(({ status }) => status.kind === 'open')
@@ -628,19 +628,19 @@ test('missOneJournal: a recovery that does not name every open journal of the bo
   expect(await at.tokens(zero, 'a')).toEqual(['a1'])
 })
 
-test('guarantees G5: a read of a synced actor waits for the sync that its base needs', async () => {
+test('guarantees G5: a read waits for the sync that its base needs', async () => {
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
-  await at.place('synced-a', one, 's1')
+  await at.place('wide-a', one, 's1')
   const never = () => new Promise<void>(() => {})
-  for (const id of at.keepers('synced-a')) at.mesh.peers.get(id)!.store.sync = never
-  const lost = at.send(one, 'synced-a', 'add', ['s2'])
+  for (const id of at.keepers('wide-a')) at.mesh.peers.get(id)!.store.sync = never
+  const lost = at.send(one, 'wide-a', 'add', ['s2'])
   await at.mesh.clock.run(50)
   const calls = [
     lost,
-    at.send(one, 'synced-a', 'all'),
-    at.send(zero, 'synced-a', 'size'),
-    at.send(one, 'synced-a', 'addThenThrow', ['never']),
+    at.send(one, 'wide-a', 'all'),
+    at.send(zero, 'wide-a', 'size'),
+    at.send(one, 'wide-a', 'addThenThrow', ['never']),
   ].map(watch)
   await at.mesh.clock.run(1000)
   expect(calls.map(({ settled }) => settled)).toEqual(calls.map(() => false))

@@ -7,7 +7,7 @@ import type { CallFrame } from '../node/actors/messages/frames.ts'
 import { seededRandom } from '../testnet/random.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
-import { Ledger as PlainLedger, SyncedLedger } from './ledger.ts'
+import { Ledger as PlainLedger, WideLedger } from './ledger.ts'
 
 const tokensUpTo = (count: number): string[] => Array.from({ length: count }, (_, index) => `s${index}`)
 
@@ -33,7 +33,7 @@ async function stage(onRun: (token: string, peer: PeerId) => Promise<void> | voi
       runs.push(`peek at ${this.state.tokens.at(-1)}`)
     }
   }
-  const at = await meshOf(5, { types: { Ledger, SyncedLedger } })
+  const at = await meshOf(5, { types: { Ledger, WideLedger } })
   const [caller, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a')
   await at.place('b', two, 'b')

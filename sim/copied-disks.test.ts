@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { Copied } from '../mesh/log-types.ts'
-import { replicated, type Stage, stage } from './stage.ts'
+import { type Stage, stage } from './stage.ts'
 
 /** Replaces the disk of a stopped peer by a copy. */
 function putBack(on: Stage, id: PeerId, image: ReturnType<Stage['image']>, copied: Copied): void {
@@ -18,7 +18,7 @@ const heads = (on: Stage) => [...on.mesh.peers.values()].filter(({ driver }) => 
 
 describe('keeper K10: a copied disk', () => {
   test('the copies of a whole mesh, each stopped before, continue as the original stores', async () => {
-    const on = await stage(51, 3, replicated)
+    const on = await stage(51, 3)
     const stores = storesOf(on)
     for (const id of on.ids) on.mesh.kill(id)
     for (const id of on.ids) putBack(on, id, on.image(id), 'whole')
@@ -29,7 +29,7 @@ describe('keeper K10: a copied disk', () => {
 
   test('an older copy decides nothing about the registry without all others, and becomes another store in the end', async () => {
     for (const seed of [52, 53, 54]) {
-      const on = await stage(seed, 3, replicated)
+      const on = await stage(seed, 3)
       const [c, b, a] = on.ids as [PeerId, PeerId, PeerId]
       const { key } = on.driver(c).pointer!
       on.mesh.kill(a)
@@ -55,7 +55,7 @@ describe('keeper K10: a copied disk', () => {
 
   test('a copy that was made while its peer ran becomes another store, and nothing is lost', async () => {
     for (const seed of [55, 56]) {
-      const on = await stage(seed, 5, replicated)
+      const on = await stage(seed, 5)
       const id = on.ids[seed % 2 ? 0 : 3]!
       const old = on.image(id)
       await on.mesh.clock.run(500)
@@ -69,7 +69,7 @@ describe('keeper K10: a copied disk', () => {
 
   test('two sound peers of three choose a head without such a copy, although its peer is there', async () => {
     for (const index of [0, 2]) {
-      const on = await stage(61, 3, replicated)
+      const on = await stage(61, 3)
       const id = on.ids[index]!
       for (const each of on.ids) on.mesh.kill(each)
       putBack(on, id, on.image(id), 'torn')
@@ -82,7 +82,7 @@ describe('keeper K10: a copied disk', () => {
 describe('admission D3: a copy whose original may run', () => {
   /** A mesh of three peers, one of them stopped, and a copy of its disk from before its last start. */
   async function withOlderDisk(seed: number) {
-    const on = await stage(seed, 3, replicated)
+    const on = await stage(seed, 3)
     const id = on.ids[seed % 3]!
     on.mesh.kill(id)
     const old = on.image(id)

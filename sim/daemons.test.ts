@@ -6,7 +6,7 @@ import type { ActorEntry } from '../mesh/registry/types.ts'
 import { Actor } from '../node/api/actor.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
-import { Ledger, SyncedLedger } from './ledger.ts'
+import { Ledger, WideLedger } from './ledger.ts'
 
 const made: string[] = []
 /** Has the name of a type that these meshes know. */
@@ -17,7 +17,7 @@ class Agent extends Ledger {
     made.push(this.context.name)
   }
 }
-const types = [Agent, SyncedLedger]
+const types = [Agent, WideLedger]
 const agents = (at: ActorMesh): ActorEntry[] =>
   [...at.registry(at.live[0]!.id).actors.values()].filter(({ key }) => key.startsWith('Ledger/'))
 const homes = (at: ActorMesh): Record<string, string | null> =>
@@ -161,7 +161,7 @@ test('only peers with the labels that its type requires have one', async () => {
     static readonly options = { daemon: true, labels: { probe: 'yes' } }
   }
   const at = await meshOf(3, {
-    types: [Probe, SyncedLedger],
+    types: [Probe, WideLedger],
     describe: (id) => ({ labels: id.endsWith('1') ? { probe: 'yes' } : {} }),
   })
   await at.mesh.clock.run(5000)

@@ -6,7 +6,7 @@ import { meshTroubles } from '../node/observe/mesh-troubles.ts'
 import { recoverBoot } from '../node/peer/giving-up.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
-import { type Stage, stage, synced } from './stage.ts'
+import { type Stage, stage, threeCopies } from './stage.ts'
 
 const diskOf = ({ mesh }: ActorMesh | Stage, id: PeerId) => mesh.disks.get(id)!
 const driverOf = ({ mesh }: ActorMesh | Stage, id: PeerId) => mesh.peers.get(id)!.driver
@@ -29,7 +29,7 @@ function holdBack({ mesh }: ActorMesh | Stage, keeper: PeerId, log: LogKey): voi
 
 /** Three peers. The newest acknowledged blocks of the host's journal are at the host and at `damaged`, and not at `late`. */
 async function withLateKeeper() {
-  const on = await stage(41, 3, synced)
+  const on = await stage(41, 3)
   const [late, damaged, host] = on.ids as [PeerId, PeerId, PeerId]
   const { boot } = on.driver(host)
   const { key } = [...on.registry.journals.values()].findLast((journal) => journal.boot === boot)!
@@ -68,7 +68,7 @@ test('journal-recovery V5: a damaged keeper counts if another one has all that i
 })
 
 test('a repair finds the only copy of the last blocks rotten: they were not acknowledged, and the recovery ends without them', async () => {
-  const on = await stage(42, 5, { level: 'synced', keepers: 5 })
+  const on = await stage(42, 5, { keepers: 5 })
   const [tail, host] = on.ids.slice(3) as [PeerId, PeerId]
   const { boot } = on.driver(host)
   const { key } = [...on.registry.journals.values()].findLast((journal) => journal.boot === boot)!
@@ -90,9 +90,9 @@ test('a repair finds the only copy of the last blocks rotten: they were not ackn
 })
 
 test('a host returns with rot amid blocks that only it has: the journal ends with those that it can prove', async () => {
-  const on = await stage(43, 3, synced)
+  const on = await stage(43, 3)
   const host = on.ids[2]!
-  const journal = await on.mesh.await(on.driver(host).journal(synced))
+  const journal = await on.mesh.await(on.driver(host).journal(threeCopies))
   const { key } = journal
   on.mesh.network.fate = (_from, to, message) =>
     message.kind === 'append' && message.log === key && to !== host ? 'lost' : 0

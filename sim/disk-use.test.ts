@@ -6,7 +6,7 @@ import type { MeshSettings } from '../mesh/settings.ts'
 import { Runtime } from '../node/actors/runtime.ts'
 import { Actor } from '../node/api/actor.ts'
 import { SimMesh } from '../testnet/in-process/mesh.ts'
-import { replicated, stage } from './stage.ts'
+import { stage, threeCopies } from './stage.ts'
 
 const ACTORS = 8
 const STATE_BYTES = 2000
@@ -111,7 +111,7 @@ test('an actor that could not be created keeps no journal of its host', async ()
 
 test('the registry is compacted when it gets too large, and not again and again', async () => {
   const registryMaxBytes = 20_000
-  const on = await stage(46, 3, replicated, { journalMaxBlocks: 8, registryMaxBytes })
+  const on = await stage(46, 3, threeCopies, { journalMaxBlocks: 8, registryMaxBytes })
   const term = () => Math.max(...[...on.mesh.peers.values()].map(({ driver }) => driver.pointer!.term))
   const before = term()
   let most = 0

@@ -6,7 +6,7 @@ import { actorKey, type PeerId, peerId, peerOfBoot } from '../mesh/ids.ts'
 import type { MeshError } from '../node/api/errors.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
-import { Ledger, SyncedLedger } from './ledger.ts'
+import { Ledger, WideLedger } from './ledger.ts'
 
 const MARKER = 'marker-3f9a7c51'
 const cipher = new Cipher(new Uint8Array(32).fill(1))
@@ -25,7 +25,7 @@ class Named extends Ledger {
   }
 }
 let failing = false
-const types = [Named, SyncedLedger]
+const types = [Named, WideLedger]
 
 /** All data on a peer's disk that contains the text. */
 function holding(at: ActorMesh, text: string): string[] {

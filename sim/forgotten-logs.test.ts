@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest'
 import { type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
-import { replicated, type Stage, stage, synced } from './stage.ts'
+import { type Stage, stage, threeCopies } from './stage.ts'
 
 const names = (on: Stage, id: PeerId): string[] => Object.keys(on.mesh.disks.get(id)!.durableFacts!.logs)
 
@@ -22,7 +22,7 @@ const forgotten = (on: Stage, log: LogKey, ids: readonly PeerId[]) =>
   on.mesh.until('its name is forgotten', () => ids.every((id) => !names(on, id).includes(log)))
 
 test('keepers that have forgotten a retired journal do not acknowledge writes of its returning host', async () => {
-  const on = await stage(41, 5, replicated, { retiredNames: 1 })
+  const on = await stage(41, 5, threeCopies, { retiredNames: 1 })
   const journal = [...on.registry.journals.values()].find(
     ({ boot, keepers }) => peerOfBoot(boot) !== on.head && keepers.every(({ peer }) => peer !== on.head),
   )!
@@ -60,7 +60,7 @@ test('keepers that have forgotten a retired journal do not acknowledge writes of
 })
 
 test('a candidate of an old term gets no vote about a forgotten registry log', async () => {
-  const on = await stage(42, 5, synced, { retiredNames: 1, registryMaxBlocks: 20 })
+  const on = await stage(42, 5, threeCopies, { retiredNames: 1, registryMaxBlocks: 20 })
   const { pointer } = on.driver(on.head)
   const { key, keepers } = pointer!
   const behind = on.ids.at(-1)!
@@ -96,7 +96,7 @@ test('a candidate of an old term gets no vote about a forgotten registry log', a
 })
 
 test('names of retired logs do not pile up', async () => {
-  const on = await stage(43, 3, replicated, { journalMaxBlocks: 8, retiredNames: 4 })
+  const on = await stage(43, 3, threeCopies, { journalMaxBlocks: 8, retiredNames: 4 })
   await on.mesh.clock.run(6000)
   expect(on.registry.nextOrder).toBeGreaterThan(60)
   for (const id of on.ids) expect(names(on, id).length).toBeLessThan(30)
@@ -105,7 +105,7 @@ test('names of retired logs do not pile up', async () => {
 })
 
 test('a keeper answers for a journal that it never heard of, even if it has forgotten others meanwhile', async () => {
-  const on = await stage(44, 5, replicated, { retiredNames: 1 })
+  const on = await stage(44, 5, threeCopies, { retiredNames: 1 })
   const journal = () =>
     [...on.registry.journals.values()].find(
       ({ boot, keepers }) => peerOfBoot(boot) === host && keepers.every(({ peer }) => peer !== on.head),
@@ -143,7 +143,7 @@ test('a keeper answers for a journal that it never heard of, even if it has forg
 })
 
 test('kept-logs K9: a host that ends before it learns that its journal is open still answers for it', async () => {
-  const on = await stage(45, 2, replicated, { journalMaxBlocks: 8, retiredNames: 1 })
+  const on = await stage(45, 2, threeCopies, { journalMaxBlocks: 8, retiredNames: 1 })
   const host = on.ids[1]!
   expect(on.head).not.toBe(host)
   on.mesh.network.fate = (_from, to, { kind }) => (to === host && kind === 'done' ? 'lost' : 0)

@@ -7,13 +7,13 @@ import { defaultMeshSettings } from '../mesh/settings.ts'
 import { DiskWatch } from '../node/driver/disk-watch.ts'
 import { sleep } from '../node/timing.ts'
 import { PeerClock, VirtualClock } from '../testnet/in-process/clock.ts'
-import { Stage, synced } from './stage.ts'
+import { Stage } from './stage.ts'
 
 const { diskTimeoutMs } = defaultMeshSettings
 const FOR_EVER = 1e9
 
 function watched(): Promise<Stage> {
-  const on = new Stage(1, 3, synced)
+  const on = new Stage(1, 3)
   on.mesh.watchesDisks = true
   return on.begin()
 }

@@ -11,7 +11,7 @@
 
 import type { MemoryDisk } from '../checkpoint/store/memory-disk.ts'
 import type { LogKey, PeerId, StoreId } from '../mesh/ids.ts'
-import type { Ballot, JournalClass, Keeper, LogFacts, Pointer } from '../mesh/log-types.ts'
+import type { Ballot, Keeper, LogFacts, Pointer } from '../mesh/log-types.ts'
 import { compareBallots } from '../mesh/logs/ballot.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
 import { comparePointers } from '../mesh/pointer.ts'
@@ -53,8 +53,8 @@ export class Invariants {
   acknowledged({ id, driver }: SimPeer, journal: LogKey, length: number): void {
     const entry = driver.registry?.journals.get(journal)
     if (!entry) return
-    const { keepers, class: of } = entry
-    const holding = keepers.filter((keeper) => this.#holds(keeper, entry, length, of.level))
+    const { keepers } = entry
+    const holding = keepers.filter((keeper) => this.#holds(keeper, entry, length))
     if (holding.length < majority(keepers.length))
       this.#fail(
         `${id}: guarantees R5 ${length} of ${journal.slice(0, 6)} acknowledged, held by ${holding.length}`,
@@ -105,15 +105,13 @@ export class Invariants {
     facts: LogFacts | undefined,
   ): void {
     const written = disk.writtenLogs.get(message.log)?.length ?? 0
-    const held = facts?.class === 'replicated' ? written : disk.durableLength(message.log)
+    const held = disk.durableLength(message.log)
     const fail = (text: string) =>
       this.#fail(`${from}: ${message.kind} of ${message.log.slice(0, 6)}: ${text}`)
     if (message.kind === 'ack') {
       if (!facts) fail('protocol I4 its class is not on disk')
       if (facts?.seal) fail('protocol I4 it is sealed')
       if (held < message.length) fail(`protocol I4 ${message.length} acknowledged, ${held} on disk`)
-      const synced = disk.durableLength(message.log)
-      if (synced < message.synced) fail(`writer W5 ${message.synced} said to be synced, ${synced} are`)
       const lengths = this.#acknowledged.get(message.store) ?? new Map<LogKey, number>()
       this.#acknowledged.set(message.store, lengths)
       lengths.set(message.log, Math.max(message.length, lengths.get(message.log) ?? 0))
@@ -128,7 +126,7 @@ export class Invariants {
       if (message.accepted && !atLeast(facts?.accepted?.ballot, message.accepted.ballot))
         fail('protocol I6 the acceptance it tells of is not on disk')
       const acknowledged = this.#acknowledged.get(message.store)?.get(message.log) ?? 0
-      if (facts?.owed !== undefined && !message.tainted && (message.owed ?? message.length) < acknowledged)
+      if (facts?.owed !== undefined && (message.owed ?? message.length) < acknowledged)
         fail(`promises K13 its damaged copy had ${acknowledged} acknowledged`)
       if (written < message.length) fail(`protocol I7 sealed at ${message.length}, ${written} on disk`)
       const filled = message.filled?.length ?? 0
@@ -156,10 +154,7 @@ export class Invariants {
     if (known === undefined) {
       this.#successors.set(pointer.parent.key, pointer.key)
       for (const keeper of pointer.keepers)
-        if (
-          this.#diskOf(keeper) &&
-          !this.#holds(keeper, { key: pointer.key, order: pointer.term }, 1, 'synced')
-        )
+        if (this.#diskOf(keeper) && !this.#holds(keeper, { key: pointer.key, order: pointer.term }, 1))
           this.#fail(`protocol I5 keeper ${keeper.peer} of term ${pointer.term} has no snapshot`)
     } else if (known !== pointer.key) this.#fail(`protocol I3 two successors of ${pointer.parent.key}`)
   }
@@ -179,7 +174,7 @@ export class Invariants {
     this.#committed.set(message.log, message.commit)
     const of = { key: message.log, order: pointer.term }
     const holding = pointer.keepers.filter(
-      (keeper) => this.#knows(keeper, pointer) && this.#holds(keeper, of, message.commit, 'synced'),
+      (keeper) => this.#knows(keeper, pointer) && this.#holds(keeper, of, message.commit),
     )
     if (holding.length < majority(pointer.keepers.length))
       this.#fail(
@@ -188,11 +183,11 @@ export class Invariants {
   }
 
   #registry(peer: SimPeer, state: RegistryState): void {
-    for (const { key, keepers, order, status, class: of } of state.journals.values()) {
+    for (const { key, keepers, order, status } of state.journals.values()) {
       if (status.kind === 'open' || this.#ended.has(key)) continue
       this.#ended.add(key)
       if (this.#isRetired(key, order)) continue
-      const holding = keepers.filter((keeper) => this.#holds(keeper, { key, order }, status.length, of.level))
+      const holding = keepers.filter((keeper) => this.#holds(keeper, { key, order }, status.length))
       if (holding.length < (status.kind === 'sealed' ? meetsEveryMajority : majority)(keepers.length))
         this.#fail(
           `${peer.id}: protocol I7 journal ${key.slice(0, 6)} ended at ${status.length}, held by ${holding.length} of ${keepers.length}`,
@@ -208,10 +203,9 @@ export class Invariants {
     keeper: Keeper,
     { key: log, order }: { readonly key: LogKey; readonly order: number },
     length: number,
-    level: JournalClass['level'],
   ): boolean {
     const disk = this.#diskOf(keeper)
-    const held = level === 'synced' ? disk?.durableLength(log) : disk?.writtenLogs.get(log)?.length
+    const held = disk?.durableLength(log)
     const lost = this.#lost.get(keeper.store)?.lengths.get(log)
     const facts = disk?.durableLog(log)
     const gone = facts ? facts.retired : order < (disk?.durableJournalFloor ?? 0)

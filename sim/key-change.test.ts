@@ -7,7 +7,7 @@ import { encryptionStatus } from '../node/encryption-key.ts'
 import { seededRandom } from '../testnet/random.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
-import { Ledger, SyncedLedger } from './ledger.ts'
+import { Ledger, WideLedger } from './ledger.ts'
 
 /** Remembers the tag of each text that it has encrypted. */
 class Watched extends Cipher {
@@ -41,7 +41,7 @@ async function stage(options: ActorMeshOptions = {}) {
   const old = new Watched(new Uint8Array(32).fill(1))
   const keys = new Map<PeerId, readonly Cipher[]>([[KEYLESS, []]])
   const cipher = (id: PeerId) => keys.get(id) ?? old
-  const at = await meshOf(5, { types: [Kept, SyncedLedger], cipher, ...options })
+  const at = await meshOf(5, { types: [Kept, WideLedger], cipher, ...options })
   const keyed = at.others(KEYLESS)
   /** Resolves with the error if the mesh refuses the peer. */
   const restart = async (id: PeerId, ...given: Cipher[]): Promise<Error | undefined> => {
@@ -103,7 +103,7 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
     // A peer without a key calls, and is spared. In odd seeds it is not the head, so that heads crash, too.
     const caller = seed % 2 === 0 ? KEYLESS : at.mesh.name(5)
     if (caller !== KEYLESS) await restart(caller)
-    const busy = ['busy', 'synced-busy']
+    const busy = ['busy', 'wide-busy']
     const sent: string[] = []
     let isCalling = true
     const calls = (async () => {

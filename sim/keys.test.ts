@@ -7,7 +7,7 @@ import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { CallOptions } from '../node/api/call-options.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
-import { Ledger as PlainLedger, SyncedLedger } from './ledger.ts'
+import { Ledger as PlainLedger, WideLedger } from './ledger.ts'
 import { SIM_ISOLATION } from './sim-thread.ts'
 
 const MINUTE_MS = 60_000
@@ -57,7 +57,7 @@ async function stage(options: ActorOptions = {}, idleMs = 0) {
       yield* this.state.tokens
     }
   }
-  const at = await meshOf(5, { types: { Ledger, SyncedLedger }, idleMs })
+  const at = await meshOf(5, { types: { Ledger, WideLedger }, idleMs })
   const [other, host, target, gateway] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', host, 'a')
   await at.place('b', target, 'b')

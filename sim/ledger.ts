@@ -162,9 +162,9 @@ export class Ledger extends Actor<LedgerState> {
   }
 }
 
-/** A ledger that survives power failures. */
-export class SyncedLedger extends Ledger {
-  static override readonly options: ActorOptions = { ...Ledger.options, durability: 'synced' }
+/** A ledger with five copies, and so with other journals than a plain one. */
+export class WideLedger extends Ledger {
+  static override readonly options: ActorOptions = { ...Ledger.options, keepers: 5 }
 }
 
 /** A ledger on every peer. */
@@ -181,7 +181,7 @@ export class OwnLedger extends Ledger {
     this.state = state
   }
 }
-export class OwnSyncedLedger extends SyncedLedger {
+export class OwnWideLedger extends WideLedger {
   getState(): LedgerState {
     return this.state
   }

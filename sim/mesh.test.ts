@@ -3,7 +3,7 @@ import type { PeerId } from '../mesh/ids.ts'
 import type { JournalClass } from '../mesh/log-types.ts'
 import { SimMesh } from '../testnet/in-process/mesh.ts'
 
-const three: JournalClass = { level: 'replicated', keepers: 3 }
+const three: JournalClass = { keepers: 3 }
 
 async function started(size: number, seed: number): Promise<{ mesh: SimMesh; ids: PeerId[] }> {
   const mesh = new SimMesh({ seed })

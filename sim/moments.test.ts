@@ -9,7 +9,7 @@ import { decodeRegistry } from '../mesh/registry/state.ts'
 import type { Moment } from '../node/actors/moment.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
-import { Ledger, type LedgerState, SyncedLedger } from './ledger.ts'
+import { Ledger, type LedgerState, WideLedger } from './ledger.ts'
 
 /** The content of the ledgers in a mesh that is made from that moment. */
 function tokensIn(at: ActorMesh, { registry, lengths }: Moment, name: string): readonly string[] {
@@ -88,7 +88,7 @@ Object.defineProperty(Ledger2, 'name', { value: 'Ledger' })
 test.each([71, 72, 73])(
   'moment M2 M3: a call that goes on and an actor that moves leave nothing out, seed %i',
   async (seed) => {
-    const at = await meshOf(5, { seed, types: [Ledger2, SyncedLedger] })
+    const at = await meshOf(5, { seed, types: [Ledger2, WideLedger] })
     const [zero, one, two, three, four] = at.ids
     const { driver } = at.mesh.peers.get(three!)!
     // One host is asked later than the others.
@@ -188,7 +188,7 @@ test('moment M1: the backup also waits for calls whose actor is still starting',
       return pause()
     }
   }
-  const at = await meshOf(3, { types: [Slow, SyncedLedger] })
+  const at = await meshOf(3, { types: [Slow, WideLedger] })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   for (const name of ['a', 'b', 'c', 'd']) await at.place(name, zero, name)
   pause = () => new Promise((resolve) => void at.mesh.clock.set(2500, resolve))
@@ -212,7 +212,7 @@ async function slowMesh(): Promise<ActorMesh> {
       this.add(token)
     }
   }
-  const at: ActorMesh = await meshOf(3, { types: [Slow, SyncedLedger] })
+  const at: ActorMesh = await meshOf(3, { types: [Slow, WideLedger] })
   for (const name of ['a', 'b', 'c', 'd']) await at.place(name, at.ids[1]!, name)
   return at
 }

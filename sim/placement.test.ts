@@ -5,7 +5,7 @@ import type { PeerId } from '../mesh/ids.ts'
 import { ActorUnavailableError } from '../node/api/errors.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
-import { Ledger, type Seen, SyncedLedger } from './ledger.ts'
+import { Ledger, type Seen, WideLedger } from './ledger.ts'
 
 class GpuLedger extends Ledger {
   static readonly actorName = 'Ledger'
@@ -17,7 +17,7 @@ class PinnedLedger extends Ledger {
 }
 class LonelyLedger extends Ledger {
   static readonly actorName = 'Ledger'
-  static override readonly options = { ...Ledger.options, apartFrom: ['SyncedLedger'] }
+  static override readonly options = { ...Ledger.options, apartFrom: ['WideLedger'] }
 }
 class NorthernLedger extends Ledger {
   static readonly actorName = 'Ledger'
@@ -37,7 +37,7 @@ const loads = (at: ActorMesh): number[] =>
   at.live.map(({ driver }) => at.registry().actors.at(driver.boot).load)
 
 test('the host with the only gpu dies: its actor waits and says for what, and continues where the next gpu joins', async () => {
-  const at = await meshOf(4, { types: [GpuLedger, SyncedLedger], describe: withGpu(1, 9) })
+  const at = await meshOf(4, { types: [GpuLedger, WideLedger], describe: withGpu(1, 9) })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.call(zero, 'a', 'add', 'a1')
   expect(at.home('a')).toBe(one)
@@ -60,7 +60,7 @@ test('the host with the only gpu dies: its actor waits and says for what, and co
 })
 
 test('a waiting actor gets the resources that another one frees', async () => {
-  const at = await meshOf(3, { types: [GpuLedger, SyncedLedger], describe: withGpu(1) })
+  const at = await meshOf(3, { types: [GpuLedger, WideLedger], describe: withGpu(1) })
   const [zero, , two] = at.ids as [PeerId, PeerId, PeerId]
   await at.call(zero, 'a', 'add', 'a1')
   const waiting = at.send(two, 'b', 'add', ['b1'])
@@ -77,7 +77,7 @@ test('a waiting actor gets the resources that another one frees', async () => {
 
 test('apply A6: many simultaneous creations never exceed the room, and stops make room for as many', async () => {
   const describe = () => ({ resources: { gpu: 2 } })
-  const at = await meshOf(3, { types: [GpuLedger, SyncedLedger], describe })
+  const at = await meshOf(3, { types: [GpuLedger, WideLedger], describe })
   const names = Array.from({ length: 10 }, (_, n) => `a${n}`)
   const calls = names.map((name, n) => at.send(at.ids[n % 3]!, name, 'add', [`${name}-1`]))
   calls.forEach(watch)
@@ -92,12 +92,12 @@ test('apply A6: many simultaneous creations never exceed the room, and stops mak
 })
 
 test('types that must be apart never share a peer, whichever comes first', async () => {
-  const at = await meshOf(2, { types: [LonelyLedger, SyncedLedger] })
+  const at = await meshOf(2, { types: [LonelyLedger, WideLedger] })
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.call(zero, 'a', 'add', 'a1')
-  for (const name of ['synced-1', 'synced-2', 'synced-3']) await at.call(zero, name, 'add', 'x')
+  for (const name of ['wide-1', 'wide-2', 'wide-3']) await at.call(zero, name, 'add', 'x')
   const alone = at.home('a')
-  for (const name of ['synced-1', 'synced-2', 'synced-3']) expect(at.home(name)).not.toBe(alone)
+  for (const name of ['wide-1', 'wide-2', 'wide-3']) expect(at.home(name)).not.toBe(alone)
   for (const name of ['b', 'c']) await at.call(one, name, 'add', 'x')
   expect([at.home('b'), at.home('c')]).toEqual([alone, alone])
   await expect(at.move('a', at.others(alone)[0]!)).rejects.toThrow('a is at')
@@ -105,7 +105,7 @@ test('types that must be apart never share a peer, whichever comes first', async
 })
 
 test('the head changes, by a loss and by a hand-over: the pinned actor follows with its state', async () => {
-  const at = await meshOf(5, { types: [PinnedLedger, SyncedLedger], settings: { rebalanceMoves: 0 } })
+  const at = await meshOf(5, { types: [PinnedLedger, WideLedger], settings: { rebalanceMoves: 0 } })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.call(two, 'a', 'add', 'a1')
   expect(at.home('a')).toBe(zero)
@@ -123,7 +123,7 @@ test('the head changes, by a loss and by a hand-over: the pinned actor follows w
 })
 
 test('a pinned actor that is moved elsewhere returns to the head', async () => {
-  const at = await meshOf(3, { types: [PinnedLedger, SyncedLedger] })
+  const at = await meshOf(3, { types: [PinnedLedger, WideLedger] })
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.call(zero, 'a', 'add', 'a1')
   const { key: actor, epoch } = at.entry('a')!
@@ -167,7 +167,7 @@ test('a new peer gets its share of actors under load: each call takes effect onc
 })
 
 test('only a few actors move at a time: four begin, and more a second later', async () => {
-  const at = await meshOf(3, { types: [NorthernLedger, SyncedLedger], describe: northernNewcomer })
+  const at = await meshOf(3, { types: [NorthernLedger, WideLedger], describe: northernNewcomer })
   const names = Array.from({ length: 14 }, (_, n) => `a${n}`)
   await at.mesh.await(Promise.all(names.map((name) => at.send(at.ids[0]!, name, 'add', ['x']))))
   const begun = new Map<string, number>()
@@ -197,7 +197,7 @@ test('balancer B5: an actor with a long call is not rebalanced until that ends; 
       this.add(token)
     }
   }
-  const at = await meshOf(2, { types: [BusyLedger, SyncedLedger] })
+  const at = await meshOf(2, { types: [BusyLedger, WideLedger] })
   const names = Array.from({ length: 20 }, (_, n) => `a${n}`)
   await at.mesh.await(Promise.all(names.map((name) => at.send(at.ids[0]!, name, 'add', ['x']))))
   const busy = names.slice(0, 16)
@@ -226,11 +226,11 @@ test('with rebalanceMoves: 0, a new peer gets no running actors', async () => {
 })
 
 test('an actor moves to a new peer with a preferred label, but balancer B4 not while a lost peer is being recovered', async () => {
-  const at = await meshOf(5, { types: [NorthernLedger, SyncedLedger], describe: northernNewcomer })
+  const at = await meshOf(5, { types: [NorthernLedger, WideLedger], describe: northernNewcomer })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.call(zero, 'a', 'add', 'a1')
   const victim = at.home('a') === one ? two : one
-  await at.place('synced-b', victim, 'b1')
+  await at.place('wide-b', victim, 'b1')
   const boot = at.boot(victim)
   // The head does not hear that a journal is sealed.
   at.mesh.network.fate = (_from, _to, message) =>

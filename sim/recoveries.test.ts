@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest'
 import { type PeerId, peerOfBoot } from '../mesh/ids.ts'
 import type { JournalEntry } from '../mesh/registry/types.ts'
-import { replicated, type Stage, stage } from './stage.ts'
+import { type Stage, stage } from './stage.ts'
 
 function openJournal(on: Stage, host: PeerId): JournalEntry {
   const { boot } = on.driver(host)
@@ -51,12 +51,12 @@ test('forgetSeal: a keeper that restarts still refuses what it sealed', async ()
 })
 
 const losses = [
-  ['taintedCounts: a keeper whose power failed does not speak for what it acknowledged', 'power'],
+  ['a keeper whose power failed has all that it acknowledged', 'power'],
   ['unknownCounts: a keeper that lost its disk does not speak for what was on it', 'disk'],
 ] as const
 for (const [title, loss] of losses)
   test(title, async () => {
-    const on = await stage(22, 5, replicated)
+    const on = await stage(22, 5)
     const host = on.ids[3]!
     const journal = openJournal(on, host)
     const [first, second] = journal.keepers.map(({ peer }) => peer).filter((peer) => peer !== host)
@@ -81,7 +81,7 @@ test('only-one-keeper-has-the-tail-and-dies-in-repair: nobody waits for unacknow
   // Chance decides whether others are asked for the last blocks, or the head counted enough copies without them. Four
   // cases are enough.
   for (const seed of [31, 33, 37, 38]) {
-    const on = await stage(seed, 7, { level: 'replicated', keepers: 5 })
+    const on = await stage(seed, 7, { keepers: 5 })
     const host = on.ids[5]!
     const { boot } = on.driver(host)
     const journal = [...on.registry.journals.values()].find(
@@ -112,7 +112,7 @@ test('only-one-keeper-has-the-tail-and-dies-in-repair: nobody waits for unacknow
 })
 
 test('keeper K8 oldDiskAfterAnother: an old disk that returns after an empty one has no vote', async () => {
-  const on = await stage(23, 5, replicated)
+  const on = await stage(23, 5)
   const host = on.ids[3]!
   const journal = openJournal(on, host)
   const [first, second] = journal.keepers.map(({ peer }) => peer).filter((peer) => peer !== host)

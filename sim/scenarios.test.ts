@@ -4,7 +4,7 @@
 import { describe, expect, test } from 'vitest'
 import { type PeerId, peerOfBoot } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
-import { replicated, Stage, stage, synced } from './stage.ts'
+import { Stage, stage, threeCopies } from './stage.ts'
 
 /** For each kind of message, the process ends at the first, second, … up to this one. 10 in a thorough run. */
 const EACH = Number(process.env.SIM_EACH ?? 3)
@@ -29,7 +29,7 @@ describe('a process ends at the n-th message of a kind, while the head is taken 
     for (const who of ['sender', 'receiver'] as const)
       test(`${name}: the ${who}`, { timeout: 600_000 }, async () => {
         for (let n = 1; n <= EACH; n++) {
-          const on = await stage(n, 5, synced)
+          const on = await stage(n, 5)
           let count = 0
           on.mesh.kill(on.head, true)
           on.seen.push((from, to, message) => {
@@ -47,7 +47,7 @@ describe('a process ends at the n-th message of a kind, while the head is taken 
 
 test('one-to-three-founder-dies-at-each-step', { timeout: 600_000 }, async () => {
   for (let at = 5; at < 700; at += 12) {
-    const on = new Stage(at, 3, synced)
+    const on = new Stage(at, 3)
     for (const [index, id] of on.ids.entries()) await on.start(id, index === 0)
     await on.mesh.clock.run(at)
     on.mesh.kill(on.ids[0]!, true)
@@ -118,7 +118,7 @@ test('head H1 ackBeforePointer: a late acknowledgement for a candidate does not 
 })
 
 test('only-one-keeper-has-the-tail-and-dies-in-repair: another holder is asked', async () => {
-  const on = await stage(6, 7, { level: 'replicated', keepers: 5 })
+  const on = await stage(6, 7, { keepers: 5 })
   const host = on.ids[5]!
   const journal = [...on.registry.journals.values()].find(
     ({ boot, status, keepers }) =>
@@ -157,38 +157,31 @@ test('only-one-keeper-has-the-tail-and-dies-in-repair: another holder is asked',
   await on.whole()
 })
 
-for (const journals of [replicated, synced])
-  test(`power-loss-of-a-keeper-then-host-dies, ${journals.level}`, async () => {
-    const on = await stage(7, 3, journals)
-    const host = on.ids[1]!
-    const keeper = on.ids[2]!
-    on.mesh.kill(keeper, true)
-    await on.mesh.clock.run(50)
-    await on.start(keeper)
-    const { boot } = on.driver(host)
-    await on.mesh.clock.run(12_000)
-    expect(on.driver(host).boot).toBe(boot)
-    on.mesh.kill(host)
-    // Two of three keepers run, long after the power returned. Nobody waits for the third.
-    await on.mesh.until(
-      'the boot of the host is recovered',
-      () => on.registry.boots.get(boot)?.status === 'dead',
-      20_000,
-    )
-    expect(on.registry.reports.find((report) => report.boot === boot)?.cause).not.toContain('possible loss')
-    await on.whole()
-  })
-
-test('power-loss-of-both-keepers: the host’s copy survives', async () => {
-  const on = await stage(8, 3, replicated)
-  const [host, ...keepers] = on.ids as [PeerId, PeerId, PeerId]
-  for (const { key, boot } of on.registry.journals.values())
-    if (peerOfBoot(boot) !== host) on.oracle.excused.add(key)
+test('power-loss-of-a-keeper-then-host-dies', async () => {
+  const on = await stage(7, 3)
+  const host = on.ids[1]!
+  const keeper = on.ids[2]!
+  on.mesh.kill(keeper, true)
+  await on.mesh.clock.run(50)
+  await on.start(keeper)
   const { boot } = on.driver(host)
-  for (const id of keepers) {
-    on.invariants.remember(on.mesh.disks.get(id)!)
-    on.mesh.kill(id, true)
-  }
+  await on.mesh.clock.run(12_000)
+  expect(on.driver(host).boot).toBe(boot)
+  on.mesh.kill(host)
+  // Two of three keepers run, long after the power returned. Nobody waits for the third.
+  await on.mesh.until(
+    'the boot of the host is recovered',
+    () => on.registry.boots.get(boot)?.status === 'dead',
+    20_000,
+  )
+  await on.whole()
+})
+
+test('power-loss-of-both-keepers: nothing is lost, and the host goes on', async () => {
+  const on = await stage(8, 3)
+  const [host, ...keepers] = on.ids as [PeerId, PeerId, PeerId]
+  const { boot } = on.driver(host)
+  for (const id of keepers) on.mesh.kill(id, true)
   await on.mesh.clock.run(100)
   for (const id of keepers) await on.start(id)
   await on.mesh.clock.run(10_000)
@@ -201,7 +194,7 @@ test('a host ends before it has stored the order of its journal: its copy counte
   const host = on.ids[2]!
   const { driver, disk } = on.mesh.peers.get(host)!
   const { boot } = driver
-  const journal = await on.mesh.await(driver.journal({ level: 'replicated', keepers: 2 }))
+  const journal = await on.mesh.await(driver.journal({ keepers: 2 }))
   on.mesh.diskSlowness.set(host, 10)
   const keepers = on.registry.journals.get(journal.key)!.keepers.map(({ peer }) => peer)
   expect(keepers).toContain(host)
@@ -246,7 +239,7 @@ test('roll-opens-a-journal-during-recovery: the recovery takes it along', async 
     on.mesh.clock.set(2, () => {
       on.mesh.thaw(host)
       on.driver(host)
-        .journal(synced)
+        .journal(threeCopies)
         .catch(() => {})
     })
   })
@@ -261,7 +254,7 @@ test('seal-during-a-write-in-flight: the host is frozen once at each of its mess
   timeout: 120_000,
 }, async () => {
   for (let n = 1; n <= 8; n++) {
-    const on = await stage(100 + n, 5, n % 2 ? synced : replicated)
+    const on = await stage(100 + n, 5)
     const host = on.ids[2]!
     let count = 0
     on.seen.push((from, _to, { kind }) => {
@@ -283,7 +276,7 @@ test('uncommitted-assign-is-not-acted-on: nobody applies a command that only the
       kind: 'create',
       again: true,
       actor: 'Counter/a' as never,
-      options: { maxRestarts: -1, class: replicated, labels: {} },
+      options: { maxRestarts: -1, class: threeCopies, labels: {} },
       init: new Uint8Array(),
       home: null,
     })
@@ -320,7 +313,7 @@ test('wiped-keeper-with-its-old-peer-id: it has no vote, and a new keeper takes 
 
 for (const power of [false, true])
   test(`whole-mesh-restart, ${power ? 'the power fails' : 'processes die'}`, async () => {
-    const on = await stage(13, 5, power ? synced : replicated)
+    const on = await stage(13, 5)
     for (let round = 0; round < 3; round++) {
       for (const id of on.ids) on.mesh.kill(id, power)
       await on.mesh.clock.run(200 * round)
@@ -443,7 +436,7 @@ test('head H2 commandOfAnOldBoot: a late command of a dead process is not execut
   })
   const actor = 'Counter/a' as never
   // No peer can host the actor, so a stop ends it at once.
-  const options = { maxRestarts: -1, class: replicated, labels: { zone: 'nowhere' } }
+  const options = { maxRestarts: -1, class: threeCopies, labels: { zone: 'nowhere' } }
   const create = { kind: 'create', again: true, actor, options, init: new Uint8Array(), home: null } as const
   await on.mesh.await(on.driver(id).command(create))
   on.mesh.kill(id)

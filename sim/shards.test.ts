@@ -12,7 +12,7 @@ import type { Workflow } from '../node/api/workflow-types.ts'
 import { encryptionStatus } from '../node/encryption-key.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
-import { Ledger, type Listed, SyncedLedger } from './ledger.ts'
+import { Ledger, type Listed, WideLedger } from './ledger.ts'
 
 const JOURNAL_BYTES = 32 * 1024
 const IDLE_MS = 400
@@ -47,7 +47,7 @@ const typesWith = (options: ActorOptions) => [
     static override readonly actorName = 'Ledger'
     static override readonly options = { ...Ledger.options, ...options }
   },
-  SyncedLedger,
+  WideLedger,
 ]
 
 /** `zero` is the head, and `one` the home of the shard, whose first member is `a`. */
@@ -55,7 +55,7 @@ async function stage(options: ActorMeshOptions = {}, peers = 5) {
   started.length = 0
   onStart = () => {}
   const settings = { shards: 1, journalMaxBytes: JOURNAL_BYTES, ...options.settings }
-  const at = await meshOf(peers, { types: [Member, SyncedLedger], idleMs: IDLE_MS, ...options, settings })
+  const at = await meshOf(peers, { types: [Member, WideLedger], idleMs: IDLE_MS, ...options, settings })
   const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', one, 'a1')
   return { at, zero, one, two }
@@ -278,22 +278,22 @@ async function expectNoLateSend(
   meanwhile: (at: ActorMesh) => Promise<void>,
 ): Promise<void> {
   const { at, zero, two } = await stage()
-  await at.place('synced', two, 's1')
+  await at.place('wide', two, 's1')
   let late: SentFrame | undefined
   at.onFrame = (sent) => {
-    if (sent.frame.kind === 'call' && sent.frame.actor === at.key('synced')) late ??= sent
+    if (sent.frame.kind === 'call' && sent.frame.actor === at.key('wide')) late ??= sent
     return true
   }
-  await at.call(zero, 'b', 'post', 'x', 'SyncedLedger', 'synced')
+  await at.call(zero, 'b', 'post', 'x', 'WideLedger', 'wide')
   await at.mesh.await(runtimeOf(at)[end]('Ledger', 'b'))
   await at.mesh.clock.run(2000)
-  await at.call(zero, 'synced', 'add', 's2')
+  await at.call(zero, 'wide', 'add', 's2')
   await at.mesh.clock.run(2000)
   await meanwhile(at)
   await at.mesh.clock.run(1000)
   at.repeat(late!, two)
   await at.mesh.clock.run(1000)
-  expect(await at.tokens(zero, 'synced')).toEqual(['s1', 'x.sent', 's2'])
+  expect(await at.tokens(zero, 'wide')).toEqual(['s1', 'x.sent', 's2'])
 }
 
 test('callers Y1: a stopped life stays over when the next one has returned to its shard', () =>
@@ -402,16 +402,16 @@ test('changed options of a class reach its sleepers once all hosts have them', a
   let options: ActorOptions = {}
   const { at } = await stage({ types: () => typesWith(options) }, 3)
   const names = await fill(at)
-  options = { durability: 'synced' }
+  options = { keepers: 5 }
   for (const id of at.ids) {
-    expect(at.entry('a')!.options.class.level).not.toBe('synced')
+    expect(at.entry('a')!.options.class.keepers).toBe(3)
     await restart(at, [id])
     names.push(id)
     await at.call(id, id, 'add', tokenOf(id))
     await at.mesh.clock.run(5000)
   }
   await expectRest(at)
-  expect(new Set(archives(at).map((journal) => journal.class.level))).toEqual(new Set(['synced']))
+  expect(new Set(archives(at).map((journal) => journal.class.keepers))).toEqual(new Set([5]))
   await restart(at, at.ids, true)
   await expectFilled(at, names)
 })
@@ -529,7 +529,7 @@ test('activation H3: an actor whose move waits for a step does not fall asleep a
       await flow.step('long', () => step.promise)
     }
   }
-  const { at, zero, one, two } = await stage({ types: [Working, SyncedLedger], idleMs: 4 })
+  const { at, zero, one, two } = await stage({ types: [Working, WideLedger], idleMs: 4 })
   const tokens = ['a1']
   for (let round = 0; round < 12; round++) {
     const [from, to] = at.home('a') === one ? [one, two] : [two, one]

@@ -6,7 +6,7 @@ import type { PeerId } from '../mesh/ids.ts'
 import { defaultMeshSettings } from '../mesh/settings.ts'
 import { ANSWERED_MS } from '../testnet/bounds.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
-import { replicated, Stage, stage } from './stage.ts'
+import { Stage, stage, threeCopies } from './stage.ts'
 
 /** A change of head takes some ten messages and syncs of a few milliseconds each, far less than the time-out of an answer. */
 const AT_ONCE_MS = 700
@@ -47,7 +47,7 @@ test('a keeper of the next term falls silent before it has the snapshot: others 
 test('successive candidates do not interrupt each other if every step is slow', async () => {
   // The links still count as good. A candidate whose links turn bad gives way.
   const membership = { ...defaultMeshSettings.membership, probeTimeoutMs: 1000 }
-  const on = await stage(2, 5, replicated, { membership })
+  const on = await stage(2, 5, threeCopies, { membership })
   const { head } = on
   const first = on.ids.find((id) => id !== head)
   // Longer than one candidate waits after the other.
@@ -111,7 +111,7 @@ test('candidate C6: one pair is left, and a peer far from both: the pair takes o
 })
 
 test('candidate C8: the only good link leads to a peer that cannot keep', async () => {
-  const on = await new Stage(1, 6, replicated, {}, (id) => ({ canKeep: id !== nameOf(6) })).begin()
+  const on = await new Stage(1, 6, threeCopies, {}, (id) => ({ canKeep: id !== nameOf(6) })).begin()
   spread(on, 'xabcda', 170)
   await on.mesh.clock.run(8000)
   await replaceHead(on)
@@ -122,7 +122,7 @@ test('candidate C8: the only good link leads to a peer that cannot keep', async 
 })
 
 test('a host that cannot keep, with a good link to one keeper only, does not write to that disk alone', async () => {
-  const on = await new Stage(1, 4, replicated, {}, (id) => ({ canKeep: id !== nameOf(4) })).begin()
+  const on = await new Stage(1, 4, threeCopies, {}, (id) => ({ canKeep: id !== nameOf(4) })).begin()
   spread(on, 'aaba', 170)
   on.mesh.network.cut(nameOf(4), nameOf(2))
   on.mesh.network.cut(nameOf(2), nameOf(4))
@@ -183,7 +183,7 @@ test('candidate C9: a lossy peer returns: terms are rare, and journals keep thei
 
 test('round trips of 1.4 s need longer time-outs', async () => {
   // As in docs/reference/options-and-errors.md.
-  const on = await stage(1, 5, replicated, {
+  const on = await stage(1, 5, threeCopies, {
     membership: {
       ...defaultMeshSettings.membership,
       probeTimeoutMs: 2000,

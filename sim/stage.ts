@@ -9,8 +9,7 @@ import { SimMesh, type SimOptions } from '../testnet/in-process/mesh.ts'
 import { Invariants } from './invariants.ts'
 import { Oracle } from './oracle.ts'
 
-export const replicated: JournalClass = { level: 'replicated', keepers: 3 }
-export const synced: JournalClass = { level: 'synced', keepers: 3 }
+export const threeCopies: JournalClass = { keepers: 3 }
 
 export class Stage {
   readonly mesh: SimMesh
@@ -24,7 +23,7 @@ export class Stage {
   constructor(
     seed: number,
     size: number,
-    journals = replicated,
+    journals = threeCopies,
     settings: Partial<MeshSettings> = {},
     describe: SimOptions['describe'] = () => ({}),
   ) {
@@ -122,6 +121,6 @@ export class Stage {
 export const stage = (
   seed: number,
   size: number,
-  journals = replicated,
+  journals = threeCopies,
   settings: Partial<MeshSettings> = {},
 ) => new Stage(seed, size, journals, settings).begin()

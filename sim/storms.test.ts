@@ -5,7 +5,7 @@
 import { test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import type { MeshMessage } from '../mesh/messages.ts'
-import { replicated, type Stage, stage, synced } from './stage.ts'
+import { type Stage, stage } from './stage.ts'
 
 const STORMS = Number(process.env.SIM_STORMS ?? 3)
 
@@ -55,7 +55,7 @@ test(`${STORMS} storms: the registry is taken over while candidates and keepers 
   timeout: 3_600_000,
 }, async () => {
   for (let seed = 1; seed <= STORMS; seed++) {
-    const on = await stage(1000 + seed, 5, synced)
+    const on = await stage(1000 + seed, 5)
     blow(on, { hits: isTakeOver, lost: 0.2, late: 0.3, mostLateMs: 2500, ends: 0.02, power: seed % 2 === 0 })
     for (let round = 0; round < 6; round++) {
       const head = [...on.mesh.peers.values()].find(({ driver }) => driver.isHead)?.id
@@ -75,24 +75,24 @@ const isRecovery = (message: MeshMessage): boolean =>
   ['sealed', 'fill', 'held', 'fetch', 'fetched', 'ack'].includes(message.kind) ||
   (message.kind === 'append' && message.class !== 'registry')
 
-for (const journals of [replicated, synced])
-  test(`${STORMS} storms: hosts are recovered while their keepers fall behind, end and come back, ${journals.level}`, {
+for (const power of [false, true])
+  test(`${STORMS} storms: hosts are recovered while their keepers fall behind, end and come back, ${power ? 'with' : 'without'} power failures`, {
     timeout: 3_600_000,
   }, async () => {
     for (let seed = 1; seed <= STORMS; seed++) {
-      const on = await stage(2000 + seed, 5, journals)
+      const on = await stage(2000 + seed, 5)
       blow(on, {
         hits: isRecovery,
         lost: 0.15,
         late: 0.3,
         mostLateMs: 800,
         ends: 0.002,
-        power: journals === synced,
+        power,
       })
       for (let round = 0; round < 8; round++) {
         const id = on.ids[Math.floor(on.mesh.random() * on.ids.length)]!
         if (on.mesh.random() < 0.3) on.mesh.freeze(id)
-        else on.mesh.kill(id, journals === synced)
+        else on.mesh.kill(id, power)
         await on.mesh.clock.run(on.mesh.random() * 4000)
         on.mesh.thaw(id)
         await on.start(id).catch(() => {})

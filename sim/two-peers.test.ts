@@ -61,15 +61,13 @@ test('the second peer acknowledges nothing alone, and gets its copies again afte
   expect(at.keepers('there')).toHaveLength(2)
 })
 
-test('journal-recovery V3: a server that lost its power waits for the other copy', async () => {
+test('a server that lost its power has every answered call, without the other copy', async () => {
   const at = await serverWith(HIGHER)
   await at.place('here', SERVER, 'both')
   await at.call(SERVER, 'here', 'add', 'last')
   at.mesh.kill(HIGHER)
   at.mesh.kill(SERVER, true)
   await at.mesh.start(SERVER)
-  await at.mesh.clock.run(20_000)
-  await at.mesh.start(HIGHER)
   expect(await at.tokens(SERVER, 'here')).toEqual(['alone', 'both', 'last'])
 })
 

@@ -7,7 +7,7 @@ import { type PeerId, typeOfActor } from '../mesh/ids.ts'
 import { ActorUnavailableError } from '../node/api/errors.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
-import { Ledger, type LedgerState, SyncedLedger } from './ledger.ts'
+import { Ledger, type LedgerState, WideLedger } from './ledger.ts'
 
 class NewerLedger extends Ledger {
   static readonly actorName = 'Ledger'
@@ -36,7 +36,7 @@ class LongerLedger extends Ledger {
 const index = (id: PeerId): number => Number(id.slice(-2))
 /** Peers that get the newer class at their next start. */
 async function mixed(peers: number, newer: Set<number>, type: typeof Ledger = NewerLedger) {
-  const types = (id: PeerId) => [newer.has(index(id)) ? type : Ledger, SyncedLedger]
+  const types = (id: PeerId) => [newer.has(index(id)) ? type : Ledger, WideLedger]
   const at = await meshOf(peers, { types })
   return { at, ids: at.ids as [PeerId, PeerId, PeerId, PeerId], problems: problemsOf(at) }
 }
@@ -183,7 +183,7 @@ test('each of two classes has a method that the other lacks: both calls succeed,
       return this.add(token)
     }
   }
-  const at = await meshOf(3, { types: (id) => [index(id) === 2 ? Renamed : Named, SyncedLedger] })
+  const at = await meshOf(3, { types: (id) => [index(id) === 2 ? Renamed : Named, WideLedger] })
   const [zero, , two] = at.ids as [PeerId, PeerId, PeerId]
   await at.place('a', zero, 'a1')
   const { epoch } = at.entry('a')!

@@ -1,7 +1,7 @@
 // Durable calls to actors with three keepers, compared with their necessary parts: the trips to the host and on to a
 // keeper, and an append or a sync.
 
-import { APPEND, LIBP2P, SYNC, startDisk, startLibp2p } from '../floors/start.ts'
+import { LIBP2P, SYNC, startDisk, startLibp2p } from '../floors/start.ts'
 import type { Case, Row } from '../harness/case.ts'
 import { compare } from '../harness/compare.ts'
 import { named, startMesh } from '../mesh/mesh.ts'
@@ -12,11 +12,11 @@ const SHAPES = [
   { inFlight: 256, actors: 100 },
 ] as const
 const BYTES = 64
-const METHODS = { Cell: 'set', SyncedCell: 'set', Cart: 'add' } as const
+const METHODS = { Cell: 'set', Cart: 'add' } as const
 
 export const durable: Case = {
   name: 'durable',
-  about: 'calls that change a state: replicated and synced, three keepers',
+  about: 'calls that change a state, with three keepers',
   async run(bench) {
     const libp2p = await startLibp2p(bench)
     const disk = await startDisk(bench)
@@ -42,11 +42,9 @@ export const durable: Case = {
             steady: true,
             subjects: orWithMetrics(bench, mesh, [
               libp2p(plan),
-              disk.append(plan),
               disk.sync(plan),
-              subject('replicated', 'Cell', [LIBP2P, APPEND]),
-              subject('replicated, a cart', 'Cart', [LIBP2P, APPEND]),
-              subject('synced', 'SyncedCell', [LIBP2P, SYNC]),
+              subject('a counter', 'Cell', [LIBP2P, SYNC]),
+              subject('a cart', 'Cart', [LIBP2P, SYNC]),
             ]),
           },
           bench,

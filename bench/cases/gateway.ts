@@ -1,4 +1,4 @@
-// Synced calls from outside the mesh. Each of three hosts has a gateway, as each of Restate's servers has an ingress.
+// Durable calls from outside the mesh. Each of three hosts has a gateway, as each of Restate's servers has an ingress.
 
 import type { Case, Row } from '../harness/case.ts'
 import { compare, type Subject } from '../harness/compare.ts'
@@ -14,7 +14,7 @@ const DIRECT = 'node:http with the call'
 
 export const gateway: Case = {
   name: 'gateway',
-  about: 'synced calls through a gateway, beside bare node:http and Restate',
+  about: 'durable calls through a gateway, beside bare node:http and Restate',
   async run(bench) {
     const restate = await startRestate(bench)
     const { hosts } = await startMesh(bench, 3)

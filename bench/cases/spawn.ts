@@ -1,6 +1,6 @@
 // The first call of new actors and of passivated ones.
 
-import { APPEND, LIBP2P, SYNC, startDisk, startLibp2p } from '../floors/start.ts'
+import { LIBP2P, SYNC, startDisk, startLibp2p } from '../floors/start.ts'
 import type { Case, Row } from '../harness/case.ts'
 import { compare } from '../harness/compare.ts'
 import { named, startMesh } from '../mesh/mesh.ts'
@@ -72,8 +72,8 @@ export const activation: Case = {
             steady: true,
             subjects: [
               libp2p(plan),
-              disk.append(plan),
-              { name: 'wake and change', measure, floors: [LIBP2P, APPEND], watched: mesh.all },
+              disk.sync(plan),
+              { name: 'wake and change', measure, floors: [LIBP2P, SYNC], watched: mesh.all },
             ],
           },
           bench,

@@ -11,7 +11,7 @@ const CALLS = 'durable calls in a row'
 
 export const workflows: Case = {
   name: 'workflows',
-  about: `synced workflows of ${STEPS} steps, beside as many durable calls and Restate's ctx.run`,
+  about: `workflows of ${STEPS} steps, beside as many durable calls and Restate's ctx.run`,
   async run(bench) {
     const restate = await startRestate(bench)
     const { client, all: watched } = await startMesh(bench, 3)

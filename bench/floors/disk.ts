@@ -1,27 +1,17 @@
-// Floors: an append to a hypercore, which does not sync, and a write with fdatasync. Waiting blocks are written
-// together.
+// Floor: a write with fdatasync. Waiting blocks are written together.
 
 import { open as openFile } from 'node:fs/promises'
-import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { drive, type Plan, payload } from '../harness/drive.ts'
 import type { Measured } from '../harness/statistics.ts'
 import { Group } from './group.ts'
 
-// Without types, because checkpoint/store/hypercore.d.ts declares only what the product calls.
-const require = createRequire(import.meta.url)
-const Corestore = require('corestore')
-
 /** The file is allocated first and then overwritten. An append would also write to the file system's own log. */
 const FILE_BYTES = 64 * 1024 * 1024
 
-let appends: Group | undefined
 let syncs: Group | undefined
 
 export async function open(directory: string): Promise<void> {
-  const log = new Corestore(join(directory, 'hypercore')).get({ name: 'bench' })
-  await log.ready()
-  appends = new Group((blocks) => log.append(blocks))
   const file = await openFile(join(directory, 'bare'), 'w')
   for (let at = 0; at < FILE_BYTES; at += 1024 * 1024)
     await file.write(Buffer.alloc(1024 * 1024), 0, 1024 * 1024, at)
@@ -34,11 +24,6 @@ export async function open(directory: string): Promise<void> {
     position += bytes.length
     await file.datasync()
   })
-}
-
-export function append(plan: Plan): Promise<Measured> {
-  const block = payload(plan.bytes)
-  return drive(() => appends!.add(block), plan)
 }
 
 export function sync(plan: Plan): Promise<Measured> {

@@ -7,7 +7,6 @@ import { Worker } from '../harness/worker.ts'
 
 export const TCP = 'raw TCP echo'
 export const LIBP2P = 'libp2p stream echo'
-export const APPEND = 'hypercore append'
 export const SYNC = 'fdatasync'
 
 export type Floor = (plan: Plan) => Subject
@@ -36,11 +35,10 @@ export async function startLibp2p(bench: Bench): Promise<Floor> {
   return (plan) => ({ name: LIBP2P, measure: () => client.run('echo', plan), watched: [server, client] })
 }
 
-export async function startDisk(bench: Bench): Promise<{ readonly append: Floor; readonly sync: Floor }> {
+export async function startDisk(bench: Bench): Promise<{ readonly sync: Floor }> {
   const worker = await startWorker<typeof import('./disk.ts')>(bench, './disk.ts')
   await worker.run('open', bench.directory())
   return {
-    append: (plan) => ({ name: APPEND, measure: () => worker.run('append', plan), watched: [worker] }),
     sync: (plan) => ({ name: SYNC, measure: () => worker.run('sync', plan), watched: [worker] }),
   }
 }

@@ -28,10 +28,6 @@ export class Cell extends Actor<{ count: number; data: Uint8Array<ArrayBufferLik
   }
 }
 
-export class SyncedCell extends Cell {
-  static readonly options: ActorOptions = { durability: 'synced' }
-}
-
 const CART_LINES = 20
 
 /** A nested state, as most apps have. A call changes one of its lines, and reads all of them for the total. */
@@ -62,8 +58,7 @@ export class Sleeper extends Cell {
   static readonly options: ActorOptions = { idleMs: 1000 }
 }
 
-export class SyncedCounter extends Actor<{ count: number }> {
-  static readonly options: ActorOptions = { durability: 'synced' }
+export class Counter extends Actor<{ count: number }> {
   override state = { count: 0 }
   increment(): number {
     return ++this.state.count
@@ -72,7 +67,7 @@ export class SyncedCounter extends Actor<{ count: number }> {
 
 /** Runs workflows whose steps do nothing. */
 export class Stepper extends Actor {
-  static readonly options: ActorOptions = { durability: 'synced', readOnly: ['isDone'] }
+  static readonly options: ActorOptions = { readOnly: ['isDone'] }
   start(steps: number): void {
     this.workflows.start('steps', this._steps, steps)
   }

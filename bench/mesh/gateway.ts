@@ -5,19 +5,19 @@ import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { MeshNode } from '../../node/api/node.ts'
 import { createGateway, expose } from '../../node/http/index.ts'
-import { SyncedCounter, Wall } from './actors.ts'
+import { Counter, Wall } from './actors.ts'
 
 /** Resolves with the port. `/direct/<name>` makes the same call as the gateway, without any check. */
 export async function serve(node: MeshNode): Promise<number> {
   const server = createServer(async ({ url = '' }, response) => {
     const [, way, name = ''] = url.split('/')
-    response.end(String(way === 'direct' ? await node.call('SyncedCounter', name, 'increment', []) : 0))
+    response.end(String(way === 'direct' ? await node.call('Counter', name, 'increment', []) : 0))
   })
   const allow = () => true
   createGateway(node, {
     user: () => ({ id: 'bench' }),
     actors: {
-      Counter: expose(SyncedCounter, { allow, methods: { increment: [] } }),
+      Counter: expose(Counter, { allow, methods: { increment: [] } }),
       Wall: expose(Wall, { allow, methods: { view: [] } }),
     },
     // One user stands for all, and a reader that stalls must stay to be measured.

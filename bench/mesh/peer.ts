@@ -76,7 +76,7 @@ export function jobs(
       for await (const isDone of stepper.watch.isDone()) if (isDone) return
     },
     async calls(name: string) {
-      const counter = running().actor(actors.SyncedCounter, name)
+      const counter = running().actor(actors.Counter, name)
       for (let n = 0; n < plan.steps; n++) await counter.increment()
     },
   }

@@ -24,8 +24,7 @@ export const peersDurable: Case = {
     const disk = await startDisk(bench)
     const mesh = await startMesh(bench, 3)
     const names = named('cell', 100)
-    for (const type of ['Cell', 'SyncedCell'])
-      await mesh.client.run('once', { type, method: 'set', names, inFlight: 64, bytes: BYTES })
+    await mesh.client.run('once', { type: 'Cell', method: 'set', names, inFlight: 64, bytes: BYTES })
     const note = (version: string): NoteRow => ({ kind: 'note', text: version })
     const rows: Row[] = [
       nats ? note(nats.version) : skipped('NATS', NATS_HOW),
@@ -37,27 +36,21 @@ export const peersDurable: Case = {
         ...(nats ? [nats.publish(plan, actors)] : []),
         ...(etcd ? [etcd.put(plan, actors)] : []),
       ]
-      const subject = (name: string, type: string, floors: readonly string[]) => ({
-        name,
+      const subject = {
+        name: 'a change',
         measure: () =>
-          mesh.client.run('calls', { type, method: 'set', names: names.slice(0, actors), ...plan }),
-        floors,
+          mesh.client.run('calls', { type: 'Cell', method: 'set', names: names.slice(0, actors), ...plan }),
+        floors: [LIBP2P, SYNC],
         besides: rivals.map((rival) => rival.name),
         watched: mesh.all,
-      })
+      }
       rows.push(
         ...(await compare(
           {
             group: `${inFlight} in flight, ${BYTES} B, ${actors} actor${actors === 1 ? '' : 's'}`,
             by: inFlight === 1 ? 'latency' : 'throughput',
             steady: true,
-            subjects: [
-              libp2p(plan),
-              disk.sync(plan),
-              subject('replicated', 'Cell', [LIBP2P]),
-              subject('synced', 'SyncedCell', [LIBP2P, SYNC]),
-              ...rivals,
-            ],
+            subjects: [libp2p(plan), disk.sync(plan), subject, ...rivals],
           },
           bench,
         )),

@@ -29,7 +29,7 @@ const FILES = [
   'key.id',
   'listen.json',
 ]
-const ACTOR = ['SyncedLedger', 'a'] as const
+const ACTOR = ['Ledger', 'a'] as const
 /** The time that the two keepers have to recover the actor by themselves, rightly or wrongly. */
 const WITHOUT_HOST_MS = 4000
 const HEALING_MS = 60_000
@@ -77,7 +77,7 @@ class Mesh {
   }
 
   static async found(teardown: Trial['teardown']): Promise<Mesh> {
-    const actors = new URL('./synced-ledger.ts', import.meta.url).href
+    const actors = new URL('./ledger.ts', import.meta.url).href
     // Only a peer that chooses its own port has a listen.json.
     const peer = () => ({ encryption, listen: ['127.0.0.1:0'] })
     const mesh = new Mesh(await createTestnet(3, { teardown, actors, peer }))

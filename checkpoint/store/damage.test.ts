@@ -25,8 +25,7 @@ import { afterKill, WatchedDisk } from './test-support/watched-disk.ts'
 
 const open = (directory: string, options: Partial<HypercoreStoreOptions> = {}) =>
   openHypercoreStore({ directory, random: () => randomBytes(16).toString('hex'), ...options })
-const factsOf = (key: LogKey) => ({ key, class: 'synced', systemBoot: '', order: 1 }) as const
-const REBOOTED = { systemBoot: 'the next' }
+const factsOf = (key: LogKey) => ({ key, class: 'journal', order: 1 }) as const
 const DAMAGED = { code: 'STORE_DAMAGED' }
 
 afterEach(() => void vi.restoreAllMocks())
@@ -140,8 +139,8 @@ async function oneLog(sizes: number[], options: Partial<HypercoreStoreOptions> =
 }
 
 /** The length of the log and what it owes, at the next opening. */
-async function stateOf(directory: string, log: LogKey, options: Partial<HypercoreStoreOptions> = {}) {
-  const store = await open(directory, options)
+async function stateOf(directory: string, log: LogKey) {
+  const store = await open(directory)
   const length = await store.length(log)
   await store.close()
   return [length, store.facts.logs[log]?.owed]
@@ -150,6 +149,7 @@ async function stateOf(directory: string, log: LogKey, options: Partial<Hypercor
 /** A killed store whose only copy of four large blocks is in rocksdb's WAL, which has a wrong bit in the third. */
 async function flippedWal() {
   const { directory, store, log } = await oneLog(Array(4).fill(140_000))
+  await store.sync()
   const killed = await afterKill(directory)
   await store.close()
   await flipAt(await fileOf(killed, '\\.log'), ({ length }) => Math.floor(0.6 * length))
@@ -157,25 +157,23 @@ async function flippedWal() {
 }
 
 describe('what a store owes', () => {
-  it('lengths-file L1: blocks that were not synced, if the system has not restarted', async () => {
+  it('lengths-file L1: blocks as soon as they are synced, and no others', async () => {
     const { directory, store, log, proofs } = await oneLog([])
     const empty = await afterKill(directory)
     await append(store, proofs, log, 100, 100, 100)
-    for (const [options, owed] of [
-      [{}, 3],
-      [REBOOTED, undefined],
-    ] as const) {
+    for (const owed of [undefined, 3]) {
       const killed = await afterKill(empty)
       await cp(join(directory, 'lengths'), join(killed, 'lengths'))
-      expect(await stateOf(killed, log, options)).toEqual([0, owed])
+      expect(await stateOf(killed, log)).toEqual([0, owed])
+      await store.sync()
     }
     await store.close()
   })
 
-  it('lengths-file L2: after a restart of the system, the blocks that a finished sync has covered', async () => {
+  it('lengths-file L2: the blocks that a finished sync has covered', async () => {
     const walDisk = new WatchedDisk()
     const { directory, store, log, proofs } = await oneLog([100, 100], { walDisk })
-    const owed = async () => (await readPromised(join(directory, 'lengths'), 'the next')).lengths.get(log)
+    const owed = async () => (await readPromised(join(directory, 'lengths'))).lengths.get(log)
     const { sync } = WatchedDisk.prototype
     vi.spyOn(walDisk, 'sync').mockImplementationOnce(async (path) => {
       await append(store, proofs, log, 100)
@@ -198,7 +196,7 @@ describe('what a store owes', () => {
     vi.spyOn(Object.getPrototypeOf(probe), 'datasync').mockImplementation(async function (
       this: typeof probe,
     ) {
-      const { lengths } = await readPromised(join(directory, 'lengths'), 'the next')
+      const { lengths } = await readPromised(join(directory, 'lengths'))
       await datasync.call(this)
       if ((await this.stat()).ino === ino) durable.push(lengths.get(log))
     } as never)
@@ -221,15 +219,15 @@ describe('what a store owes', () => {
     await store.close()
     const path = join(directory, 'lengths')
     await change(path, (bytes) => Buffer.concat([bytes, Buffer.alloc(100)])) // A new record, and a power failure.
-    expect((await readPromised(path, '')).isComplete).toBe(true)
+    expect((await readPromised(path)).isComplete).toBe(true)
     await truncate(path, 64)
-    expect((await readPromised(path, '')).isComplete).toBe(false)
+    expect((await readPromised(path)).isComplete).toBe(false)
   })
 
   it('the blocks that its seal counts, unless the log is retired', async () => {
     const { directory, store, log } = await oneLog([100, 100])
     await store.persist({
-      logs: { [log]: { ...factsOf(log), seal: { length: 3, hash: 'ff', tainted: false } } },
+      logs: { [log]: { ...factsOf(log), seal: { length: 3, hash: 'ff' } } },
     })
     await store.close()
     expect(await stateOf(directory, log)).toEqual([2, 3])
@@ -244,7 +242,7 @@ describe('what a store owes', () => {
     const { directory, store, log } = await oneLog([100, 100])
     await store.close()
     await rm(join(directory, 'logs'), { recursive: true })
-    expect(await stateOf(directory, log, REBOOTED)).toEqual([0, 2])
+    expect(await stateOf(directory, log)).toEqual([0, 2])
   })
 
   it('opening O1, salvage V2: the same, wherever an opening was interrupted', async () => {

@@ -341,7 +341,7 @@ async function unsafe(directory: string, { safe }: WatchedDisk): Promise<string[
 async function afterPowerFailure(directory: string, { safe }: WatchedDisk): Promise<LogStore> {
   const copy = await afterKill(directory)
   await losePower(copy, (path) => safe.get(join(directory, relative(copy, path))) ?? 0, 0)
-  const store = await open(copy, { systemBoot: 'the next' })
+  const store = await open(copy)
   expect(store.mended).toEqual([])
   return store
 }
@@ -507,7 +507,7 @@ describe('hypercore store: the write-ahead file', () => {
     const copy = await afterKill(directory)
     await truncate(join(copy, 'write-ahead'), walDisk.safe.get(join(directory, 'write-ahead')))
     const lengthAfter = async () => {
-      const after = await open(copy, { systemBoot: 'the next' })
+      const after = await open(copy)
       return after.length(log).finally(() => after.close())
     }
     await expect(lengthAfter()).resolves.toBe(0)

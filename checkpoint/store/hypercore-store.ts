@@ -60,7 +60,6 @@ export async function openHypercoreStore(options: HypercoreStoreOptions): Promis
 
 class HypercoreStore implements LogStore {
   readonly facts: StoreFacts
-  readonly systemBoot: string
   readonly mended: readonly string[]
   readonly #files: OpenFiles
   readonly #logs: HypercoreLogs
@@ -88,7 +87,6 @@ class HypercoreStore implements LogStore {
   #closing: Promise<void> | undefined
 
   constructor(files: OpenFiles, options: HypercoreStoreOptions) {
-    this.systemBoot = files.systemBoot
     this.mended = files.mended
     this.#logs = files.logs
     this.#journal = files.journal

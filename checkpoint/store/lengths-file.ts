@@ -1,19 +1,17 @@
 // How many blocks each log must have. The numbers are kept apart from the blocks, so that the store notices when a
 // damaged file has lost some: rocksdb and the write-ahead file both take damage for their end.
 //
-// L1 `written` is with the operating system before blocks are acknowledged, and after the blocks themselves. It holds
-//    until the operating system restarts.
-// L2 `synced` is written after a sync has covered that many blocks, and holds for ever. This file is synced shortly
-//    after, so that no call waits for a second sync.
-// L3 a log's numbers are durably removed before its blocks are.
+// L1 a length is with the operating system before its blocks are acknowledged.
+// L2 a length is written after a sync has covered that many blocks. This file is synced shortly after, so that no call
+//    waits for a second sync.
+// L3 a log's length is durably removed before its blocks are.
 // L4 damage to this file is noticed. Records are changed in place, and none crosses a sector, so a crash tears none.
 //    The header counts only records that were synced.
 //
-// A record has 64 bytes: a name (32), two numbers (6 each, big endian), zeros, and a CRC-32 (4). The first has the hash
-// of the system's start, the number of records, and the version of the facts. The others have the key of a log,
-// `written` and `synced`, or zeros if they are free.
+// A record has 64 bytes: a log's key (32), a number (6, big endian), zeros, and a CRC-32 (4). The number is the log's
+// length. A free record has zeros for both. The first record has no key, and two numbers: that of the records, and the
+// version of the facts.
 
-import { createHash } from 'node:crypto'
 import { writeSync } from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
 import { crc32 } from 'node:zlib'
@@ -25,7 +23,7 @@ const RECORD_BYTES = 64
 const NAME_BYTES = 32
 const NUMBER_BYTES = 6
 const CHECKED_BYTES = RECORD_BYTES - 4
-const FREE = Buffer.alloc(NAME_BYTES)
+const NO_KEY = Buffer.alloc(NAME_BYTES)
 /** Blocks that were synced within this time before a power failure could be damaged unnoticed. */
 const SYNC_AFTER_MS = 100
 
@@ -33,8 +31,6 @@ const SYNC_AFTER_MS = 100
 export interface Promised {
   readonly lengths: ReadonlyMap<LogKey, number>
   readonly factsVersion: number
-  /** The operating system has not restarted, so all that was written must be there. */
-  readonly isSameBoot: boolean
   /** False if the file is damaged or missing. Then the store may have promised more. */
   readonly isComplete: boolean
 }
@@ -43,12 +39,10 @@ interface Slot {
   readonly position: number
   readonly key: Buffer
   written: number
-  synced: number
 }
 
 export class LengthsFile {
   readonly #file: FileHandle
-  readonly #boot: Buffer
   readonly #slots: Map<LogKey, Slot>
   readonly #free: number[] = []
   readonly #unsynced = new Set<Slot>()
@@ -60,9 +54,8 @@ export class LengthsFile {
   /** A sync failed. The operating system reports that only once. */
   #failure: unknown
 
-  private constructor(file: FileHandle, boot: Buffer, slots: Map<LogKey, Slot>, factsVersion: number) {
+  private constructor(file: FileHandle, slots: Map<LogKey, Slot>, factsVersion: number) {
     this.#file = file
-    this.#boot = boot
     this.#slots = slots
     this.#records = slots.size + 1
     this.#syncedRecords = this.#records
@@ -72,19 +65,17 @@ export class LengthsFile {
   /** Replaces the file. These blocks and this version of the facts must be synced. */
   static async create(
     path: string,
-    systemBoot: string,
     lengths: ReadonlyMap<LogKey, number>,
     factsVersion: number,
   ): Promise<LengthsFile> {
-    const boot = nameOf(systemBoot)
     const slots = new Map<LogKey, Slot>()
-    const records = [record(boot, lengths.size + 1, factsVersion)]
+    const records = [record(NO_KEY, lengths.size + 1, factsVersion)]
     for (const [log, length] of lengths) {
       const key = Buffer.from(log, 'hex')
-      slots.set(log, { position: records.length, key, written: length, synced: length })
-      records.push(record(key, length, length))
+      slots.set(log, { position: records.length, key, written: length })
+      records.push(record(key, length))
     }
-    return new LengthsFile(await replaceFile(path, Buffer.concat(records)), boot, slots, factsVersion)
+    return new LengthsFile(await replaceFile(path, Buffer.concat(records)), slots, factsVersion)
   }
 
   /** All logs that have blocks. */
@@ -92,23 +83,21 @@ export class LengthsFile {
     return [...this.#slots].filter(([, { written }]) => written > 0).map(([log]) => log)
   }
 
-  /** The operating system has that many blocks of the log (L1). */
+  /** The operating system has that many blocks of the log. The next sync covers them. */
   written(log: LogKey, length: number): void {
     const slot = this.#slots.get(log) ?? this.#newSlot(log)
     slot.written = length
     this.#unsynced.add(slot)
-    this.#write(slot.position, record(slot.key, slot.written, slot.synced))
   }
 
-  /** Runs a sync of the blocks, and then records what it has covered (L2). One call at a time. */
+  /** Runs a sync of the blocks, and then records what it has covered (L1, L2). One call at a time. */
   async covering(sync: () => Promise<void>): Promise<void> {
     const covered = Array.from(this.#unsynced, (slot) => ({ slot, length: slot.written }))
     await sync()
     for (const { slot, length } of covered) {
       if (!this.#unsynced.has(slot)) continue // It was removed meanwhile.
       if (slot.written === length) this.#unsynced.delete(slot)
-      slot.synced = length
-      this.#write(slot.position, record(slot.key, slot.written, slot.synced))
+      this.#write(slot.position, record(slot.key, length))
       this.#syncSoon()
     }
   }
@@ -126,7 +115,7 @@ export class LengthsFile {
     if (slot === undefined) return
     this.#slots.delete(log)
     this.#unsynced.delete(slot)
-    this.#write(slot.position, record(FREE, 0, 0))
+    this.#write(slot.position, record(NO_KEY, 0))
     this.#free.push(slot.position)
     await this.#syncing.request() // L3
   }
@@ -139,8 +128,9 @@ export class LengthsFile {
 
   #newSlot(log: LogKey): Slot {
     const position = this.#free.pop() ?? this.#records++
-    const slot = { position, key: Buffer.from(log, 'hex'), written: 0, synced: 0 }
+    const slot = { position, key: Buffer.from(log, 'hex'), written: 0 }
     this.#slots.set(log, slot)
+    this.#write(position, record(slot.key, 0)) // L4: the header counts it after the next sync of this file
     return slot
   }
 
@@ -163,7 +153,7 @@ export class LengthsFile {
   }
 
   #writeHeader(): void {
-    this.#write(0, record(this.#boot, this.#syncedRecords, this.#factsVersion))
+    this.#write(0, record(NO_KEY, this.#syncedRecords, this.#factsVersion))
   }
 
   #write(position: number, bytes: Buffer): void {
@@ -174,27 +164,21 @@ export class LengthsFile {
 }
 
 /** Takes all sound records of the file, whatever its content. */
-export async function readPromised(path: string, systemBoot: string): Promise<Promised> {
+export async function readPromised(path: string): Promise<Promised> {
   const bytes = (await readIfThere(path)) ?? Buffer.alloc(0)
   const header = recordAt(bytes, 0)
   const [records, factsVersion] = header?.numbers ?? [1, 0]
-  const isSameBoot = header?.name.equals(nameOf(systemBoot)) ?? false
   const lengths = new Map<LogKey, number>()
   let isComplete = header !== undefined && bytes.byteLength >= records * RECORD_BYTES // L4
   for (let position = 1; position * RECORD_BYTES < bytes.byteLength; position++) {
     const found = recordAt(bytes, position)
     if (found === undefined) isComplete &&= position >= records
-    else if (!found.name.equals(FREE)) {
-      const [written, synced] = found.numbers
-      lengths.set(found.name.toString('hex') as LogKey, isSameBoot ? written : synced)
-    }
+    else if (!found.name.equals(NO_KEY)) lengths.set(found.name.toString('hex') as LogKey, found.numbers[0])
   }
-  return { lengths, factsVersion, isSameBoot, isComplete }
+  return { lengths, factsVersion, isComplete }
 }
 
-const nameOf = (systemBoot: string): Buffer => createHash('sha256').update(systemBoot).digest()
-
-function record(name: Buffer, first: number, second: number): Buffer {
+function record(name: Buffer, first: number, second = 0): Buffer {
   const bytes = Buffer.allocUnsafe(RECORD_BYTES).fill(0)
   name.copy(bytes)
   bytes.writeUIntBE(first, NAME_BYTES, NUMBER_BYTES)

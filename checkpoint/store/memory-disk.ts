@@ -25,7 +25,7 @@ interface Owner {
 type Logs = Map<LogKey, MemoryBlock[]>
 
 export interface Crash {
-  /** The power failed: unsynced writes are lost, and the operating system has started again. */
+  /** The power failed: unsynced writes are lost. */
   readonly loseUnsynced: boolean
   /** With `loseUnsynced`: number of the oldest unsynced writes that survive. Default 0. */
   readonly keepUnsynced?: number
@@ -44,25 +44,15 @@ export interface DiskImage {
 }
 
 export class MemoryDisk {
-  readonly #name: string
   #written: Logs = new Map()
   #durable: Logs = new Map()
   #unsynced: MemoryWrite[] = []
   #facts: FactsTable | undefined
-  #boots = 1
   /** Blocks whose bits have flipped. */
   readonly #rotten = new Set<MemoryBlock>()
   /** The store that has the disk open. */
   #owner: Owner | undefined
   #fault: 'none' | 'sync' | 'write' = 'none'
-
-  constructor(name = 'disk') {
-    this.#name = name
-  }
-
-  get systemBoot(): string {
-    return `${this.#name}-boot-${this.#boots}`
-  }
 
   /** Ends the process that has the disk open, if there is one. Its promises never settle. */
   crash({ loseUnsynced, keepUnsynced = 0, keepWhole = () => false, keepInFlight = false }: Crash): void {
@@ -73,7 +63,6 @@ export class MemoryDisk {
       if (i < keepUnsynced || keepWhole(write.log)) apply(this.#durable, write)
     this.#written = copyOf(this.#durable)
     this.#unsynced = []
-    this.#boots += 1
   }
 
   /** Empties the disk, which will be another store. Call it only after the process has ended. */
@@ -96,10 +85,7 @@ export class MemoryDisk {
     }
   }
 
-  /**
-   * Replaces the content by an older one, under the same start of the operating system. Call it only after the process
-   * has ended.
-   */
+  /** Replaces the content by an older one. Call it only after the process has ended. */
   restore(image: DiskImage): void {
     this.wipe()
     this.#written = copyOf(image.written)

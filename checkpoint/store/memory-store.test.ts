@@ -69,11 +69,9 @@ describe('memory disk: crashes', () => {
     disk.crash({ loseUnsynced: false })
     const second = await openMemoryStore({ disk, random })
     expect(await second.length(log)).toBe(2)
-    expect(second.systemBoot).toBe(first.systemBoot)
     disk.crash({ loseUnsynced: true })
     const third = await openMemoryStore({ disk, random })
     expect(await third.length(log)).toBe(1)
-    expect(third.systemBoot).not.toBe(first.systemBoot)
   })
 
   it('can keep the oldest of the unsynced writes, as a disk may', async () => {

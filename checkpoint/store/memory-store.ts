@@ -43,7 +43,6 @@ export async function openMemoryStore(options: MemoryStoreOptions): Promise<LogS
 
 class MemoryStore implements LogStore {
   readonly facts: StoreFacts
-  readonly systemBoot: string
   readonly #disk: MemoryDisk
   readonly #random: () => string
   readonly #schedule: (operation: MemoryOperation, done: () => void) => void
@@ -66,7 +65,6 @@ class MemoryStore implements LogStore {
     this.#random = random
     this.#schedule = schedule
     this.facts = disk.loadFacts(() => ({ storeId: storeId(random()), boots: [], logs: {}, peers: {} }))
-    this.systemBoot = disk.systemBoot
   }
 
   opened(): Promise<void> {

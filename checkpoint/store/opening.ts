@@ -27,7 +27,6 @@ import { LengthsFile, type Promised, readPromised } from './lengths-file.ts'
 import { isMarkerDamaged, judgeCopy, writePlace } from './place.ts'
 import { replay } from './replay.ts'
 import { endSalvage, removeDamaged, salvage, setAside } from './salvage.ts'
-import { systemBoot } from './system-boot.ts'
 import { WalSync } from './wal-sync.ts'
 import { WriteAhead, type WriteAheadOptions } from './write-ahead.ts'
 import { type Ahead, readAhead } from './write-ahead-file.ts'
@@ -41,13 +40,10 @@ export interface OpeningOptions extends WriteAheadOptions {
   readonly writeBufferBytes?: number
   /** The directory was copied, and its original will never run again (place.ts). */
   readonly moved?: boolean
-  /** By default the present start of the operating system. */
-  readonly systemBoot?: string
 }
 
 export interface OpenFiles {
   readonly directory: StoreDirectory
-  readonly systemBoot: string
   readonly logs: HypercoreLogs
   readonly journal: FactsJournal
   readonly lengths: LengthsFile
@@ -97,17 +93,18 @@ class Opening {
 
   async run(): Promise<OpenFiles> {
     const directory = this.#directory
-    const { systemBoot: boot = systemBoot(), moved = false, walDisk } = this.#options
+    const { moved = false, walDisk } = this.#options
     const lock = this.#keep(await lockDirectory(directory))
-    if (!(await Promise.all(directory.facts.map(exists))).includes(true)) await this.#create(boot)
+    if (!(await Promise.all(directory.facts.map(exists))).includes(true)) await this.#create()
 
     await rm(directory.scratch, { recursive: true, force: true })
 
-    const promised = await readPromised(directory.lengths, boot)
+    const promised = await readPromised(directory.lengths)
     const found = await readFacts(directory.facts, promised.factsVersion)
     const { blocks, flaw } = await readAhead(directory.ahead)
     const damaged = [...found.damaged]
-    if (flaw === 'missing' || (flaw === 'bad' && (promised.isSameBoot || !promised.isComplete))) {
+    // A power failure may leave a bad end. Only the lengths tell whether synced blocks were in it.
+    if (flaw === 'missing' || (flaw === 'bad' && !promised.isComplete)) {
       this.#assertKnown(promised, directory.ahead)
       damaged.push(directory.ahead)
     }
@@ -131,7 +128,7 @@ class Opening {
     const news = owing.filter(({ key, owed }) => owed !== found.facts.logs[key]?.owed)
     if (news.length > 0)
       await journal.append([{ logs: Object.fromEntries(news.map((log) => [log.key, log])) }]) // O1
-    const lengths = this.#keep(await LengthsFile.create(directory.lengths, boot, held, journal.version))
+    const lengths = this.#keep(await LengthsFile.create(directory.lengths, held, journal.version))
     if (typeof usable === 'string') {
       const kept = await endSalvage(directory)
       const lacking = new Set([...owing.map(({ key }) => key), ...unreadable.keys()]).size
@@ -150,20 +147,20 @@ class Opening {
       () => logs.gate.pass(() => wal.sync()),
       this.#options,
     )
-    return { directory, systemBoot: boot, logs, journal, lengths, wal, ahead, lock, mended, unreadable }
+    return { directory, logs, journal, lengths, wal, ahead, lock, mended, unreadable }
   }
 
   /** Makes the files of a new store, or finishes that. The facts come last: without them, nothing was ever promised. */
-  async #create(boot: string): Promise<void> {
+  async #create(): Promise<void> {
     const directory = this.#directory
-    const { lengths, factsVersion } = await readPromised(directory.lengths, boot)
+    const { lengths, factsVersion } = await readPromised(directory.lengths)
     const gone = new StoreDamagedError(`The facts of the store in ${directory.path} are gone`)
     if (lengths.size > 0 || factsVersion > 0) throw gone
     await forgetPlace(directory)
     const logs = await this.#openLogs(true)
     if (!(await logs.isEmpty().finally(() => logs.close()))) throw gone
     await syncCorestore(directory)
-    await (await LengthsFile.create(directory.lengths, boot, lengths, 0)).close()
+    await (await LengthsFile.create(directory.lengths, lengths, 0)).close()
     await (await replaceFile(directory.ahead, Buffer.alloc(0))).close()
     const facts = { storeId: storeId(this.#options.random()), boots: [], logs: {}, peers: {} }
     await (await FactsJournal.create(directory.facts, { facts, version: 0 })).close()

@@ -13,7 +13,7 @@
 //  - Writer keys exist in memory only. After `close` or a crash, nobody can append to a log, only `ingest`.
 //  - A new log is not on the disk before its first block. Meanwhile its owner stores facts about it, so the disk never
 //    has a log without facts, whenever the process ends.
-//  - A log that has fewer blocks at the opening than it must have, by these rules, has `owed` in its facts.
+//  - A log that has fewer blocks at the opening than were synced has `owed` in its facts.
 //  - `read`, `prove` and `hash` reject with DamagedCopy if they meet a block that cannot be read. The store goes on, and
 //    deletes nothing: it may have the only copy. After `drop`, the log can be ingested again.
 //  - The proof of a block needs the next block, if there is one. If only that is damaged, `prove` names the block itself.
@@ -29,8 +29,6 @@ export interface VerifiedBlock {
 export interface LogStore {
   /** The facts at the opening. The owner keeps its own copy up to date with what it persists. */
   readonly facts: StoreFacts
-  /** Identifies the present start of the operating system. Unsynced data of an earlier one may be lost (tainted). */
-  readonly systemBoot: string
   /** Damage that the opening has found and dealt with, as sentences for a person. */
   readonly mended?: readonly string[]
 

@@ -63,7 +63,7 @@ class Campaign {
     length = 0,
     accepted?: { ballot: Ballot; successor: Successor },
   ): void {
-    const answer = { log: pointer.key, store: store(from), ballot, length, hash: '', tainted: false }
+    const answer = { log: pointer.key, store: store(from), ballot, length, hash: '' }
     const rest = accepted ? { accepted } : {}
     this.#candidate.handle(peer(from), { kind: 'sealed', ...answer, ...rest })
     this.bench.settle(({ kind }) => this.own.push(kind))
@@ -87,7 +87,6 @@ class Campaign {
       log: logKey(log),
       store: store('e'),
       length,
-      synced: length,
     })
     this.bench.settle()
   }

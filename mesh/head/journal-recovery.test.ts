@@ -9,7 +9,7 @@ const KEEPERS = ['a', 'b', 'c']
 const journal: JournalEntry = {
   key: logKey('journal'),
   boot: boot('a'),
-  class: { level: 'replicated', keepers: 3 },
+  class: { keepers: 3 },
   keepers: KEEPERS.map((name) => ({ peer: peer(name), store: store(name) })),
   order: 1,
   status: { kind: 'sealed', length: 5, hash: 'hash-5' },
@@ -27,7 +27,6 @@ function recoveryOf(entry: JournalEntry, lossAccepted: boolean) {
         store: store(from),
         ballot: { n: 1, boot: env.boot },
         hash: `hash-${rest.length}`,
-        tainted: false,
         ...rest,
       }),
     /** Until what is there is taken. */

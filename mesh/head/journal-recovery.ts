@@ -4,8 +4,6 @@
 //    includes everything that was acknowledged. Half of the keepers will do if the others are missing: no record was
 //    acknowledged without one of them, and none will be.
 // V2 (guarantees R7) only `sealed` answers of the listed stores count; `unknown` never does.
-// V3 a tainted length (written before the operating system restarted, not synced) counts only when every keeper has
-//    answered, and is reported as possible loss.
 // V4 V1 is given up only if somebody accepted the loss, and only after the present keepers had time to answer. The
 //    committed end says so. If a keeper brings more before the commit, that still counts.
 // V5 (guarantees R7) a damaged copy is no witness that the blocks which it owes were never acknowledged. The recovery
@@ -21,7 +19,6 @@ import type { JournalEnd, JournalEntry } from '../registry/types.ts'
 interface Goal extends JournalEnd {
   /** The keeper with that length. */
   readonly source: PeerId | undefined
-  readonly tainted: boolean
   readonly since: number
 }
 
@@ -69,13 +66,6 @@ export class JournalRecovery {
     if (!this.#goal || !this.#isRepaired(this.#goal)) return undefined
     const { length, hash, loss } = this.#goal
     return { length, hash, ...(loss ? { loss } : {}) }
-  }
-
-  /** A note for people about the recovery, or an empty text. */
-  get note(): string {
-    return this.#goal?.tainted
-      ? `its journal was not synced before a power failure: possible loss after record ${this.#goal.length}`
-      : ''
   }
 
   /** What the recovery waits for, in words; empty if nothing is missing. */
@@ -176,34 +166,25 @@ export class JournalRecovery {
     for (const answer of answers) if (answer.length >= goal.length) this.#holders.add(answer.store)
   }
 
-  /** V1, V3, V5. */
-  #endOfOpen(
-    answers: readonly SealedMessage[],
-    best: SealedMessage | undefined,
-  ): (JournalEnd & { tainted: boolean }) | undefined {
-    const size = this.#keepers.length
-    const untainted = answers.filter(({ tainted }) => !tainted)
-    // A tainted keeper is as unsure as a silent one, but its blocks count.
-    const doubtful = answers.filter((answer) => answer.tainted || owing(answers).includes(answer))
-    const sound =
-      untainted.length >= this.#enough() && size - answers.length + doubtful.length < majority(size)
-    if (best && (sound || (answers.length === size && coversAcknowledged(answers, size))))
-      return { length: best.length, hash: best.hash, tainted: !sound }
+  /** V1, V5. */
+  #endOfOpen(answers: readonly SealedMessage[], best: SealedMessage | undefined): JournalEnd | undefined {
+    if (best && answers.length >= this.#enough() && coversAcknowledged(answers, this.#keepers.length))
+      return { length: best.length, hash: best.hash }
     return this.#endWithLoss(best)
   }
 
-  #endOfKnown(best: SealedMessage | undefined): (JournalEnd & { tainted: boolean }) | undefined {
+  #endOfKnown(best: SealedMessage | undefined): JournalEnd | undefined {
     if (best && this.#known !== undefined && best.length >= this.#known)
-      return { length: this.#known, hash: '', tainted: false }
+      return { length: this.#known, hash: '' }
     return this.#endWithLoss(best)
   }
 
   /** V4. */
-  #endWithLoss(best: SealedMessage | undefined): (JournalEnd & { tainted: boolean }) | undefined {
+  #endWithLoss(best: SealedMessage | undefined): JournalEnd | undefined {
     const { now, settings } = this.#env
     if (!this.#lossAccepted || now - this.#began < settings.absentPeerGraceMs) return undefined
     const loss = { answered: this.#answers.size, keepers: this.#keepers.length }
-    return { length: best?.length ?? 0, hash: best?.hash ?? '', tainted: false, loss }
+    return { length: best?.length ?? 0, hash: best?.hash ?? '', loss }
   }
 
   /**

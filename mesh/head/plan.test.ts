@@ -54,7 +54,7 @@ function planWith({ unreached = [] as readonly PeerId[], link = boot(far) }) {
 
 test('a store keeps nothing new while the link to its peer is that of an unknown boot', () => {
   const keepers = ({ table, plan }: ReturnType<typeof planWith>) =>
-    plan.journalKeepers(table, boot(head), { level: 'synced', keepers: 3 }, 'seed').map(({ peer }) => peer)
+    plan.journalKeepers(table, boot(head), { keepers: 3 }, 'seed').map(({ peer }) => peer)
   expect(keepers(planWith({}))).toContain(far)
   expect(keepers(planWith({ link: bootId(far, '2') }))).toEqual([head, near])
 })
@@ -63,7 +63,7 @@ test('an actor gets no home without a working link to the head, although the con
   const { table, plan } = planWith({ unreached: [head] })
   const actors = Array.from({ length: 12 }, (_, n) => ({
     key: actorKey('Counter', `${n}`),
-    options: { maxRestarts: -1, class: { level: 'replicated', keepers: 3 }, labels: {} } as const,
+    options: { maxRestarts: -1, class: { keepers: 3 }, labels: {} } as const,
     init: new Uint8Array(),
     incarnation: 1,
     epoch: 0,

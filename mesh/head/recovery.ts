@@ -8,12 +8,6 @@ import type { Force, LogMessage } from '../messages.ts'
 import type { JournalEnd, JournalEntry } from '../registry/types.ts'
 import { JournalRecovery } from './journal-recovery.ts'
 
-export interface RecoveredJournals {
-  readonly journals: Readonly<Record<LogKey, JournalEnd>>
-  /** Notes for people about the recovery, for the report. */
-  readonly notes: readonly string[]
-}
-
 /** A running recovery, as people see it. */
 export interface WaitingRecovery {
   /** In words; empty if it waits for nothing. */
@@ -70,14 +64,14 @@ export class Recovery implements WaitingRecovery {
     if (this.#force === 'none') this.#force = force
   }
 
-  /** The result once every journal is sealed and repaired. */
-  get result(): RecoveredJournals | undefined {
+  /** The ends of the journals, once each is sealed and repaired. */
+  get result(): Readonly<Record<LogKey, JournalEnd>> | undefined {
     const journals: Record<LogKey, JournalEnd> = {}
     for (const [key, { end }] of this.#journals) {
       if (!end) return undefined
       journals[key] = end
     }
-    return { journals, notes: [...this.#journals.values()].flatMap(({ note }) => note || []) }
+    return journals
   }
 
   /** What this recovery still waits for, in words. */

@@ -25,14 +25,13 @@ class Attempt {
     const facts: LogFacts = {
       key: pointer.key,
       class: 'registry',
-      systemBoot: 'system',
       order: pointer.term,
     }
     const stored = { storeId: env.store, boots: [], logs: { [pointer.key]: facts }, peers: {} }
     const parts = {
       pointers: new PointerStore(env, pointer, () => {}),
       follower: new Follower(env),
-      logs: new KeptLogs(env, stored, 'system', new Map([[pointer.key, own]])),
+      logs: new KeptLogs(env, stored, new Map([[pointer.key, own]])),
     }
     this.#rescue = new Rescue(env, parts, {
       fence: () => void this.fenced++,

@@ -325,8 +325,8 @@ export class Steward {
       const command: Command = {
         kind: 'recover',
         boot,
-        journals: result.journals,
-        cause: [why, ...result.notes].join('; '),
+        journals: result,
+        cause: why,
         at: env.wall,
         homes: {},
         ...((why === CUT_OFF || why === EXPELLED) && { hostLives: true }),

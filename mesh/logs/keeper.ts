@@ -3,14 +3,12 @@
 //
 // K1 (guarantees R1) no record of a sealed log is acknowledged: the flag is tested after the write, and a seal drains
 //    writes first.
-// K2 (guarantees R2) promises, seals and acceptances are synced before they are answered.
+// K2 (guarantees R2) blocks, promises, seals and acceptances are synced before they are answered.
 // K3 (guarantees R7) a message for another store, or about a log that this store has dropped, is answered `unknown`.
 //    `unknown` is never a vote.
 // K4 a seal's answer never changes: length and hash are stored with it. Blocks that a repair has added since are
 //    reported beside it.
 // K5 a repair may still add blocks below the seal; nothing else is written to a sealed log.
-// K6 nothing is appended to a `replicated` log that was written before the operating system restarted: acknowledged
-//    blocks may be missing. Its writer is answered `unknown` and continues in a new journal.
 // K7 a registry log from an earlier generation than this store's is neither acknowledged, confirmed nor voted on. Its
 //    writer and its candidates get the pointer instead.
 // K8 (guarantees R7) a process answers questions about journals only once the registry has admitted it. The admission
@@ -115,15 +113,13 @@ export class LogKeeper {
     if (this.#logs.isOutdated(log, pointer)) return this.#pointers.sendTo(from) // K7
     log.heardAt = env.now
     if (log.sealing) return this.#answerSealed(from, log)
-    if (this.#logs.isTainted(log)) return answerUnknown()
-    const sync = message.sync === true
     const write = () => {
       if (log.sealing) return this.#answerSealed(from, log)
       if (from === env.self) {
         log.length = Math.max(log.length, message.length)
-        return this.#written(from, log, sync)
+        return this.#written(from, log)
       }
-      if (message.proofs.length === 0 || log.unreadable !== undefined) return this.#written(from, log, sync)
+      if (message.proofs.length === 0 || log.unreadable !== undefined) return this.#written(from, log)
       log.writesInFlight++
       env.ingest(message.log, message.proofs, (length) => {
         log.writesInFlight--
@@ -134,7 +130,7 @@ export class LogKeeper {
             code: 'BAD_PROOF',
             text: `${from} sent blocks of log ${message.log} that do not verify`,
           })
-        this.#written(from, log, sync)
+        this.#written(from, log)
         drain(log)
       })
     }
@@ -146,11 +142,10 @@ export class LogKeeper {
     })
   }
 
-  /** Acknowledges the written blocks, after a sync if the class of the log or this request asks for one. */
-  #written(from: PeerId, log: KeptLog, sync: boolean): void {
+  /** Acknowledges the written blocks once they are synced (K2). */
+  #written(from: PeerId, log: KeptLog): void {
     if (log.sealing) return this.#answerSealed(from, log)
-    if ((log.facts.class === 'replicated' && !sync) || log.synced >= log.length)
-      return this.#acknowledge(from, log, log.length)
+    if (log.synced >= log.length) return this.#acknowledge(from, log, log.length)
     const length = log.length
     log.writesInFlight++
     this.#env.sync(() => {
@@ -163,11 +158,10 @@ export class LogKeeper {
   }
 
   /** Only as far as the copy can be read: a block is worth little without those before it. */
-  #acknowledge(to: PeerId, log: KeptLog, written: number): void {
-    const length = Math.min(written, soundLength(log))
-    const synced = Math.min(log.synced, length)
+  #acknowledge(to: PeerId, log: KeptLog, synced: number): void {
+    const length = Math.min(synced, soundLength(log))
     const { store, hearsay } = this.#env
-    this.#env.send(to, { kind: 'ack', log: log.facts.key, store, length, synced, ...hearsay })
+    this.#env.send(to, { kind: 'ack', log: log.facts.key, store, length, ...hearsay })
   }
 
   #answerSealed(to: PeerId, log: KeptLog): void {

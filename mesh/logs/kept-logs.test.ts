@@ -13,8 +13,7 @@ import { KeptLogs } from './kept-logs.ts'
 const key = (name: string): LogKey => logKey(name.repeat(32))
 const journal = (name: string, order: number): LogFacts => ({
   key: key(name),
-  class: 'replicated',
-  systemBoot: 's',
+  class: 'journal',
   order,
 })
 const gone = (name: string, order: number): LogFacts => ({
@@ -41,9 +40,9 @@ function started(logs: readonly LogFacts[], journalFloor: number) {
     journalFloor,
     logs: Object.fromEntries(logs.map((each) => [each.key, each])),
   }
-  const kept = new KeptLogs(env, facts, 's', new Map())
+  const kept = new KeptLogs(env, facts, new Map())
   const isForgotten = (name: string, order: number) =>
-    kept.isForgotten(key(name), 'replicated', order, undefined)
+    kept.isForgotten(key(name), 'journal', order, undefined)
   return { env, kept, isForgotten }
 }
 
@@ -84,7 +83,7 @@ test('K9 a journal that was made here has its order on the disk before the floor
     { patch: { logs: { [key('bb')]: journal('bb', 4) } } },
     { patch: { journalFloor: 5 } },
   ])
-  kept.hold(key('bb'), 'replicated', -1)
+  kept.hold(key('bb'), 'journal', -1)
   kept.forgo(key('bb'))
   expect(kept.get(key('bb'))?.facts.order).toBe(4)
   expect(isForgotten('bb', 4)).toBe(false)
@@ -92,7 +91,7 @@ test('K9 a journal that was made here has its order on the disk before the floor
 
 test('K9 a journal that is just being written down for the first time has its order on the disk with the floor', () => {
   const { env, kept } = started([gone('aa', 3)], 0)
-  kept.hold(key('bb'), 'replicated', -1)
+  kept.hold(key('bb'), 'journal', -1)
   kept.forgetRetired(5, () => [journal('bb', 4)])
   expect(env.takeEffects()).toMatchObject([
     { patch: { logs: { [key('bb')]: journal('bb', -1) } } },
@@ -104,7 +103,7 @@ test('promises K2: a seal that comes while a log is being given up is not lost w
   const { env, kept } = started([journal('bb', -1)], 0)
   kept.forgo(key('bb'))
   const [dropping] = env.takeEffects()
-  kept.open(key('bb'), 'replicated', 4)
+  kept.open(key('bb'), 'journal', 4)
   if (dropping?.type !== 'drop') throw new Error('it is not being dropped')
   env.completed(dropping.op, undefined)
   expect(env.takeEffects()).toEqual([])

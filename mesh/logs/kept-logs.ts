@@ -35,13 +35,11 @@ export interface KeptLog {
 
 export class KeptLogs {
   readonly #env: Env
-  readonly #systemBoot: string
   readonly #logs = new Map<LogKey, KeptLog>()
   #journalFloor: number
 
-  constructor(env: Env, stored: StoreFacts, systemBoot: string, lengths: ReadonlyMap<LogKey, number>) {
+  constructor(env: Env, stored: StoreFacts, lengths: ReadonlyMap<LogKey, number>) {
     this.#env = env
-    this.#systemBoot = systemBoot
     this.#journalFloor = stored.journalFloor ?? 0
     for (const facts of Object.values(stored.logs)) {
       const length = lengths.get(facts.key) ?? 0
@@ -57,7 +55,7 @@ export class KeptLogs {
   open(key: LogKey, logClass: LogClass, order: number): KeptLog {
     const known = this.#logs.get(key)
     if (known) return known
-    const log = fresh({ key, class: logClass, systemBoot: this.#systemBoot, order })
+    const log = fresh({ key, class: logClass, order })
     this.#logs.set(key, log)
     return log
   }
@@ -73,11 +71,6 @@ export class KeptLogs {
     return logClass === 'registry'
       ? pointer !== undefined && order < pointer.term
       : order < this.#journalFloor
-  }
-
-  /** Written before this start of the operating system, and not synced since, so blocks may be missing. */
-  isTainted({ facts }: KeptLog): boolean {
-    return facts.class === 'replicated' && facts.systemBoot !== this.#systemBoot
   }
 
   /** A registry log from before a rescue that this store follows (keeper K7). */
@@ -153,8 +146,8 @@ export class KeptLogs {
     const log = this.#logs.get(key)
     if (!log || log.facts.retired === true) return
     log.sealing = true
-    const { key: logKey, class: logClass, systemBoot, order } = log.facts
-    log.facts = { key: logKey, class: logClass, systemBoot, order, retired: true }
+    const { key: logKey, class: logClass, order } = log.facts
+    log.facts = { key: logKey, class: logClass, order, retired: true }
     log.repair = undefined
     this.#env.persist({ logs: { [key]: log.facts } }, () => this.#dropBlocks(log.facts))
   }

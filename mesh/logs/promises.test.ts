@@ -23,10 +23,10 @@ class Process {
   constructor(before?: Process) {
     const { env } = this.bench
     // A keeper has the log on its disk before its term is chosen (candidate C3).
-    const held: LogFacts = { key: log, class: 'registry', systemBoot: 'system', order: pointer.term }
+    const held: LogFacts = { key: log, class: 'registry', order: pointer.term }
     const facts: Record<LogKey, LogFacts> = { [log]: held, ...Object.fromEntries(before?.bench.facts ?? []) }
     const stored = { storeId: env.store, boots: [], logs: facts, peers: {} }
-    const logs = new KeptLogs(env, stored, 'system', new Map())
+    const logs = new KeptLogs(env, stored, new Map())
     this.#repairs = new Repairs(env, logs)
     this.#keeper = new LogKeeper(env, new PointerStore(env, pointer, () => {}), logs, this.#repairs, {
       promised: () => {},
@@ -64,7 +64,7 @@ class Process {
   /** A block of a journal, before and after the registry knows this process. */
   appBeforeAdmission(): [number, { readonly length: number }[]] {
     const block = {
-      class: 'replicated',
+      class: 'journal',
       order: 1,
       from: 0,
       proofs: [new Uint8Array(1)],
@@ -106,10 +106,10 @@ class Process {
     this.bench.settle()
     return [during, this.bench.sent.map(({ message }) => message.kind)]
   }
-  /** A seal without a proof, and then a block, of a `synced` journal that this keeper has not heard of. */
+  /** A seal without a proof, and then a block, of a journal that this keeper has not heard of. */
   sealBeforeFirstBlock() {
     const about = { log: logKey('journal'), store: store('c'), order: 1 }
-    const block = { class: 'synced', from: 0, proofs: [new Uint8Array(1)], length: 1, commit: 0 } as const
+    const block = { class: 'journal', from: 0, proofs: [new Uint8Array(1)], length: 1, commit: 0 } as const
     this.#keeper.admitted()
     this.#keeper.handle(peer('a'), {
       kind: 'seal',
@@ -172,13 +172,10 @@ describe('guarantees R3: a promise binds', () => {
   })
 })
 
-test('K12 a synced journal is synced, even if a refused seal was the first message about it', () => {
+test('a seal that is the first message about a journal keeps blocks out, unless it is refused', () => {
   const keeper = new Process()
-  expect(keeper.sealBeforeFirstBlock()).toMatchObject([
-    { kind: 'busy' },
-    { kind: 'ack', length: 1, synced: 1 },
-  ])
-  expect(keeper.bench.facts.get(logKey('journal'))).toMatchObject({ class: 'synced' })
+  expect(keeper.sealBeforeFirstBlock()).toMatchObject([{ kind: 'busy' }, { kind: 'ack', length: 1 }])
+  expect(keeper.bench.facts.get(logKey('journal'))).toMatchObject({ class: 'journal' })
 
   const sealing = new Process()
   sealing.reachesWriter = false

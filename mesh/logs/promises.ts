@@ -6,8 +6,6 @@
 //    since are reported beside it, once they are on disk. So the last remaining copy can speak for all of them.
 // K11 if a peer considers a writer dead or late without a proof, keepers that the writer still answers refuse the seal.
 //     It is not enough that they hear the writer, because a peer that hears nobody can still send.
-// K12 a seal does not name a journal's class. So the keeper records an unknown journal only if it seals it at once, and
-//     never acknowledges blocks under a class that it has guessed.
 // K13 (guarantees R7) a seal counts every block that the copy ever had. If the copy is damaged, the answer says how many
 //     it has and how many it owes, so that nobody takes the missing ones for unacknowledged (quorum.ts).
 // K9 (guarantees R3, R7) a keeper does not vote on a log that it may have forgotten, together with an acceptance. It
@@ -52,7 +50,7 @@ export class Promises {
     if (message.store !== env.store)
       return env.send(from, { kind: 'unknown', log: message.log, store: message.store })
     const pointer = this.#pointers.current
-    const logClass = message.registry ? 'registry' : 'replicated'
+    const logClass = message.registry ? 'registry' : 'journal'
     const known = this.#logs.get(message.log)
     if (message.registry && !known) return this.#refuse(from, message, message.order)
     if (this.#logs.isForgotten(message.log, logClass, message.order, pointer))
@@ -71,7 +69,7 @@ export class Promises {
     const isSilent = known && message.registry && env.now - known.heardAt >= env.settings.stickinessMs
     if (message.force === 'none' && !known?.sealing && !isSilent && this.#owner.reachesWriter(message.log))
       return env.send(from, { kind: 'busy', log: message.log, store: env.store, ballot: message.ballot })
-    const log = this.#logs.open(message.log, logClass, message.order) // K12
+    const log = this.#logs.open(message.log, logClass, message.order)
     const promised = log.facts.promised
     if (message.registry && promised && compareBallots(message.ballot, promised) < 0)
       return this.#nack(from, message, promised)
@@ -192,9 +190,8 @@ export class Promises {
   #withSealLength(log: KeptLog, then: (seal: NonNullable<LogFacts['seal']>) => void): void {
     if (log.facts.seal) return then(log.facts.seal)
     const length = formerLength(log) // K13
-    const tainted = this.#logs.isTainted(log)
-    if (length === 0 || soundLength(log) < length) return then({ length, hash: '', tainted })
-    this.#env.hash(log.facts.key, length, (hash) => then(log.facts.seal ?? { length, hash, tainted }))
+    if (length === 0 || soundLength(log) < length) return then({ length, hash: '' })
+    this.#env.hash(log.facts.key, length, (hash) => then(log.facts.seal ?? { length, hash }))
   }
 
   #isBefore(key: LogKey, log: KeptLog, term: number): boolean {

@@ -12,8 +12,8 @@ const fill = (source: string) =>
 function keeper(): { bench: Bench; repairs: Repairs } {
   const bench = new Bench('c', ['a', 'b'])
   const { env } = bench
-  const logs = new KeptLogs(env, { storeId: env.store, boots: [], logs: {}, peers: {} }, 'system', new Map())
-  logs.open(log, 'replicated', 1)
+  const logs = new KeptLogs(env, { storeId: env.store, boots: [], logs: {}, peers: {} }, new Map())
+  logs.open(log, 'journal', 1)
   return { bench, repairs: new Repairs(env, logs) }
 }
 

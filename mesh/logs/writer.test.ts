@@ -8,11 +8,10 @@ const { key: log, keepers } = pointerOf('a', ['a', 'b', 'c'])
 function written() {
   const bench = new Bench('a', ['b', 'c'])
   const owner = { committed: vi.fn(), sealed: vi.fn(), keeperLost: vi.fn() }
-  const writer = new LogWriter(bench.env, { key: log, class: 'synced', order: 1, keepers, length: 0 }, owner)
+  const writer = new LogWriter(bench.env, { key: log, class: 'journal', order: 1, keepers, length: 0 }, owner)
   writer.append(new Uint8Array(1), () => {})
   bench.settle()
-  const acknowledge = (by: string) =>
-    writer.handle({ kind: 'ack', log, store: store(by), length: 1, synced: 1 })
+  const acknowledge = (by: string) => writer.handle({ kind: 'ack', log, store: store(by), length: 1 })
   return { writer, owner, acknowledge }
 }
 

@@ -8,7 +8,6 @@
 // W4 while there is a pointer to spread, a keeper's acknowledgement counts only once the keeper has shown that the
 //    pointer is on its disk. Without that, it may be a late answer to an `append` that the candidate sent before there was
 //    a pointer.
-// W5 synced = on the disks of a majority, each of which has said so, up to that length.
 // W6 a keeper that missed a block gets it again, however busy the log is. Such a keeper answers later blocks without
 //    taking them. A keeper that is only slow is silent meanwhile, and gets nothing twice while the log is busy.
 
@@ -35,8 +34,6 @@ interface Replica {
   readonly keeper: Keeper
   /** Acknowledged length; -1 before the first answer. */
   acknowledged: number
-  /** Length that is on the keeper's disk, as it has said (W5). It never shrinks. */
-  synced: number
   /** Length sent so far; blocks beyond it are fetched from the store when it catches up. */
   sent: number
   /** The log's length when the link was renewed, until the next answer. Missing blocks below it are not on their way. */
@@ -74,7 +71,6 @@ export class LogWriter {
   #roundStartedAt = 0
   #roundWaiting: (() => void)[] = []
   #nextRoundWaiting: (() => void)[] = []
-  #syncsWaiting: { readonly length: number; readonly then: () => void }[] = []
 
   constructor(
     env: Env,
@@ -98,7 +94,6 @@ export class LogWriter {
     this.#replicas = init.keepers.map((keeper) => ({
       keeper,
       acknowledged: -1,
-      synced: 0,
       sent: init.length,
       relinkedAt: 0,
       askedAt: 0,
@@ -162,13 +157,6 @@ export class LogWriter {
     this.#startRound()
   }
 
-  /** Runs `then` when a majority has everything below `length` on disk, whatever the class of the log. */
-  sync(length: number, then: () => void): void {
-    this.#syncsWaiting.push({ length, then })
-    for (const replica of this.#replicas) if (replica.synced < length) this.#ask(replica)
-    this.#countSynced()
-  }
-
   /** Keepers that acknowledged everything below `length`. */
   holders(length: number): readonly Keeper[] {
     return this.#replicas.filter((each) => each.acknowledged >= length).map(({ keeper }) => keeper)
@@ -191,7 +179,7 @@ export class LogWriter {
       if (message.copied) replica.copied = true
       else delete replica.copied
     }
-    if (message.kind === 'ack') this.#acknowledged(replica, message.length, message.synced)
+    if (message.kind === 'ack') this.#acknowledged(replica, message.length)
     else if (message.kind === 'confirmed') this.#confirmed(replica, message.round)
     else if (message.kind === 'logSealed') {
       this.#done = true
@@ -203,8 +191,8 @@ export class LogWriter {
   }
 
   /**
-   * A new connection to that peer. Messages on the old one may be lost, and so may blocks that the keeper had written
-   * without a sync. So it is asked again how much it has.
+   * A new connection to that peer. Messages on the old one may be lost, and the keeper may have started with a
+   * damaged copy. So it is asked again how much it has.
    */
   reconnected(peer: string): void {
     for (const replica of this.#replicas)
@@ -236,7 +224,7 @@ export class LogWriter {
       this.#compared = { at: now, length: this.#length }
     }
     for (const replica of this.#replicas) {
-      const behind = replica.acknowledged < this.#length || !replica.informed || this.#wantsSync(replica)
+      const behind = replica.acknowledged < this.#length || !replica.informed
       const stalledMs = replica.stall ? replica.stall.to - replica.stall.from : 0 // W6
       if (!behind || replica.lost || Math.max(now - replica.askedAt, stalledMs) < settings.resendMs) continue
       if (this.#env.large.isUnderWay(replica.keeper.peer, this.key)) continue
@@ -276,7 +264,6 @@ export class LogWriter {
     replica.askedAt = this.#env.now
     replica.sent = Math.max(replica.sent, from + proofs.length)
     const pointer = this.#pointer && !replica.informed ? { pointer: this.#pointer } : {}
-    const sync = this.#wantsSync(replica) ? { sync: true as const } : {}
     this.#env.send(replica.keeper.peer, {
       kind: 'append',
       log: this.key,
@@ -288,12 +275,10 @@ export class LogWriter {
       length: this.#length,
       commit: this.#committed,
       ...pointer,
-      ...sync,
     })
   }
 
-  #acknowledged(replica: Replica, length: number, synced: number): void {
-    replica.synced = Math.max(replica.synced, Math.min(synced, this.#length))
+  #acknowledged(replica: Replica, length: number): void {
     const { now } = this.#env
     const isStalled = length <= replica.acknowledged && replica.acknowledged < replica.sent
     replica.stall = isStalled ? { from: replica.stall?.from ?? now, to: now } : undefined
@@ -308,20 +293,6 @@ export class LogWriter {
       this.#ask(replica)
     }
     this.#count()
-    this.#countSynced()
-  }
-
-  #wantsSync({ synced }: Replica): boolean {
-    return this.#syncsWaiting.some(({ length }) => length > synced)
-  }
-
-  /** W5 */
-  #countSynced(): void {
-    if (this.#syncsWaiting.length === 0) return
-    const synced = majorityLength(this.#replicas.map((replica) => replica.synced))
-    const done = this.#syncsWaiting.filter(({ length }) => length <= synced)
-    this.#syncsWaiting = this.#syncsWaiting.filter(({ length }) => length > synced)
-    for (const { then } of done) then()
   }
 
   #count(): void {

@@ -17,7 +17,6 @@ const candidate = (peer: string, change: Partial<KeeperCandidate> = {}): KeeperC
 })
 const keeper = (peer: string): Keeper => ({ peer: peerId(peer), store: storeId(`store-${peer}`) })
 const spec = (keepers: number, change: Partial<JournalClass> = {}): JournalClass => ({
-  level: 'replicated',
   keepers,
   ...change,
 })
@@ -46,7 +45,6 @@ const candidates = fc.uniqueArray(fc.constantFrom(...'abcdefghij'), { maxLength:
 const question = fc.record({
   candidates,
   spec: fc.record({
-    level: fc.constant('replicated' as const),
     keepers: fc.integer({ min: 0, max: 6 }),
     labels: fc.constantFrom<Record<string, string>>({}, { disk: 'ssd' }),
     peers: fc.constantFrom<string[]>(['a', 'b', 'name-c', 'd', 'e', 'f'], [...'abcdefghij']),

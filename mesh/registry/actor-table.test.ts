@@ -17,7 +17,7 @@ const entry = fc
       key: actorKey('Counter', `${name}`),
       options: {
         maxRestarts: -1,
-        class: { level: 'replicated', keepers: 3 },
+        class: { keepers: 3 },
         labels: {},
         placement: { resources: { slots }, ...(apart && { apartFrom: ['Clock'] }) },
       },

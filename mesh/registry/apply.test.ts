@@ -8,7 +8,7 @@ import { isHalted } from './endings.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry, type RegistryTable } from './state.ts'
 import type { Command, CommandResult, GroupOptions } from './types.ts'
 
-const plain: JournalClass = { level: 'replicated', keepers: 3 }
+const plain: JournalClass = { keepers: 3 }
 const options: GroupOptions = { maxRestarts: -1, class: plain, labels: {} }
 const key = actorKey('Counter', 'a')
 const none = new Uint8Array()

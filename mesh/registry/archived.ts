@@ -13,7 +13,7 @@ const done: CommandResult = { ok: true }
 
 type Of<Kind extends Command['kind']> = Command & { kind: Kind }
 
-/** A power failure takes nothing from it. */
+/** An archive of which a majority has reported complete copies. */
 export const isOnDisks = ({ archive, keepers }: JournalEntry): boolean =>
   archive !== undefined && archive.whole.length >= majority(keepers.length)
 

@@ -6,7 +6,7 @@ import { applyIssued } from './apply.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
 import type { Command, CommandResult, GroupOptions } from './types.ts'
 
-const options: GroupOptions = { maxRestarts: -1, class: { level: 'replicated', keepers: 3 }, labels: {} }
+const options: GroupOptions = { maxRestarts: -1, class: { keepers: 3 }, labels: {} }
 const actor = actorKey('Counter', 'a')
 
 class Table {

@@ -10,7 +10,7 @@ import type { ActorEntry, Command, CommandResult } from './types.ts'
 const key = actorKey('Counter', 'a')
 const boot = bootId(peerId('a'), '1')
 const journal = logKey('j')
-const kept = { level: 'replicated', keepers: 1 } as const
+const kept = { keepers: 1 } as const
 
 function tableWith(maxRestarts = -1) {
   const table = emptyRegistry(logKey('log-0'))

@@ -129,7 +129,7 @@ test('a peer that was cut off asks the first peer that it meets for the new term
 function following(applied: number) {
   const { env } = new Bench('z', ['a'])
   const pointer = pointerOf('a', ['a'])
-  const options = { maxRestarts: -1, class: { level: 'replicated', keepers: 1 }, labels: {} }
+  const options = { maxRestarts: -1, class: { keepers: 1 }, labels: {} }
   const creates = [1, 2, 3].map((n) => {
     const command = { kind: 'create', actor: `T/${n}`, options, init: new Uint8Array(), home: null }
     return env.codec.encode({ kind: 'commands', commands: [{ boot: env.boot, n, floor: 1, command }] })

@@ -31,7 +31,7 @@ function mesh() {
   admit('b', ['old'])
   const options = {
     maxRestarts: -1,
-    class: { level: 'synced', keepers: 3 },
+    class: { keepers: 3 },
     labels: {},
     keyId: 'old',
   } as const

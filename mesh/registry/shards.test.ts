@@ -18,7 +18,7 @@ import type { Births, Command, ShardMember } from './types.ts'
 
 const [a, b] = [bootId(peerId('a'), '1'), bootId(peerId('b'), '1')]
 const [x, y] = [actorKey('T', 'x'), actorKey('T', 'y')]
-const options = { maxRestarts: -1, class: { level: 'replicated', keepers: 3 }, labels: {} } as const
+const options = { maxRestarts: -1, class: { keepers: 3 }, labels: {} } as const
 const keepersOf = (peers: string) => [...peers].map((peer) => ({ peer: peerId(peer), store: storeId(peer) }))
 const journalOf = (boot: BootId) => logKey(`of ${boot}`)
 const journal = journalOf(a)

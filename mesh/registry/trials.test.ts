@@ -39,7 +39,7 @@ function lostAgainAndAgain() {
     })
   }
   admit()
-  const options = { maxRestarts: -1, class: { level: 'replicated', keepers: 1 }, labels: {} } as const
+  const options = { maxRestarts: -1, class: { keepers: 1 }, labels: {} } as const
   apply({ kind: 'create', again: false, actor: key, options, init: new Uint8Array(), home: boot })
   const actor = (): ActorEntry => table.actors.get(key)!
   const works = (...all: readonly Work[]) =>

@@ -60,7 +60,6 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   static readonly actorName = DEAD_LETTERS_TYPE
   static readonly [BUILT_IN] = true
   static readonly options: ActorOptions = {
-    durability: 'synced',
     readOnly: ['list'],
     retry: { maxDelayMs: 60_000 },
   }

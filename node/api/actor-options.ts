@@ -31,7 +31,7 @@ export interface RetryOptions {
 }
 
 /**
- * The options of an actor type. A change of `keepers`, `durability`, `maxRestarts`, `labels`, `preferLabels` or `home`
+ * The options of an actor type. A change of `keepers`, `maxRestarts`, `labels`, `preferLabels` or `home`
  * reaches existing actors once all hosts have it. Daemons, and actors with `resources`, `spread`, `apartFrom` or options
  * of their own, keep all of these as they were created. The other options follow the class on the actor's host.
  */
@@ -54,8 +54,8 @@ export interface ActorOptions {
         /** Only these peers, by name or id. */
         readonly peers?: readonly string[]
       }
-  /** `replicated` (default) survives the loss of machines; `synced` also survives a power failure everywhere. */
-  readonly durability?: 'replicated' | 'synced'
+  /** The default, and the only value: a record counts once it is on the disks of a majority. For less, see `checkpoint`. */
+  readonly durability?: 'synced'
   /** Only peers with all these labels run the actor. */
   readonly labels?: Readonly<Record<string, string>>
   /** Prefers peers with more of these labels, but also runs on others. */

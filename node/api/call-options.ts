@@ -16,11 +16,10 @@ export interface CallOptions {
    */
   readonly signal?: AbortSignal
   /**
-   * How durable the call's change, or the state that it saw, must be before the answer, if that is more than the type
-   * asks for. `'replicated'`: a majority of the keepers has its record, even under a relaxed `checkpoint`. `'synced'`:
-   * it is also on the disks of a majority. Not for sends and generators (`BAD_INPUT`).
+   * The call's change, or the state that it saw, is on the disks of a majority before the answer, even under a relaxed
+   * `checkpoint`. Without such a policy, that holds for every call. Not for sends and generators (`BAD_INPUT`).
    */
-  readonly durability?: Durability
+  readonly durability?: 'synced'
   /**
    * Makes it safe to repeat the call, from any peer: for 24 hours, calls to this actor with the same key take effect
    * once, with the calls that they make, and get the first result. A call that threw leaves no key. 1 to 2,048
@@ -45,5 +44,3 @@ export interface CallSession {
   /** The client has the answers of all calls below this number, or has given them up. From 0 to `n`. */
   readonly floor: number
 }
-
-export type Durability = 'replicated' | 'synced'

@@ -33,7 +33,6 @@ export interface ActorStatus {
   readonly keepersWanted: number
   /** For a daemon: the ID of the peer to which it belongs. */
   readonly daemonOf?: string
-  readonly durability: 'replicated' | 'synced'
   /** Only on its host, while it is in memory: the number of its last durable record… */
   readonly durable?: number
   /** …and the number of calls whose changes are not durable yet. */

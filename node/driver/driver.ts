@@ -145,7 +145,6 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       abilities,
       facts,
       lengths,
-      systemBoot: store.systemBoot,
       found,
       expect,
       moved,
@@ -490,7 +489,6 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       case 'abandoned':
         return this.#pending.drop(effect.token)
       case 'confirmed':
-      case 'journalSynced':
         return this.#pending.resolve(effect.token, undefined)
       case 'rolled':
         return this.#rolled(effect.from, effect.to)
@@ -536,7 +534,6 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       append: (block, recordBytes) =>
         this.#inJournal(key, (token) => ({ type: 'appendJournal', token, journal: key, block, recordBytes })),
       confirm: () => this.#inJournal(key, (token) => ({ type: 'confirmJournal', token, journal: key })),
-      sync: (index) => this.#inJournal(key, (token) => ({ type: 'syncJournal', token, journal: key, index })),
     }
     this.#journals.set(key, journal)
     return journal

@@ -45,7 +45,7 @@ export interface OpenJournal {
   readonly class: JournalClass
   /**
    * Appends one block. Several can be on their way, and take effect in the order of the calls. Resolves with the
-   * block's index when a majority of the keepers has acknowledged it. Rejects with {@link Fenced} if this boot lost
+   * block's index when a majority of the keepers has it on disk. Rejects with {@link Fenced} if this boot lost
    * its journals; then nobody knows whether the block survives. Never settles if the journal was rolled and closed
    * without the block: its records must then be written again into the next journal.
    * `recordBytes` is about the size of a record of which the block has a part. The journal makes room for all of it.
@@ -53,11 +53,6 @@ export interface OpenJournal {
   append(block: Uint8Array, recordBytes?: number): Promise<number>
   /** Starts a confirmation round. Resolves when a majority of the keepers has said that the log is not sealed. */
   confirm(): Promise<void>
-  /**
-   * Resolves when this block and all before it are on the disks of a majority of the keepers, whatever the journal's
-   * class. Never settles if the journal was rolled and closed first.
-   */
-  sync(index: number): Promise<void>
   /** True once the journal was rolled: then append to `journal(class)` again instead. */
   readonly rolled: boolean
 }

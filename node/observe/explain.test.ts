@@ -11,7 +11,7 @@ const IDLE: CallsNow = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0, runni
 const entry = (name: string, more: Partial<ActorEntry> = {}): ActorEntry => ({
   key: actorKey('Cart', name),
   incarnation: 1,
-  options: { maxRestarts: -1, class: { level: 'replicated', keepers: 3 }, labels: {} },
+  options: { maxRestarts: -1, class: { keepers: 3 }, labels: {} },
   init: new Uint8Array(),
   epoch: 1,
   home: bootId(peerId('one'), '00'),
@@ -32,7 +32,6 @@ const seen = (name: string, more: Partial<SeenActor> = {}, status: Partial<Actor
     restarts: 0,
     keepers: ['one', 'two', 'three'].map(ref),
     keepersWanted: 3,
-    durability: 'replicated',
     ...status,
   },
   calls: IDLE,

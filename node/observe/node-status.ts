@@ -225,7 +225,6 @@ export function actorStatus(actor: ActorEntry, driver: MeshDriver, runtime: Runt
     ...(cause ? { cause } : {}),
     keepers: keepersOf(driver, actor).map(({ peer }) => peerRef(driver, peer)),
     keepersWanted: actor.options.class.keepers,
-    durability: actor.options.class.level,
     ...(actor.options.placement?.peer && { daemonOf: actor.options.placement.peer }),
     ...(actor.home === driver.boot ? runtime.savedOf(actor.key) : undefined),
   }

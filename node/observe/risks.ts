@@ -88,7 +88,7 @@ function look(mesh: MeshHandle): { readonly seen: Seen; readonly logs: readonly 
       isRenewed: true,
       writer: peerOfBoot(pointer.writer),
       keepers: pointer.keepers,
-      class: { level: 'synced', keepers: SAFE_KEEPERS },
+      class: { keepers: SAFE_KEEPERS },
     },
     ...[...registry.journals.values()].map((journal) => ({
       ...journal,

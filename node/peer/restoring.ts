@@ -132,10 +132,9 @@ async function found(store: LogStore, self: PeerId, head: BackupHead): Promise<R
   const facts = (log: LogKey, logClass: LogFacts['class'], order: number): LogFacts => ({
     key: log,
     class: logClass,
-    systemBoot: store.systemBoot,
     order,
   })
-  const logs = [...table.journals.values()].map((each) => facts(each.key, each.class.level, each.order))
+  const logs = [...table.journals.values()].map((each) => facts(each.key, 'journal', each.order))
   for (const block of snapshotBlocks(table, { encode, decode })) await store.append(key, block)
   const pointer: Pointer = {
     term,

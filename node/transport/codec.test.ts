@@ -44,7 +44,7 @@ describe('decodeMeshMessage', () => {
   })
 
   it('refuses to relay messages that prove a link, and relayed ones', () => {
-    const ack = { kind: 'ack', log, store: 's', length: 1, synced: 1 }
+    const ack = { kind: 'ack', log, store: 's', length: 1 }
     const held = { kind: 'held', log, store: 's', length: 3 }
     const once = { kind: 'relayed', from: peer, boot, message: held }
     expect(over(once)).toBeDefined()

@@ -194,7 +194,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
           kind: 'append',
           log,
           store,
-          class: 'replicated',
+          class: 'journal',
           order,
           from: 0,
           proofs: [],

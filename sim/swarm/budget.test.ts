@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { stage, synced } from '../stage.ts'
+import { stage, threeCopies } from '../stage.ts'
 import { believesInLostDisk, decidedSets, outlivesLossOf } from './budget.ts'
 
 test('a journal that only the head knows counts before it is in the registry', async () => {
@@ -9,7 +9,7 @@ test('a journal that only the head knows counts before it is in the registry', a
   const decided = () => decidedSets(on.mesh, driver.pointer!, on.invariants.committed(driver.pointer!.key))
   expect(decided()).toEqual([])
   for (const id of others) on.mesh.network.cut(head, id, 'unnoticed')
-  const opening = driver.journal(synced)
+  const opening = driver.journal(threeCopies)
   await on.mesh.until('the head wrote it down', () => decided().length > 0)
   expect(decided().map(({ keepers }) => keepers.length)).toEqual([3])
   expect(on.registry.journals.has(decided()[0]!.key)).toBe(false)

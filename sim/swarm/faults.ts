@@ -5,7 +5,7 @@ import type { PeerId } from '../../mesh/ids.ts'
 import { around, behindBridge, cutPairs, type Pairs, ring } from '../cuts.ts'
 import { slowLoop } from '../slow-loop.ts'
 import { believesInLostDisk } from './budget.ts'
-import { DESTRUCTIVE, type FaultKind, POWER } from './profile.ts'
+import { DESTRUCTIVE, type FaultKind } from './profile.ts'
 import type { World } from './world.ts'
 
 type Inject = (world: World) => boolean
@@ -65,8 +65,6 @@ const powerTears = (world: World) => {
   const keepWhole = (log: string) => Number.parseInt(log.slice(0, 2), 16) % 6 < keepUnsynced
   return { loseUnsynced: true, keepInFlight, keepUnsynced, keepWhole }
 }
-/** All writes survive, but nobody can be sure of that. */
-const systemRestarts = () => ({ loseUnsynced: true, keepUnsynced: Number.POSITIVE_INFINITY })
 
 /** Often one of the last, which few others have yet. */
 const someBlock = (world: World, length: number): number =>
@@ -136,17 +134,12 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     for (const { id } of world.live) world.crash(id, processEnds(world))
     return true
   },
-  power: onPower((world, id) => world.crash(id, powerFails(world))),
+  power: onOne((world, id) => world.crash(id, powerFails(world))),
   'power-all': (world) => {
     for (const { id } of world.live) world.crash(id, powerFails(world))
     return true
   },
-  torn: onPower((world, id) => world.crash(id, powerTears(world))),
-  'os-restart': onOne((world, id) => world.crash(id, systemRestarts())),
-  'os-restart-all': (world) => {
-    for (const { id } of world.live) world.crash(id, systemRestarts())
-    return true
-  },
+  torn: onOne((world, id) => world.crash(id, powerTears(world))),
   pause: onOne((world, id) => pause(world, id, world.between(50, 4000))),
   'long-pause': onOne((world, id) => pause(world, id, long(world))),
   busy: (world) => {
@@ -276,8 +269,7 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
 
 /** Injects one fault of that kind, if possible, and counts it. */
 export async function inject(world: World, kind: FaultKind): Promise<void> {
-  const losesData = DESTRUCTIVE.has(kind) || (POWER.has(kind) && world.profile.durability !== 'synced')
-  if (losesData && !(await isExpendable(world))) return
+  if (DESTRUCTIVE.has(kind) && !(await isExpendable(world))) return
   if (!FAULTS[kind](world)) return
   world.say(`fault: ${kind}`)
   world.counts[kind] = (world.counts[kind] ?? 0) + 1
@@ -297,8 +289,8 @@ const REFUSED_MS = 30_000
 async function isExpendable(world: World): Promise<boolean> {
   world.heal()
   if (world.ids.length < 3) return false // Two peers can never spare a disk.
-  // The obstacle may stay, such as an archive whose keepers' systems have restarted. Then the clients would use
-  // up the events of the run if each fault waited as long as the first.
+  // The obstacle may stay. Then the clients would use up the events of the run if each fault waited
+  // as long as the first.
   for (let tries = world.hasWaitedInVain ? 10 : 100; tries > 0; tries--) {
     if (world.live.some(({ id }) => world.mayLose(id))) return true
     await world.mesh.clock.run(200)
@@ -313,13 +305,6 @@ function onExpendable(act: (world: World, id: PeerId) => unknown): Inject {
     const id = world.pick(world.live.filter((peer) => world.mayLose(peer.id)))?.id
     return id !== undefined && act(world, id) !== false
   }
-}
-
-/** Where every actor is `synced`, the power may fail anywhere at any time. */
-function onPower(act: (world: World, id: PeerId) => void): Inject {
-  const anywhere = onOne(act)
-  const careful = onExpendable(act)
-  return (world) => (world.profile.durability === 'synced' ? anywhere : careful)(world)
 }
 
 function pause(world: World, id: PeerId, ms: number): void {

@@ -5,7 +5,6 @@
 import { actorKey } from '../../mesh/ids.ts'
 import type { Runtime } from '../../node/actors/runtime.ts'
 import { Actor } from '../../node/api/actor.ts'
-import type { ActorOptions } from '../../node/api/actor-options.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import { sleep } from '../../node/timing.ts'
 import type { SimMesh, SimPeer } from '../../testnet/in-process/mesh.ts'
@@ -52,10 +51,8 @@ export class KeyedWork {
 
   /** The classes for a new process. */
   classes({ clock }: SimPeer) {
-    const { durability } = this.#profile
     const pause = (): Promise<void> => sleep(clock, this.#random() * PAUSE_MS)
     class Keyed extends Actor<{ tokens: number[] }> {
-      static readonly options: ActorOptions = durability === 'synced' ? { durability } : {}
       override state = { tokens: [] as number[] }
 
       async order(token: number, does: Request['does']): Promise<Places> {

@@ -81,9 +81,8 @@ export class NestedWork {
 
   /** The classes for a new process. */
   classes({ clock }: SimPeer): ReturnType<typeof nestedClasses> {
-    const { durability, isolated } = this.#profile
+    const { isolated } = this.#profile
     const options = {
-      ...(durability === 'synced' && { durability }),
       ...(isolated && { isolation: SIM_ISOLATION }),
     }
     return nestedClasses(options, () => sleep(clock, this.#random() * PAUSE_MS))

@@ -3,7 +3,7 @@
 
 import type { Placement } from '../../mesh/placement/occupancy.ts'
 import { seededRandom } from '../../testnet/random.ts'
-import { DaemonLedger, Ledger, LOOSELY, OwnLedger, OwnSyncedLedger, SyncedLedger } from '../ledger.ts'
+import { DaemonLedger, Ledger, LOOSELY, OwnLedger, OwnWideLedger, WideLedger } from '../ledger.ts'
 import { SIM_ISOLATION } from '../sim-thread.ts'
 
 type Six = [number, number, number, number, number, number]
@@ -51,7 +51,7 @@ export function asks({ placing, actors, types }: Work): Placement | undefined {
     ...(placing.slots && { resources: { slots: 0.1 } }),
     ...(placing.spread && { spread: placing.spread }),
     ...(placing.prefer && { preferLabels: { disk: 'ssd' } }),
-    ...(placing.apart && types === 1 && actors <= STAYING && { apartFrom: ['Ledger', 'SyncedLedger'] }),
+    ...(placing.apart && types === 1 && actors <= STAYING && { apartFrom: ['Ledger', 'WideLedger'] }),
   }
 }
 
@@ -65,7 +65,7 @@ export function offers({ placing, actors }: Work, number: number) {
 }
 
 interface Ways {
-  /** `replicated` ledgers answer before they write. */
+  /** Plain ledgers answer before they write. */
   readonly loose: boolean
   /** Ledgers keep their state in their own fields. */
   readonly own: boolean
@@ -77,10 +77,10 @@ interface Ways {
 export function ledgersOf(work: Work, { loose, own, isolated }: Ways): readonly (typeof Ledger)[] {
   const asked = asks(work)
   const daemons = work.daemons ? [DaemonLedger] : []
-  if (!asked && !loose && !own && !isolated) return [...daemons, Ledger, SyncedLedger]
+  if (!asked && !loose && !own && !isolated) return [...daemons, Ledger, WideLedger]
   const options = { ...asked, ...(isolated && { isolation: SIM_ISOLATION }) }
   const Replicated = own ? OwnLedger : Ledger
-  const Synced = own ? OwnSyncedLedger : SyncedLedger
+  const Wide = own ? OwnWideLedger : WideLedger
   class DrawnLedger extends Replicated {
     static readonly actorName = 'Ledger'
     static override readonly options = {
@@ -89,9 +89,9 @@ export function ledgersOf(work: Work, { loose, own, isolated }: Ways): readonly 
       ...(loose && { checkpoint: LOOSELY }),
     }
   }
-  class DrawnSyncedLedger extends Synced {
-    static readonly actorName = 'SyncedLedger'
-    static override readonly options = { ...Synced.options, ...options }
+  class DrawnWideLedger extends Wide {
+    static readonly actorName = 'WideLedger'
+    static override readonly options = { ...Wide.options, ...options }
   }
-  return [...daemons, DrawnLedger, DrawnSyncedLedger]
+  return [...daemons, DrawnLedger, DrawnWideLedger]
 }

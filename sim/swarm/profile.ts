@@ -24,8 +24,6 @@ export const FAULT_KINDS = [
   'power',
   'power-all',
   'torn',
-  'os-restart',
-  'os-restart-all',
   'pause',
   'long-pause',
   'slow-disk',
@@ -67,11 +65,6 @@ export type FaultKind =
 export const DESTRUCTIVE: ReadonlySet<FaultKind> = new Set(['wipe', 'old-disk'])
 /** Faults that damage some copies on a disk. They happen at any moment, to a minority of each log's keepers. */
 const DAMAGE: readonly FaultKind[] = ['bit-flip', SHORT_FILE]
-/** Faults that lose unsynced writes. */
-export const POWER: ReadonlySet<FaultKind> = new Set(['power', 'power-all', 'torn'])
-const TAINT: ReadonlySet<FaultKind> = new Set(['os-restart', 'os-restart-all'])
-
-export type Durability = 'replicated' | 'synced' | 'both'
 
 export interface Profile {
   readonly peers: number
@@ -81,7 +74,8 @@ export interface Profile {
   readonly votes: boolean
   /** Peers that are away are forgotten within seconds. */
   readonly forgets: boolean
-  readonly durability: Durability
+  /** The types of the ledgers: with three copies, with five, or both. */
+  readonly ledgers: 'plain' | 'wide' | 'both'
   readonly settings: Partial<MeshSettings>
   /** The largest delay in one direction of the healthy network. */
   readonly delayMs: number
@@ -110,7 +104,7 @@ export interface Profile {
   readonly daemons: boolean
   /** Everything is encrypted, and one peer does not have the key. */
   readonly encrypted: boolean
-  /** `replicated` ledgers answer before they write. So a lost host can lose changes that only their callers know. */
+  /** Plain ledgers answer before they write. So a lost host can lose changes that only their callers know. */
   readonly loose: boolean
   /** The share of calls that ask for a sync before the answer. */
   readonly proven: number
@@ -145,10 +139,7 @@ const WIRE_EVERY = 16
 /** The driver's tick intervals. Longer ones cost less. They delay time-outs, which must be harmless anyway. */
 const TICKS = [100, 100, 50, defaultMeshSettings.tickMs]
 
-/**
- * Uses its own random numbers. If a later addition is `replicated`, it is left out of seeds in which the power fails
- * everywhere.
- */
+/** Uses its own random numbers. */
 const drawLater = (seed: number, salt: number, share: number): boolean => {
   const random = seededRandom(seed ^ salt)
   random() // the first numbers of neighbouring seeds are similar
@@ -160,10 +151,10 @@ export function profileOf(seed: number): Profile {
   random() // the first numbers of neighbouring seeds are similar
   const pick = <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)]!
   const chance = (probability: number): boolean => random() < probability
-  const durability = pick<Durability>(['replicated', 'replicated', 'synced', 'both'])
+  const ledgers = pick<Profile['ledgers']>(['plain', 'plain', 'wide', 'both'])
   const first: Profile = {
     peers: pick([3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 5, 6]),
-    durability,
+    ledgers,
     settings: {
       tickMs: pick(TICKS),
       ...(chance(0.4) ? { journalMaxBlocks: 5 + Math.floor(random() * 20) } : {}),
@@ -172,7 +163,7 @@ export function profileOf(seed: number): Profile {
       ...(chance(0.2) ? { commandsPerBlock: 2 } : {}),
     },
     delayMs: pick([1, 5, 5, 20, 60]),
-    faults: drawFaults(random, durability),
+    faults: drawFaults(random),
     steps: 6 + Math.floor(random() * 12),
     gapMs: pick([40, 150, 400, 1000]),
     actors: 1 + Math.floor(random() * 4),
@@ -180,12 +171,12 @@ export function profileOf(seed: number): Profile {
     callTimeoutMs: pick([5000, 20_000]),
     rawJournals: chance(0.15),
     agenda: chance(0.35),
-    kv: drawLater(seed, 0x6b76, 0.25) && durability !== 'synced',
+    kv: drawLater(seed, 0x6b76, 0.25),
     nested: true,
     keys: drawLater(seed, 0x1de4, 0.4),
     workflows: drawLater(seed, 0xf10e, 0.4),
     encrypted: drawLater(seed, 0xe4c4, 0.15) && drawPlacing(seed) === undefined,
-    daemons: drawLater(seed, 0xdae0, 0.2) && durability !== 'synced',
+    daemons: drawLater(seed, 0xdae0, 0.2),
     wire: seed % WIRE_EVERY === 0,
     placing: drawPlacing(seed),
     idleMs: 0,
@@ -209,7 +200,7 @@ export function profileOf(seed: number): Profile {
   if (first.isolated) faults.set(THREAD_FAULT, 1)
   // A daemon waits for a peer that has left, and so does everybody who sends something to it.
   if (first.daemons && faults.delete('leave') && faults.size === 0) faults.set('kill', 1)
-  const loose = durability !== 'synced' && chance(0.25)
+  const loose = ledgers !== 'wide' && chance(0.25)
   const own = chance(0.2)
   const proven = chance(0.2) ? 0.3 : 0
   // A clock that is months ahead ends all keys, and makes waits as long.
@@ -295,20 +286,14 @@ function halfBroken(seed: number, profile: Profile): Profile {
   }
 }
 
-function drawFaults(random: () => number, durability: Durability): ReadonlyMap<FaultKind, number> {
+function drawFaults(random: () => number): ReadonlyMap<FaultKind, number> {
   const faults = new Map<FaultKind, number>()
   const share = 0.1 + random() * 0.4
-  // A `replicated` log needs untainted copies. So its seeds either lose disks or restart systems, never both.
-  const mayLoseDisks = durability === 'synced' || random() < 0.5
   for (const kind of FAULT_KINDS) {
     const draw = random()
     const weight = 0.2 + random()
     if (draw >= share) continue
     const losesData = DESTRUCTIVE.has(kind) || DAMAGE.includes(kind)
-    if (durability !== 'synced') {
-      if (kind === 'power-all') continue
-      if (mayLoseDisks ? POWER.has(kind) || TAINT.has(kind) : losesData) continue
-    }
     faults.set(kind, losesData ? weight / 2 : weight)
     if (kind === 'bit-flip') faults.set(SHORT_FILE, weight / 2)
   }

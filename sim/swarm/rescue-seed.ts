@@ -17,7 +17,7 @@ import { Assignments } from '../assignments.ts'
 import type { Listed, Seen } from '../ledger.ts'
 import { inject } from './faults.ts'
 import type { Named } from './looking-back.ts'
-import { DESTRUCTIVE, type FaultKind, FIXED_PEERS, POWER, type Profile, profileOf } from './profile.ts'
+import { DESTRUCTIVE, type FaultKind, FIXED_PEERS, type Profile, profileOf } from './profile.ts'
 import { drawn } from './run-seed.ts'
 import { World } from './world.ts'
 
@@ -79,8 +79,7 @@ export async function runRescueSeed(seed: number): Promise<RescueSeedResult> {
 /** Without other faults that lose disks, and without peers that leave. */
 function rescueProfile(seed: number): Profile {
   const profile = profileOf(seed)
-  const isLeftOut = (kind: FaultKind): boolean =>
-    DESTRUCTIVE.has(kind) || kind === 'leave' || (POWER.has(kind) && profile.durability !== 'synced')
+  const isLeftOut = (kind: FaultKind): boolean => DESTRUCTIVE.has(kind) || kind === 'leave'
   const faults = new Map([...profile.faults].filter(([kind]) => !isLeftOut(kind)))
   return {
     ...profile,

@@ -56,7 +56,7 @@ export class WorkflowWork {
 
   /** The classes for a new process. */
   classes({ clock }: SimPeer) {
-    const { durability, isolated } = this.#profile
+    const { isolated } = this.#profile
     const pause = (): Promise<void> => sleep(clock, this.#random() * PAUSE_MS)
     const seen = this.#seen.bind(this)
     const isOpen = (): boolean => this.running
@@ -64,7 +64,6 @@ export class WorkflowWork {
       static readonly options: ActorOptions = {
         readOnly: ['open', 'all'],
         retry: { attempts: Number.POSITIVE_INFINITY, delayMs: 100, maxDelayMs: 2000 },
-        ...(durability === 'synced' && { durability }),
         ...(isolated && { isolation: SIM_ISOLATION }),
       }
       override state: State = { orders: new Map(), approved: new Set(), progress: new Map(), payments: [] }

@@ -16,7 +16,7 @@ import { LookingBack } from './looking-back.ts'
 import { ledgersOf } from './placing.ts'
 import type { Profile } from './profile.ts'
 
-const TYPES = { replicated: ['Ledger'], synced: ['SyncedLedger'], both: ['Ledger', 'SyncedLedger'] } as const
+const TYPES = { plain: ['Ledger'], wide: ['WideLedger'], both: ['Ledger', 'WideLedger'] } as const
 
 const SYNCED = { durability: 'synced' } as const
 
@@ -46,7 +46,7 @@ export class Workload {
   constructor(profile: Profile, random: () => number, peers: readonly PeerId[] = []) {
     this.#profile = profile
     this.#random = random
-    const ledgers = TYPES[profile.durability].flatMap((type) =>
+    const ledgers = TYPES[profile.ledgers].flatMap((type) =>
       Array.from({ length: profile.actors }, (_, index) => {
         const name = `no-${index}`
         return { type, name, key: actorKey(type, name) }
@@ -97,8 +97,8 @@ export class Workload {
 
   /** The parameters that decide how much room the actors need. */
   get demand() {
-    const { placing, durability, daemons } = this.#profile
-    return { placing, daemons, actors: this.#placed, types: TYPES[durability].length }
+    const { placing, ledgers, daemons } = this.#profile
+    return { placing, daemons, actors: this.#placed, types: TYPES[ledgers].length }
   }
 
   /** Number of unanswered calls from running peers. */

@@ -107,10 +107,7 @@ export class World {
     this.keyed = profile.keys ? new KeyedWork(profile, seededRandom(seed ^ 0x0e55)) : undefined
     this.workflows = profile.workflows ? new WorkflowWork(profile, seededRandom(seed ^ 0x0f77)) : undefined
     // Has another class than the actors, so their journals contain only their own records.
-    this.oracle = new Oracle({
-      level: profile.durability === 'replicated' ? 'replicated' : 'synced',
-      keepers: 5,
-    })
+    this.oracle = new Oracle({ keepers: 7 })
     this.mesh = new SimMesh({
       seed,
       settings: { ...profile.settings, ...(profile.forgets && { membership: FORGETFUL }) },
@@ -120,7 +117,7 @@ export class World {
         DEAD_LETTERS_TYPE,
         'DaemonLedger',
         'Ledger',
-        'SyncedLedger',
+        'WideLedger',
         KEYED_TYPE,
         WORKFLOW_TYPE,
         ...NESTED_TYPES,
@@ -421,9 +418,7 @@ export class World {
   #isWhole(log: LogKey, { peer, store }: Keeper): boolean {
     const disk = this.mesh.disks.get(peer)
     if (!disk || disk.storeId !== store || disk.isDamaged(log)) return false
-    if (this.departed.has(peer) || this.outdated.has(peer)) return false
-    const facts = disk.durableLog(log)
-    return facts === undefined || facts.class !== 'replicated' || facts.systemBoot === disk.systemBoot
+    return !this.departed.has(peer) && !this.outdated.has(peer)
   }
 
   #isComplete(): boolean {

@@ -134,7 +134,7 @@ export class SimMesh {
   /** Begins to start a peer, which needs virtual time to finish. */
   async begin(id: PeerId, found = false): Promise<SimPeer> {
     this.#starting.add(id)
-    const disk = this.#disks.get(id) ?? new MemoryDisk(id)
+    const disk = this.#disks.get(id) ?? new MemoryDisk()
     this.#disks.set(id, disk)
     const schedule = (run: () => void) => {
       const peer = this.peers.get(id)

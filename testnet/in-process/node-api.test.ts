@@ -91,7 +91,6 @@ test('an actor created with options of its own has them in place of its class’
   await node.createActor(Counter, 'bigger', { options: { resources: { gpu: 1 }, keepers: 5 } })
   expect(node.actor(Counter, 'big').status()).toMatchObject({
     status: 'running',
-    durability: 'synced',
     keepersWanted: 3,
   })
   expect(node.actor(Counter, 'bigger').status()).toMatchObject({ status: 'waiting', keepersWanted: 5 })

@@ -354,7 +354,7 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
 
   describe(`${name}: facts`, () => {
     const boots = [bootId(peerId('peer'), '01')]
-    const facts = { key: NO_LOG, class: 'synced', systemBoot: 'b', order: 1 } as const
+    const facts = { key: NO_LOG, class: 'journal', order: 1 } as const
 
     it('keeps its id and folds patches, per log and per peer', async () => {
       const harness = await disk()
@@ -367,17 +367,16 @@ export function describeLogStore(name: string, options: ConformanceOptions): voi
         store.persist({ logs: { [NO_LOG]: facts, [other]: { ...facts, key: other } } }),
         store.persist({ logs: { [other]: null }, journalFloor: 7, peers: { [peerId('b')]: [] } }),
       ])
-      await store.persist({ logs: { [NO_LOG]: { ...facts, seal: { length: 0, hash: '', tainted: false } } } })
+      await store.persist({ logs: { [NO_LOG]: { ...facts, seal: { length: 0, hash: '' } } } })
       await store.close()
       const again = await harness.open()
       expect(again.facts).toEqual({
         storeId: store.facts.storeId,
         boots,
-        logs: { [NO_LOG]: { ...facts, seal: { length: 0, hash: '', tainted: false } } },
+        logs: { [NO_LOG]: { ...facts, seal: { length: 0, hash: '' } } },
         peers: { a: ['/ip4/1'], b: [] },
         journalFloor: 7,
       })
-      expect(again.systemBoot).toBe(store.systemBoot)
       await again.close()
     })
 

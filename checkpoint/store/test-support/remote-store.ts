@@ -12,7 +12,7 @@ import type { LogStore } from '../port.ts'
 import type { CrashableDisk } from './conformance-model.ts'
 import { growingFiles, losePower, sizeOf } from './watched-disk.ts'
 
-type Method = Exclude<keyof LogStore, 'facts' | 'systemBoot' | 'mended'>
+type Method = Exclude<keyof LogStore, 'facts' | 'mended'>
 
 export interface StoreQuestion {
   readonly id: number
@@ -23,7 +23,6 @@ export type StoreAnswer =
   | {
       readonly kind: 'open'
       readonly facts: StoreFacts
-      readonly systemBoot: string
       readonly mended: unknown
     }
   | { readonly kind: 'synced'; readonly path: string; readonly bytes: number }
@@ -54,7 +53,6 @@ interface Waiting {
 export class RemoteDisk implements CrashableDisk {
   readonly #directory: string
   readonly #safe = new Map<string, number>()
-  #powerFailures = 0
   #process: ChildProcess | undefined
 
   constructor(directory: string) {
@@ -62,7 +60,7 @@ export class RemoteDisk implements CrashableDisk {
   }
 
   async open(): Promise<LogStore> {
-    const child = fork(PROGRAM, [this.#directory, `boot ${this.#powerFailures}`], {
+    const child = fork(PROGRAM, [this.#directory], {
       execArgv: [],
       serialization: 'advanced',
     })
@@ -80,7 +78,7 @@ export class RemoteDisk implements CrashableDisk {
         else failed(Object.assign(new Error(answer.text), { code: answer.code }))
       })
     })
-    const { facts, systemBoot, mended } = await opened
+    const { facts, mended } = await opened
     expect(mended, 'a crash is no damage').toEqual([])
     let next = 0
     const ask = (method: Method, args: readonly unknown[]) =>
@@ -96,14 +94,13 @@ export class RemoteDisk implements CrashableDisk {
         method === 'close' ? () => call().then(() => this.#ended(child, () => child.disconnect())) : call,
       ]
     })
-    return { facts, systemBoot, ...Object.fromEntries(methods) } as LogStore
+    return { facts, ...Object.fromEntries(methods) } as LogStore
   }
 
   async crash({ power, survives }: { readonly power: boolean; readonly survives: number }): Promise<void> {
     const child = this.#process!
     await this.#ended(child, () => child.kill('SIGKILL'))
     if (!power) return
-    this.#powerFailures += 1
     await losePower(this.#directory, (path) => this.#safe.get(path) ?? 0, survives)
     for (const path of (await growingFiles(this.#directory)).flat()) this.#safe.set(path, await sizeOf(path))
   }

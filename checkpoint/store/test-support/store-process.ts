@@ -6,7 +6,7 @@ import { openHypercoreStore } from '../hypercore-store.ts'
 import type { StoreAnswer, StoreQuestion } from './remote-store.ts'
 import { WatchedDisk } from './watched-disk.ts'
 
-const [directory = '', systemBoot = ''] = process.argv.slice(2)
+const [directory = ''] = process.argv.slice(2)
 const send = (answer: StoreAnswer): void => void process.send?.(answer)
 
 const walDisk = new WatchedDisk()
@@ -15,7 +15,6 @@ const store = await openHypercoreStore({
   directory,
   random: () => randomBytes(16).toString('hex'),
   walDisk,
-  systemBoot,
   // Small buffers, so that WALs rotate and the write-ahead file begins anew during a script.
   writeBufferBytes: 64 * 1024,
   maxAheadBytes: 32 * 1024,
@@ -29,4 +28,4 @@ process.on('message', ({ id, method, args }: StoreQuestion) => {
   )
 })
 process.once('disconnect', () => process.exit())
-send({ kind: 'open', facts: store.facts, systemBoot: store.systemBoot, mended: store.mended })
+send({ kind: 'open', facts: store.facts, mended: store.mended })

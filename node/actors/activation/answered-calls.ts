@@ -50,7 +50,7 @@ export class AnsweredCalls {
     if (unrecorded?.kind === 'settled') {
       // A copy must not run after its caller had an answer (live-actor L4).
       const answer = answerIn(unrecorded.result, frame)
-      this.#gate.answer(frame, answer, unrecorded.sequence, OPEN, reply)
+      this.#gate.answer(answer, OPEN, reply)
       return true
     }
     const known = this.#log.calls.lookup(frame.id)
@@ -63,7 +63,7 @@ export class AnsweredCalls {
     const { result, sequence } = known
     // An answer that was given before its record was durable is given so again.
     const gate = this.#gate.relaxed(frame) === undefined ? this.#gate.written(sequence) : OPEN
-    this.#gate.answer(frame, { kind: 'result', result }, sequence, gate, reply)
+    this.#gate.answer({ kind: 'result', result }, gate, reply)
     return true
   }
 

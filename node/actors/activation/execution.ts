@@ -172,7 +172,7 @@ export class Execution {
     if (this.#init.isOver()) return
     if ('error' in outcome) return this.#threw(job, outcome.error, base.sequence, gate)
     const { result, left } = outcome
-    this.#answer(job, { kind: 'result', result }, base.sequence, left ? once(leave()) : gate)
+    this.#answer(job, { kind: 'result', result }, left ? once(leave()) : gate)
   }
 
   #write(job: Job): Later {
@@ -395,11 +395,11 @@ export class Execution {
     executor.notify(false)
     const record = log.sequence
     const opening = putOff ? gate.putOff(relaxed) : gate.written(record)
-    this.#answer(job, { kind: 'result', result }, record, opening)
+    this.#answer(job, { kind: 'result', result }, opening)
     if (key === undefined) return
     // Repeats that have waited share the answer (keyed-calls U2).
     for (const repeat of this.#init.jobs.takeRepeats(job))
-      this.#answer(repeat, { kind: 'result', result }, record, gate.written(record))
+      this.#answer(repeat, { kind: 'result', result }, gate.written(record))
   }
 
   #record(changes: readonly AgendaChange[], patches: Uint8Array | undefined, commit: () => void): void {
@@ -436,11 +436,11 @@ export class Execution {
   /** Remembers the answer (live-actor L4), except for runs from the agenda: when that repeats them, they run again. */
   #answerUnrecorded(job: Job, answer: Answer, base: number, gate: Gate): void {
     if (hasCaller(job)) this.#init.answeredCalls.addUnrecorded(job.frame, base, answer)
-    this.#answer(job, answer, base, gate)
+    this.#answer(job, answer, gate)
   }
 
-  #answer(job: Job, answer: Answer, record: number, gate: Gate): void {
+  #answer(job: Job, answer: Answer, gate: Gate): void {
     const { jobs, gate: output } = this.#init
-    output.answer(job.frame, answer, record, gate, (final) => jobs.answer(job, final))
+    output.answer(answer, gate, (final) => jobs.answer(job, final))
   }
 }

@@ -84,7 +84,7 @@ export class KeyedCalls {
     if (known === 'expired') reply(expired(frame, key))
     else if (known !== 'new') {
       const answer = known.digest === key.digest ? answerOf(known) : reused(frame, key)
-      this.#gate.answer(frame, answer, known.sequence, this.#gate.written(known.sequence), reply)
+      this.#gate.answer(answer, this.#gate.written(known.sequence), reply)
     } else {
       const isTaken = (other: Job): boolean =>
         other.runsSince !== undefined && other.frame.key?.digest !== key.digest
@@ -101,7 +101,7 @@ export class KeyedCalls {
     if (info.readOnly.has(frame.method) || log.agenda.call(entryIdOf(key)) !== undefined) return false
     log.keys ??= new KeyTable()
     if (log.keys.hasRoom(key, log.agenda.callCount)) return false
-    this.#gate.answer(frame, tooMany(frame), log.sequence, once(this.#gate.confirmed(log.sequence)), reply)
+    this.#gate.answer(tooMany(frame), once(this.#gate.confirmed(log.sequence)), reply)
     return true
   }
 

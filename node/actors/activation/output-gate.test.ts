@@ -35,21 +35,6 @@ async function crash(mesh: RuntimeMesh, key: string): Promise<string> {
   return [...mesh.nodes.keys()][0]!
 }
 
-test('guarantees G3: the host dies during a synced call, which takes effect once', async () => {
-  for (let delayMs = 0; delayMs < 24; delayMs += 2) {
-    const mesh = await peers()
-    await mesh.await(mesh.node('a').runtime.ref(Counter, 'x').increment(1))
-    const host = mesh.hostOf('Counter/x')
-    const other = [...mesh.nodes.keys()].find((name) => name !== host)!
-    const counter = mesh.node(other).runtime.ref(Counter, 'x')
-    const call = counter.with({ durability: 'synced' }).increment(1)
-    await mesh.clock.run(delayMs)
-    mesh.crash(host)
-    expect(await mesh.await(call)).toBe(2)
-    expect(await mesh.await(counter.get())).toBe(2)
-  }
-})
-
 test.each([
   ['its change', (ref: ActorRef<Loose>) => ref.add(1), 3],
   ['what it saw', (ref: ActorRef<Loose>) => ref.get(), 2],
@@ -59,7 +44,7 @@ test.each([
     const mesh = await peers()
     const loose = mesh.node('a').runtime.ref(Loose, 'x')
     for (const by of [1, 1]) await mesh.await(loose.add(by))
-    expect(await mesh.await(call(loose.with({ durability: 'replicated' })))).toBe(count)
+    expect(await mesh.await(call(loose.with({ durability: 'synced' })))).toBe(count)
     const there = await crash(mesh, 'Loose/x')
     expect(await mesh.await(mesh.node(there).runtime.ref(Loose, 'x').get())).toBe(count)
   },
@@ -75,8 +60,13 @@ test('sends and generators take no durability, and other values are refused', as
   await expect(mesh.await(runtime.ref(Teller, 't').tell())).rejects.toMatchObject(refused)
   const items = runtime.ref(Loose, 'x').with({ durability: 'synced' }).items()[Symbol.asyncIterator]()
   await expect(mesh.await(items.next())).rejects.toMatchObject(refused)
-  const wrong = { durability: 'gold' as 'synced' }
-  await expect(mesh.await(runtime.ref(Counter, 'x').with(wrong).increment(1))).rejects.toMatchObject(refused)
+  const advice = /the only durability is 'synced'.*checkpoint: /
+  const wrong = { durability: 'replicated' as 'synced' }
+  await expect(mesh.await(runtime.ref(Counter, 'x').with(wrong).increment(1))).rejects.toThrow(advice)
+  class Cheap extends Counter {
+    static override readonly options = { ...Counter.options, ...wrong }
+  }
+  await expect(mesh.add('z', [Cheap])).rejects.toThrow(advice)
 })
 
 test('an unknown option is refused, however the call is made', async () => {

@@ -103,33 +103,10 @@ export class OutputGate {
     return { base, gate: once(passed), leave: () => this.confirmed(base.sequence) }
   }
 
-  /** Replies when the gate opens, and the record is as durable as the call asks for. */
-  answer(frame: CallFrame, answer: Answer, record: number, gate: Gate, reply: Reply): void {
-    const needsSync = frame.durability === 'synced'
+  /** Replies when the gate opens. */
+  answer(answer: Answer, gate: Gate, reply: Reply): void {
     const deleted = this.#deleted
     const passed: Gate = deleted ? (open) => deleted(() => gate(open)) : gate // self-deletion X3
-    passed(() => {
-      if (!needsSync) return reply(answer)
-      this.#sync(record).then(
-        (isSynced) => isSynced && reply(answer),
-        () => {}, // the actor has ended here, and its calls with it
-      )
-    })
-  }
-
-  /**
-   * Resolves with true when the record is on the disks of a majority, and with false if the actor has moved. Only the
-   * present journal can be synced, so a record in an older one is written again, as a snapshot.
-   */
-  async #sync(record: number): Promise<boolean> {
-    const { log, journal } = this.#init
-    for (;;) {
-      await log.whenDurable(record)
-      const { position } = log
-      if (position !== undefined && (await journal.sync(position))) return true
-      if (log.position !== position) continue
-      await log.writeSnapshot()
-      if (log.position === position) return false
-    }
+    passed(() => reply(answer))
   }
 }

@@ -104,14 +104,7 @@ export class ActorRepairs {
     const result = encodeWithin(services, wrapped(entry.key, toSend(log), services.cipher))
     const reply = this.#take(job)
     const gate = this.#gate(log)
-    if (reply)
-      gate.answer(
-        job.frame,
-        { kind: 'result', result },
-        log.sequence,
-        once(gate.confirmed(log.sequence)),
-        reply,
-      )
+    if (reply) gate.answer({ kind: 'result', result }, once(gate.confirmed(log.sequence)), reply)
   }
 
   #write(job: Job, replacement: Replacement): void {
@@ -133,7 +126,7 @@ export class ActorRepairs {
     const call = { ...frame.id, floors: frame.floors, result }
     log.commit(patches, call, withAlarms(log.agenda, replacement), false, did)
     const done = log.whenDurable(log.sequence).then(() => this.#restartIfBarred())
-    this.#gate(log).answer(frame, { kind: 'result', result }, log.sequence, once(done), reply)
+    this.#gate(log).answer({ kind: 'result', result }, once(done), reply)
     replaced() // F2
   }
 

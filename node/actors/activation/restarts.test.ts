@@ -6,7 +6,7 @@ import { TestClock } from '../../../testnet/in-process/test-support/clocks.ts'
 import { Restarts, type RestartsInit, STEADY_MS } from './restarts.ts'
 
 const boot = bootId(peerId('a'), '1')
-const options = { maxRestarts: -1, class: { level: 'replicated', keepers: 1 }, labels: {} }
+const options = { maxRestarts: -1, class: { keepers: 1 }, labels: {} }
 
 test('steady actors are reported once while the registry is slow, and again if the report fails', async () => {
   const clock = new TestClock()

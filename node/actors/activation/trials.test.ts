@@ -9,7 +9,7 @@ import { Trials, type TrialsInit } from './trials.ts'
 const boot = bootId(peerId('a'), '1')
 const entry: ActorEntry = {
   key: actorKey('Parser', 'a'),
-  options: { maxRestarts: -1, class: { level: 'replicated', keepers: 1 }, labels: {} },
+  options: { maxRestarts: -1, class: { keepers: 1 }, labels: {} },
   init: new Uint8Array(),
   incarnation: 1,
   epoch: 5,

@@ -22,6 +22,7 @@ import { MAX_TIMEOUT_MS, NO_LIMIT_MS, Sweep, sleep } from '../../timing.ts'
 import { tracing } from '../../tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import type { Query } from '../messages/watch-frames.ts'
+import { checkDurability } from '../type/durability.ts'
 import { DEAD_LETTERS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls } from './call-errors.ts'
@@ -259,7 +260,7 @@ export class Client {
     const chain = scope?.chain ?? []
     if (chain.length >= MOST_RETURNS && chain.filter((key) => key === target.key).length >= MOST_RETURNS)
       throw tooDeep(chain, target.key)
-    checkDurability(options)
+    checkDurability(options.durability, 'durability')
     const signal = anySignal(options.signal, scope?.signal)
     if (signal?.aborted) throw cancelled(target, method, signal, executedBefore(scope))
     const encoded = this.#encode(target, method, args)
@@ -495,13 +496,6 @@ const nothing = (): void => {}
 /** The answer to a call of an agenda. An undefined error means a result. */
 export interface Delivered {
   readonly error: unknown
-}
-
-function checkDurability({ durability }: CallOptions): void {
-  if (durability === undefined || durability === 'replicated' || durability === 'synced') return
-  throw new BadInputError(
-    `durability is ${JSON.stringify(durability)}: give 'replicated' or 'synced', or leave it out`,
-  )
 }
 
 function checkSendOptions(options: CallOptions, method: string): void {

@@ -40,7 +40,6 @@ import {
 } from '../../../mesh/ids.ts'
 import { calledEpoch } from '../../../mesh/registry/life-numbers.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
-import type { Durability } from '../../api/call-options.ts'
 import { callEnded } from '../../api/channels.ts'
 import { CallExpiredError, type Executed, MeshUnavailableError } from '../../api/errors.ts'
 import type { Way } from '../../driver/mesh-handle.ts'
@@ -97,7 +96,7 @@ export interface OutgoingCallInit extends Outgoing {
   /** An abort ends the call at once, and it is never sent again. */
   readonly signal: AbortSignal | undefined
   readonly system?: true | undefined
-  readonly durability?: Durability | undefined
+  readonly durability?: 'synced' | undefined
   readonly key?: CallKey | undefined
   readonly trace?: TraceHeaders | undefined
   /** As in {@link CallFrame}. */

@@ -34,10 +34,9 @@ async function stage() {
 
 test('T1 an old journal stays until the copies are on the disks of a majority', async () => {
   const { mesh, add, restart, isRetired } = await stage()
-  // The keepers take the blocks of journals, but never hear that they should sync them.
   const { fate } = mesh.network
   mesh.network.fate = (_from, _to, message) =>
-    message.kind === 'append' && message.sync && mesh.registry.journals.has(message.log) ? 'lost' : 0
+    message.kind === 'ack' && mesh.registry.journals.has(message.log) ? 'lost' : 0
   await mesh.await(mesh.roll('a'))
   await mesh.clock.run(3000)
   expect(isRetired()).toBe(false)

@@ -1,15 +1,12 @@
 // Writes what some actors have in older journals into the present one: their states, the history that their types promise,
 // and tombstones. cleaner.ts says when. An actor that sleeps gets no object for that.
 //
-//  T1 The old journals may have been on disk for long. So what replaces their records is on the disks of a majority first,
-//     whatever the class asks for new records. Otherwise a power failure could destroy data that would have survived
-//     without the copy.
+//  T1 A name counts as copied only when its copy is acknowledged, because the old journals are deleted afterwards.
 //  T2 A name is copied as it is known in its turn. Otherwise an earlier life of it could take the place of the present
 //     one.
 //  T3 A log is copied whether or not it has an object, because its start may fail for a long time.
 //  T4 A tombstone stays as long as an older source has a record of its name.
 
-import type { Position } from '../../../checkpoint/records/actor-log.ts'
 import { type ActorKey, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
 import type { JournalClass } from '../../../mesh/log-types.ts'
 import { isOnDisks } from '../../../mesh/registry/archived.ts'
@@ -26,11 +23,8 @@ const PATIENCE_MS = 5000
 const MOST_TRIES = 8
 const NO_BODY = new Uint8Array()
 
-/**
- * Makes sure that nothing of the name depends on some journals. Resolves with the place in a journal of this boot on
- * which it depends instead.
- */
-type Move = (resident: Resident) => Promise<Position | undefined>
+/** Resolves once nothing of the name depends on some journals. */
+type Move = (resident: Resident) => Promise<void>
 
 export interface Copied {
   /** The present journal, which has it all. */
@@ -74,13 +68,12 @@ export class Copier {
       move: async (resident) => {
         const { key, entry, group, passive } = resident
         // An index on disk has only the last of two equal tombstones, which may be beyond the shard's release.
-        if (passive?.isTombstone && passive.journal === to && passive.incarnation === deleted.get(key))
-          return passive
+        if (passive?.isTombstone && passive.journal === to && passive.incarnation === deleted.get(key)) return
         if (entry === undefined) return this.#entomb(resident, deleted.get(key)!, to)
-        if (group.key === key) return undefined // shards S1: its own entry hides the shard's records
+        if (group.key === key) return // shards S1: its own entry hides the shard's records
         return this.#copyState(resident, entry, undefined, to) // a record of the next life says it, too
       },
-      finish: async () => -1,
+      finish: async () => true,
     }))
   }
 
@@ -95,33 +88,27 @@ export class Copier {
   }
 
   /**
-   * Begins again if the journal is rolled, because only the present one can be synced (T1). `finish` is like
+   * Begins again if the journal is rolled, so that one journal has it all. `finish` is like
    * {@link carryHistories}.
    */
   async #inOneJournal(
     wanted: JournalClass,
     names: readonly ActorKey[],
-    plan: (to: LogKey) => { readonly move: Move; readonly finish: () => Promise<number | undefined> },
+    plan: (to: LogKey) => { readonly move: Move; readonly finish: () => Promise<boolean> },
   ): Promise<Copied> {
     const { journals, residents, clock } = this.#init
     for (let tries = 0; tries < MOST_TRIES; tries++) {
       const journal = await journals.current(wanted)
       const { move, finish } = plan(journal.key)
       const open = new Set(names)
-      let index = -1
       const moves = names.map(async (key) => {
-        const position = await residents.with(key, (resident) => move(staying(resident))) // T2
-        index = Math.max(index, position?.index ?? -1)
-        open.delete(key)
+        await residents.with(key, (resident) => move(staying(resident))) // T2
+        open.delete(key) // T1
       })
       await within(clock, Promise.allSettled(moves), PATIENCE_MS, undefined)
       const failed = new Set(open)
-      const carried = journal.rolled ? undefined : await finish()
-      if (carried === undefined || journal.rolled) continue
-      const last = { journal: journal.key, index: Math.max(index, carried) }
-      if (last.index < 0 || (await within(clock, journals.side(wanted).sync(last), PATIENCE_MS, false)))
-        return { journal: journal.key, failed } // T1
-      if (!journal.rolled) break
+      const isCarried = !journal.rolled && (await finish())
+      if (isCarried && !journal.rolled) return { journal: journal.key, failed }
     }
     throw new Error('no journal took the copies')
   }
@@ -131,42 +118,36 @@ export class Copier {
     entry: ActorEntry,
     from: LogKey | undefined,
     to: LogKey,
-  ): Promise<Position | undefined> {
-    if (passive?.journal === to) return passive
+  ): Promise<void> {
+    if (passive?.journal === to) return
     if (activation === undefined) {
       const at = passive?.journal ?? newest?.source.journal
-      if (at === undefined) return undefined
+      if (at === undefined) return
       const journal = this.#init.mesh.registry?.journals.get(at)
-      if (at !== (from ?? at) && journal !== undefined && isOnDisks(journal)) return undefined // T1
+      if (at !== (from ?? at) && journal !== undefined && isOnDisks(journal)) return
     }
     const { residents, members } = this.#init
     const position = await residents.activationOf(entry, newest).copy(({ journal }) => journal !== to)
-    if (position === undefined && members.shardOf(entry)) return this.#firstRecord(activation!, to)
-    return position
+    if (position === undefined && members.shardOf(entry)) await this.#firstRecord(activation!, to)
   }
 
   /**
    * If the first start of a member never ends, only a tombstone would keep a former life of its name away. An entry
    * does that, too.
    */
-  async #firstRecord(activation: Activation, to: LogKey): Promise<Position | undefined> {
+  async #firstRecord(activation: Activation, to: LogKey): Promise<void> {
     const { entry, log } = activation
     await within(this.#init.clock, activation.activate(), PATIENCE_MS / 2, undefined)
-    if (log.now !== undefined) return activation.copy(({ journal }) => journal !== to)
-    await this.#init.members.detach(entry, log.details)
-    return undefined
+    if (log.now !== undefined) await activation.copy(({ journal }) => journal !== to)
+    else await this.#init.members.detach(entry, log.details)
   }
 
-  async #keepTombstone(
-    resident: Resident,
-    from: LogKey | undefined,
-    to: LogKey,
-  ): Promise<Position | undefined> {
+  async #keepTombstone(resident: Resident, from: LogKey | undefined, to: LogKey): Promise<void> {
     const { key, group, passive, newest } = resident
     const record = passive ?? newest
     const at = passive?.journal ?? newest?.source.journal
-    if (at === to && passive) return passive
-    if (!record?.isTombstone) return undefined // the registry remembers the deletion (shards S3)
+    if (at === to && passive) return
+    if (!record?.isTombstone) return // the registry remembers the deletion (shards S3)
     return this.#entomb(
       resident,
       record.incarnation,
@@ -180,17 +161,16 @@ export class Copier {
     incarnation: number,
     to: LogKey,
     isNeeded: boolean | Promise<boolean> = true,
-  ): Promise<Position | undefined> {
+  ): Promise<void> {
     const { journals, residents } = this.#init
-    const write = async (): Promise<Position | undefined> => {
-      if (!(await isNeeded)) return undefined
+    const write = async (): Promise<void> => {
+      if (!(await isNeeded)) return
       const life = { incarnation, epoch: group.epoch, sequence: 0 }
       const index = await journals
         .side(group.options.class)
         .carry(to, [{ head: { actor, ...life, kind: 'tombstone' }, body: NO_BODY }])
       if (index === undefined) throw new Error(`${to} was rolled`)
       residents.entombed(actor, { ...life, journal: to, index, bytes: 0, isTombstone: true })
-      return { journal: to, index }
     }
     return residents.hold(actor, write()) // the first record of a next life must come after it
   }

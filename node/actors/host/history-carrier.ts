@@ -115,15 +115,12 @@ export interface Carriage {
   readonly room: { bytes: number }
 }
 
-/**
- * Resolves with the last block that was written, or -1 if there was nothing to write. Undefined: the journal was rolled
- * meanwhile.
- */
+/** Resolves with true once all is acknowledged, or with false if the journal was rolled meanwhile. */
 export async function carryHistories(
   reader: JournalReader,
   promised: readonly Promised[],
   { side, from, to, newKey, room }: Carriage,
-): Promise<number | undefined> {
+): Promise<boolean> {
   const choices = new Map(promised.map((each) => [nameOf(each.entry), new Choice(each)]))
   const all = await placesOf(reader, promised, to)
   // The last copy of a piece is chosen. A newer journal may have only some parts of a record, under another key.
@@ -133,7 +130,6 @@ export async function carryHistories(
   for await (const [choice, piece] of look(reader, choices, oldLast)) choice.add(piece)
   for (const choice of choices.values()) choice.choose()
   const records = chosen(reader, choices, from)
-  let last: number | undefined = -1
   let batch: EncodedRecord[] = []
   let bytes = 0
   for await (const record of newKey ? reencrypted(records, newKey) : records) {
@@ -141,12 +137,11 @@ export async function carryHistories(
     bytes += record.body.length
     room.bytes += record.body.length
     if (bytes < WRITE_BYTES) continue
-    last = await side.carry(to, batch, room.bytes)
-    if (last === undefined) return undefined
+    if ((await side.carry(to, batch, room.bytes)) === undefined) return false
     batch = []
     bytes = 0
   }
-  return batch.length === 0 ? last : side.carry(to, batch, room.bytes)
+  return batch.length === 0 || (await side.carry(to, batch, room.bytes)) !== undefined
 }
 
 /** A carried record for each chosen piece. */

@@ -40,7 +40,6 @@ const CREATED = 'it was created while a stand-in answered for it'
 /** There is never a record (N1). */
 const NO_JOURNAL: Omit<JournalSide, 'confirm'> = {
   congested: () => false,
-  sync: async () => true,
   mark: () => {},
   carry: async () => undefined,
 }
@@ -92,8 +91,7 @@ export class StandIns {
         kind: 'retry',
         why: `it does not exist, and ${MAX_THREADS} threads answer for such actors already`,
       })
-    // There is no record that could be made more durable.
-    standIn.receive({ ...frame, durability: undefined }, (answer) => reply(withAdvice(answer, info)))
+    standIn.receive(frame, (answer) => reply(withAdvice(answer, info)))
   }
 
   /** Returns the entry of a stand-in, or why the watcher has to ask another peer. Throws if the method cannot be watched. */

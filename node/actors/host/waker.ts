@@ -3,8 +3,8 @@
 // loads them.
 //
 //  U1 A line counts only if that archive has the actor's newest record. Otherwise the newer one says when it is due.
-//  U2 The registry learns how far a list has only lines that do not count, so that the next home begins there. The
-//     present journal is synced first: without its records, such a line would count again. An accepted loss undoes it.
+//  U2 The registry learns how far a list has only lines that do not count, so that the next home begins there. Only
+//     acknowledged records outdate a line. An accepted loss undoes it.
 
 import { type Due, dueOf } from '../../../checkpoint/records/archive-index.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
@@ -173,17 +173,7 @@ export class Waker {
     }
     if (cursor.settled[0] === before || !this.#isPresent(cursor)) return
     const actors = [...groups.values()].map(({ key: actor, epoch }) => ({ actor, epoch }))
-    await this.#sync(cursor)
     await mesh.command({ kind: 'woken', journal: extent.journal, dueFrom: cursor.settled[0], actors })
-  }
-
-  /** The newer records that are in the present journal (U2). */
-  async #sync({ use }: Cursor): Promise<void> {
-    const { journals } = this.#init
-    const { key: journal } = await journals.current(use.journal.class)
-    const index = (journals.acknowledged(journal) ?? 0) - 1
-    if (index >= 0 && !(await journals.side(use.journal.class).sync({ journal, index })))
-      throw new Error(`${journal} was rolled`)
   }
 
   #hasLeft({ entry, activation, passive, newest }: Resident, journal: LogKey): boolean {

@@ -1,6 +1,5 @@
 // Writes the journals of this boot, with one batcher per journal class, and confirms for reads that they are not sealed.
 
-import type { Position } from '../../../checkpoint/records/actor-log.ts'
 import { Batcher, type BlockLog, type RecordSource } from '../../../checkpoint/records/batcher.ts'
 import type { EncodedRecord } from '../../../checkpoint/records/records.ts'
 import type { LogKey } from '../../../mesh/ids.ts'
@@ -31,8 +30,6 @@ export interface JournalSide {
   readonly congested: () => boolean
   /** Resolves when a round that started after the call has shown that this boot's journal is not sealed. */
   readonly confirm: () => Promise<void>
-  /** Resolves with true once that block is on the disks of a majority, or with false if it is not in the present journal. */
-  readonly sync: (position: Position) => Promise<boolean>
   /** The source has something to write. */
   readonly mark: (source: RecordSource) => void
   /**
@@ -106,7 +103,6 @@ export class JournalWriter {
       side = {
         congested: () => batcher.backlogBytes > MAX_BACKLOG_BYTES,
         confirm: () => this.confirm(wanted),
-        sync: (position) => this.#sync(wanted, position),
         mark: (source) => batcher.mark(source),
         carry: (journal, records, room = 0) => this.#carry(wanted, batcher, journal, records, room),
       }
@@ -223,11 +219,6 @@ export class JournalWriter {
       const journal = await this.current(wanted)
       if (await this.#unlessRolled(journal, journal.confirm())) return
     }
-  }
-
-  async #sync(wanted: JournalClass, { journal: key, index }: Position): Promise<boolean> {
-    const journal = await this.current(wanted)
-    return journal.key === key && this.#unlessRolled(journal, journal.sync(index))
   }
 
   async #carry(

@@ -19,7 +19,6 @@ import {
   where,
 } from '../../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, CallerId } from '../../../mesh/ids.ts'
-import type { Durability } from '../../api/call-options.ts'
 import type { Executed } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../tracing.ts'
 import { type AwaitedRun, type Edge, MAX_LINKS, type ProbeFrame, type RefuseFrame } from './cycle-frames.ts'
@@ -49,7 +48,7 @@ export interface CallFrame extends ActorVersion {
   /** The method is a system call (system-calls.ts), which no app can name. */
   readonly system?: true | undefined
   /** How durable the call's change, or the state that it saw, must be before the answer, if that is more than the type asks for. */
-  readonly durability?: Durability | undefined
+  readonly durability?: 'synced' | undefined
   /** Calls with the same one are repeats of each other (keyed-calls.ts). */
   readonly key?: CallKey | undefined
   /** How many hosts or threads were lost with the call; missing if none. */
@@ -132,7 +131,6 @@ const name = text()
 const yes = optional(oneOf(true))
 const actor = text<ActorKey>()
 const id = object<CallId>({ caller: text<CallerId>(), n: count, path: name })
-const durability = oneOf('replicated', 'synced')
 
 /** The causes and inner errors of an error have some, too. */
 function errorAt(depth: number): Reader<ErrorFrame> {
@@ -184,7 +182,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     args: bytes,
     stream: yes,
     system: yes,
-    durability: optional(durability),
+    durability: optional(oneOf('synced')),
     key: optional(callKey),
     failures: optional(count),
     after: optional(count),

@@ -11,6 +11,7 @@ import { BadInputError, UnknownMethodError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
 import { RECORD } from '../../api/watch.ts'
 import { type RelaxedOf, relaxedOf } from './checkpoint-policy.ts'
+import { checkDurability } from './durability.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { type KeptHistory, keptHistoryOf } from './kept-history.ts'
 import { checkLabels, placementOf } from './placement.ts'
@@ -230,19 +231,13 @@ function registryOptions(name: string, input: ActorOptions): GroupOptions {
   const keepers = limit(name, 'keepers', wanted.count ?? DEFAULT_KEEPERS, 1)
   if (keepers > MAX_KEEPERS)
     throw new BadInputError(`${name}.options.keepers is ${keepers}, but must be at most ${MAX_KEEPERS}`)
-  const level = input.durability ?? 'replicated'
-  if (level !== 'replicated' && level !== 'synced') {
-    throw new BadInputError(
-      `${name}.options.durability is ${JSON.stringify(level)}, but must be 'replicated' or 'synced'`,
-    )
-  }
+  checkDurability(input.durability, `${name}.options.durability`)
   const placement = placementOf(name, input)
   checkLabels(input.labels ?? {}, `${name}.options.labels`)
   checkLabels(wanted.labels ?? {}, `${name}.options.keepers.labels`)
   return {
     maxRestarts: limit(name, 'maxRestarts', input.maxRestarts ?? -1, -1),
     class: {
-      level,
       keepers,
       ...(wanted.labels === undefined ? {} : { labels: wanted.labels }),
       ...(wanted.peers === undefined ? {} : { peers: wanted.peers }),

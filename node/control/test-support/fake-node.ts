@@ -77,7 +77,6 @@ const actor = (name: string, status: ActorStatus['status']): ActorStatus => ({
   restarts: 2,
   keepers: [{ peerId: '12D3KooWFakePeerOne', name: 'shop-1' }],
   keepersWanted: 3,
-  durability: 'replicated',
 })
 
 export const groupOfOne = ({ name, ...status }: ActorStatus): GroupStatus => ({

@@ -41,7 +41,7 @@ export const pointer = {
   addresses: { [peer]: ['/ip4/1.2.3.4/tcp/1'] },
 }
 const bytes = Uint8Array.of(1, 2, 3)
-const journalClass = { level: 'synced', keepers: 3, labels: { a: 'b' } }
+const journalClass = { keepers: 3, labels: { a: 'b' } }
 /** That of `B/c`. */
 const shard = 'B shard 99'
 export const shardOptions = { maxRestarts: -1, class: journalClass, labels: {} }
@@ -173,7 +173,7 @@ export const samples = [
     commit: 0,
     pointer,
   },
-  { kind: 'ack', log, store: 's', length: 1, synced: 0 },
+  { kind: 'ack', log, store: 's', length: 1 },
   { kind: 'logSealed', log, store: 's' },
   { kind: 'unknown', log, store: 's' },
   { kind: 'seal', log, store: 's', order: 2, ballot, registry: true, force: 'none' },
@@ -184,7 +184,6 @@ export const samples = [
     ballot,
     length: 1,
     hash: 'h',
-    tainted: false,
     accepted: { ballot, successor },
   },
   {
@@ -194,7 +193,6 @@ export const samples = [
     ballot,
     length: 1,
     hash: 'h',
-    tainted: false,
     filled: { length: 3, hash: 'h' },
   },
   { kind: 'nack', log, store: 's', ballot, promised: ballot },

@@ -193,9 +193,7 @@ const facts = await written(async (file) => {
     facts: { storeId: 's' as StoreId, boots: [boot], logs: {}, peers },
     version: 0,
   })
-  await journal.append([
-    { pointer, logs: { [log]: { key: log, class: 'synced', systemBoot: 'b', order: 1 } } },
-  ])
+  await journal.append([{ pointer, logs: { [log]: { key: log, class: 'journal', order: 1 } } }])
   await journal.append([
     { logs: { [log]: null }, peers },
     { journalFloor: 2, copied: 'torn' },
@@ -204,7 +202,7 @@ const facts = await written(async (file) => {
 })
 
 const lengths = await written(async (file) => {
-  await (await LengthsFile.create(file, 'a start', new Map([[log, 3]]), 2)).close()
+  await (await LengthsFile.create(file, new Map([[log, 3]]), 2)).close()
 })
 
 const key = Buffer.from(log, 'hex')
@@ -302,7 +300,7 @@ export const stored: Targets = {
   'lengths-file': target({
     seeds: [lengths],
     share: 5,
-    read: (bytes) => readPromised(asFile(bytes), 'a start'),
+    read: (bytes) => readPromised(asFile(bytes)),
   }),
   backups: backupTarget(backups, []),
   'tagged-backups': backupTarget([taggedBackup], [cipher]),

@@ -3,8 +3,8 @@
 import { randomBytes } from 'node:crypto'
 import { Actor } from '../../node/index.ts'
 
-export class SyncedLedger extends Actor<{ tokens: string[]; padding: string }> {
-  static readonly options = { durability: 'synced', readOnly: ['tokens'] } as const
+export class Ledger extends Actor<{ tokens: string[]; padding: string }> {
+  static readonly options = { readOnly: ['tokens'] } as const
   override state = { tokens: [] as string[], padding: '' }
 
   /** Writes a record of about that many bytes. The size decides in which files it is stored. */
