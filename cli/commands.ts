@@ -35,6 +35,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     members: async () => (await import('./members.ts')).membersCommand,
     invite: async () => (await import('./invite.ts')).inviteCommand,
     role: async () => (await import('./role.ts')).roleCommand,
+    remove: async () => (await import('./remove.ts')).removeCommand,
     expel: async () => (await import('./expel.ts')).expelCommand,
     'rotate-secret': async () => (await import('./rotate-secret.ts')).rotateSecretCommand,
   },

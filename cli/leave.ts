@@ -6,14 +6,15 @@ import { EXIT } from './helpers/exit-codes.ts'
 export const leaveCommand: CommandSpec = {
   usage: 'leave',
   summary: 'Hand the actors of the running node over, and end it.',
-  details: 'Like Ctrl-C in its terminal. The data directory stays, and the peer can return with it.',
+  details:
+    'Like Ctrl-C in its terminal. The peer keeps its vote and its copies, and returns with its data directory. "mesh remove" takes it out of the mesh.',
   async run(run) {
     const client = run.services.control(run.options().dataDir)
     const { name } = await client.send('GET /v1/status')
     const { handedOver } = await client.send('POST /v1/leave')
     run.print({ left: name, handedOver }, () =>
       handedOver
-        ? `${name} has left the mesh\n`
+        ? `${name} has handed its actors over, and stopped\n`
         : `${name} has stopped without handing its actors over. The others recover them from their copies\n`,
     )
     return handedOver ? EXIT.ok : EXIT.notHandedOver

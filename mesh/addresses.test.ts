@@ -52,6 +52,7 @@ test('a peer that is here has the addresses that it tells, and old ones are forg
   ])
 })
 
-test('who left is not looked for', () => {
+test('who left is looked for only while it keeps copies', () => {
+  expect(wanted({ registry: 'registry', view: ['left', 'view'] })?.size).toBe(1)
   expect(wanted({ disk: 'disk', pointer: 'pointer', view: ['left', 'view'] })?.size).toBe(0)
 })

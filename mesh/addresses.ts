@@ -2,6 +2,7 @@
 
 import type { PeerId } from './ids.ts'
 import type { Pointer, StoreFacts } from './log-types.ts'
+import { isLost } from './membership/facts.ts'
 import type { Member } from './membership/types.ts'
 import type { Parts } from './parts.ts'
 import type { PeerEntry, RegistryState } from './registry/types.ts'
@@ -49,15 +50,14 @@ export class Addresses {
   }
 
   /**
-   * Stores where peers were last reachable, so that a whole mesh can find itself again after a stop. Peers that left
-   * are not stored: once the view has forgotten them, this peer would look for them for ever. A dead peer without a
-   * place in the registry has also left, but its farewell was lost.
+   * Stores where peers were last reachable, so that a whole mesh can find itself again after a stop. Absent peers
+   * without a place in the registry are not stored: this peer would look for them for ever.
    */
   #remember({ members, registry }: Seen): void {
     const { env, membership } = this.#parts
     const changed: Record<PeerId, readonly string[]> = {}
     for (const { peer, liveness, description } of members) {
-      const hasLeft = liveness === 'left' || (liveness === 'dead' && registry?.peers.has(peer) === false)
+      const hasLeft = isLost(liveness) && registry?.peers.has(peer) === false
       const addresses = liveness === 'alive' ? description.addresses : []
       if (peer === env.self || (addresses.length === 0 && !hasLeft)) continue
       const text = addresses.join(' ')
@@ -92,7 +92,7 @@ export class Addresses {
     // It may have left while this peer was away.
     for (const { peer, left } of registry?.access.members ?? []) if (left) wanted.delete(peer)
     for (const { peer, liveness, description } of members) {
-      if (liveness === 'left') wanted.delete(peer)
+      if (liveness === 'left' && !registry?.peers.has(peer)) wanted.delete(peer)
       else if (description.addresses.length === 0) continue
       else if (liveness === 'alive') wanted.set(peer, description.addresses)
       else add(peer, description.addresses)

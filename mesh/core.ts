@@ -455,6 +455,7 @@ export class MeshCore {
 
   /** This boot has ended. Its peer goes on as a new one. */
   #fence(): void {
+    this.#leaving.bootEnded()
     if (this.#leaving.isGone) return // leaving L4: a new boot would join the mesh again while the process ends
     const env = this.#env
     const old = env.boot

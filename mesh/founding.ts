@@ -17,8 +17,8 @@ import { emptyRegistry } from './registry/state.ts'
 /** The founder's log 0 has one keeper: itself. Its key is the identity of the mesh. */
 export function foundMesh(env: Env, logs: KeptLogs, then: (log: ChosenLog, length: number) => void): void {
   env.createLog((key) => {
-    const blocks = snapshotBlocks(emptyRegistry(key, env.settings.shards), env.codec)
     const keepers = [{ peer: env.self, store: env.store }]
+    const blocks = snapshotBlocks({ ...emptyRegistry(key, env.settings.shards), keepers }, env.codec)
     const first: ChosenLog = {
       term: 0,
       writer: env.boot,

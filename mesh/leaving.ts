@@ -1,9 +1,9 @@
-// A graceful leave: this peer announces it, its actors move away, it passes the head on, others copy the logs that it
-// keeps, and it goes. All of it takes at most leaveTimeoutMs. What could not be handed over stays on this disk and
-// returns with it.
+// A planned stop: this peer announces it, its actors move away, it passes the head on, and it goes. It stays a keeper,
+// and waits for successors only where a log would lose its majority (docs/adr/0047). All of it takes at most
+// leaveTimeoutMs. What could not be handed over stays on this disk and returns with it.
 //
 //  L1 A peer departs only once the committed registry has its present boot as leaving. Before that, it can become a
-//     home or a keeper at any moment.
+//     home at any moment.
 //  L2 If no peer that could keep its logs stays, they stay on its disk. But it waits until the others that are leaving
 //     have written what they have: their actors are released and their journals closed. The head goes last, because it
 //     tells them.
@@ -13,10 +13,11 @@
 //  L4 A peer that has left stays away while its process ends: whatever it hears, it takes no new boot.
 
 import type { Leadership } from './head/leadership.ts'
-import type { BootId } from './ids.ts'
+import type { BootId, PeerId } from './ids.ts'
 import type { Journals } from './journals.ts'
 import type { Member } from './membership/types.ts'
 import type { Parts } from './parts.ts'
+import { majority } from './quorum.ts'
 import type { RegistryState } from './registry/types.ts'
 
 type State = 'staying' | 'handing-over' | 'departing' | 'gone'
@@ -25,6 +26,9 @@ export interface LeavingParts extends Parts {
   readonly leadership: Leadership
   readonly journals: Journals
 }
+
+/** Also while it finishes its last calls, which need a majority. */
+const isStopping = ({ boots }: RegistryState, { boot }: Member): boolean => boots.get(boot)?.planned === true
 
 export class Leaving {
   readonly #parts: LeavingParts
@@ -73,10 +77,11 @@ export class Leaving {
 
   tick(): void {
     if (!this.active || this.#state === 'gone') return
-    const { env, follower, journals, issuer } = this.#parts
+    const { env, follower, journals, issuer, leadership, plan } = this.#parts
     const state = follower.state
     if (this.#alone())
       return this.#isCutOff(state) ? this.#giveUp('it cannot reach any other peer') : this.#done(false)
+    if (this.#hasMeshStopped()) return this.#done(false)
     if (follower.hearsHead) this.#headAt = env.now
     if (env.now - this.#headAt >= 2 * env.settings.headTimeoutMs)
       return this.#giveUp('it reaches too few peers for the mesh to have a head') // L3
@@ -90,12 +95,18 @@ export class Leaving {
     if (this.#hosts(state)) return
     journals.closeAll()
     if (this.#isEnd(state)) return this.#isWaitedFor(state) ? undefined : this.#done(false) // L2
-    if (this.#writes(state) || this.#isNeeded(state)) return
+    if (this.#writes(state) || leadership.isWriting || plan.awaitsSuccessor(state)) return
     this.#state = 'departing'
     issuer.issue({ kind: 'left', peer: env.self, boot: env.boot }, (result) => {
-      if (result.ok || result.why === 'boot-dead') this.#done(result.ok)
+      if (result.ok || result.why === 'boot-dead') this.bootEnded()
       else if (this.#state === 'departing') this.#state = 'handing-over'
     })
+  }
+
+  /** The registry has ended this boot. If everything was handed over, that is what it was waiting for. */
+  bootEnded(): void {
+    const { env, follower } = this.#parts
+    if (this.#state === 'departing') this.#done(follower.state?.peers.has(env.self) === false)
   }
 
   /** Once for each boot, unless it is refused. */
@@ -135,6 +146,18 @@ export class Leaving {
     return this.#parts.membership.live().every(({ peer }) => peer === this.#parts.env.self)
   }
 
+  /** So many keepers of the registry have stopped in good order that no head is to be expected. */
+  #hasMeshStopped(): boolean {
+    const { env, membership, pointers, follower } = this.#parts
+    const keepers = pointers.current?.keepers ?? []
+    // Its farewell may have been lost.
+    const hasStopped = (peer: PeerId): boolean =>
+      membership.get(peer)?.liveness === 'left' ||
+      (follower.state?.peers.get(peer)?.leaving === true && !env.reaches(peer))
+    const rest = keepers.filter(({ peer }) => !hasStopped(peer))
+    return !follower.hearsHead && keepers.length > 1 && rest.length < majority(keepers.length)
+  }
+
   /** A peer that keeps logs is gone, and did not leave. */
   #isCutOff(state: RegistryState | undefined): boolean {
     const isLost = ({ peer, liveness, description }: Member): boolean =>
@@ -145,9 +168,10 @@ export class Leaving {
   }
 
   /** All present peers that keep logs are leaving, or all whose role would let them be the head. */
-  #isEnd({ peers }: RegistryState): boolean {
+  #isEnd(state: RegistryState): boolean {
+    const { peers } = state
     const { env, membership } = this.#parts
-    const staying = membership.live().filter(({ peer }) => !peers.get(peer)?.leaving)
+    const staying = membership.live().filter((member) => !isStopping(state, member))
     return (
       staying.every(({ peer }) => peers.get(peer)?.canKeep === false) ||
       !staying.some(({ peer }) => env.isHost(peer))
@@ -156,9 +180,12 @@ export class Leaving {
 
   #isWaitedFor(state: RegistryState): boolean {
     const { env, membership, leadership } = this.#parts
-    const leaving = membership.live().filter(({ peer }) => state.peers.get(peer)?.leaving === true)
-    if (leadership.isWriting) return leaving.some(({ peer }) => peer !== env.self)
-    return leaving.some(({ boot }) => this.#hosts(state, boot) || this.#writes(state, boot))
+    const stopping = membership.live().filter((member) => isStopping(state, member))
+    if (leadership.isWriting) return stopping.some(({ peer }) => peer !== env.self)
+    return stopping.some(
+      ({ peer, boot }) =>
+        state.peers.get(peer)?.leaving === false || this.#hosts(state, boot) || this.#writes(state, boot),
+    )
   }
 
   #hosts(state: RegistryState, boot = this.#parts.env.boot): boolean {
@@ -169,16 +196,6 @@ export class Leaving {
   #writes(state: RegistryState, of = this.#parts.env.boot): boolean {
     for (const { boot, status } of state.journals.values())
       if (boot === of && status.kind === 'open') return true
-    return false
-  }
-
-  /** It is the head, or a keeper on which others still rely. Both are moving to other peers, which takes a moment. */
-  #isNeeded(state: RegistryState): boolean {
-    const { env, leadership, pointers } = this.#parts
-    if (leadership.isWriting) return true
-    if (pointers.current?.keepers.some(({ store }) => store === env.store)) return true
-    for (const { keepers } of state.journals.values())
-      if (keepers.some(({ store }) => store === env.store)) return true
     return false
   }
 }

@@ -35,6 +35,11 @@ export interface MeshSettings {
    * a second failure.
    */
   readonly keeperLostAfterMs: number
+  /**
+   * The number of copies grows to this as peers join, 3 or 5, or to what a class asks for. Only a person lowers it, so
+   * it should not exceed the smallest size of a group that grows and shrinks by itself.
+   */
+  readonly maxCopies: number
   /** After a take-over, peers in the registry that nobody has heard of have this long to appear. */
   readonly absentPeerGraceMs: number
   /** If a step of a take-over or repair has no answer after this time, it is tried in another way. */
@@ -83,6 +88,7 @@ export const defaultMeshSettings: MeshSettings = {
   relayAfterMs: 1000,
   handOverAfterMs: 3000,
   keeperLostAfterMs: 2500,
+  maxCopies: 5,
   absentPeerGraceMs: 4000,
   stepTimeoutMs: 2000,
   registryMaxBlocks: 4096,

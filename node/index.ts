@@ -125,6 +125,7 @@ export type {
   ExpelOutcome,
   InviteOptions,
   InviteStatus,
+  RemoveOutcome,
   RoleOutcome,
   RotateOutcome,
 } from './api/membership.ts'

@@ -153,9 +153,10 @@ export class Invariants {
     const known = this.#successors.get(pointer.parent.key)
     if (known === undefined) {
       this.#successors.set(pointer.parent.key, pointer.key)
-      for (const keeper of pointer.keepers)
-        if (this.#diskOf(keeper) && !this.#holds(keeper, { key: pointer.key, order: pointer.term }, 1))
-          this.#fail(`protocol I5 keeper ${keeper.peer} of term ${pointer.term} has no snapshot`)
+      const of = { key: pointer.key, order: pointer.term }
+      const holding = pointer.keepers.filter((keeper) => !this.#diskOf(keeper) || this.#holds(keeper, of, 1))
+      if (holding.length < majority(pointer.keepers.length))
+        this.#fail(`protocol I5 only ${holding.length} keepers of term ${pointer.term} have its snapshot`)
     } else if (known !== pointer.key) this.#fail(`protocol I3 two successors of ${pointer.parent.key}`)
   }
 

@@ -117,11 +117,12 @@ test('a leave in good order passes the registry on', async () => {
   const { mesh, ids } = await started(5, 6)
   const journal = await mesh.await(mesh.peers.get(ids[0]!)!.driver.journal(three))
   await mesh.await(journal.append(new Uint8Array([1])))
-  const clean = await mesh.await(mesh.peers.get(ids[0]!)!.driver.leave())
-  expect(clean).toBe(true)
+  const { driver } = mesh.peers.get(ids[0]!)!
+  await mesh.await(driver.leave())
+  expect(driver.handedOver).toBe(true)
   mesh.kill(ids[0]!)
   await mesh.until('a new head', () => heads(mesh).length === 1 && heads(mesh)[0] === ids[1])
-  expect(mesh.peers.get(ids[1]!)!.driver.registry?.peers.size).toBe(4)
+  expect(mesh.peers.get(ids[1]!)!.driver.pointer?.keepers).toHaveLength(5)
 })
 
 test('peers leave one after the other, each within a second, the head as well', async () => {
@@ -131,10 +132,13 @@ test('peers leave one after the other, each within a second, the head as well', 
       const journal = await mesh.await(driver.journal(three))
       await mesh.await(journal.append(new Uint8Array([1])))
     }
-    for (const id of ids.slice(0, -1)) {
+    for (const id of ids) {
       const since = mesh.clock.now
-      expect(await mesh.await(mesh.peers.get(id)!.driver.leave())).toBe(true)
-      expect(mesh.clock.now - since).toBeLessThan(1000)
+      const { driver } = mesh.peers.get(id)!
+      await mesh.await(driver.leave())
+      expect(driver.handedOver).toBe(true)
+      // The fourth has to find out that there is no head any more.
+      expect(mesh.clock.now - since).toBeLessThan(id === ids[3] ? 2000 : 1000)
       mesh.kill(id)
     }
   }

@@ -91,15 +91,16 @@ test('two peers without a link depend on the third', async () => {
   await allSay(at, undefined)
 })
 
-test('the last peer is a single one once those that have left are expelled', async () => {
+test('the last peer is a single one once the others are removed', async () => {
   const { at, ids } = await three()
   const { driver } = at.live[0]!
   for (const peer of ids.slice(1)) {
     await at.mesh.await(at.mesh.peers.get(peer)!.driver.leave())
     at.mesh.kill(peer)
+    await allSay(at, /has stopped/)
+    await at.mesh.await(driver.command({ kind: 'remove', peer }))
+    await at.mesh.clock.run(5000)
   }
-  await allSay(at, /have left/)
-  for (const peer of ids.slice(1)) await at.mesh.await(driver.command({ kind: 'expel', peer, at: 0 }))
   expect(risksOf(driver)).toMatchObject([{ intended: true }])
 })
 

@@ -83,8 +83,8 @@ test('a peer that neither hosts nor keeps never becomes head', async () => {
   expect([...new Set(heads)]).toEqual([SERVER, HIGHER])
 })
 
-test('a peer that stays away is forgotten, and finds its boot dead if it returns', async () => {
-  const at = await meshOf(3, forgetful)
+test('a peer that stays away and was replaced is forgotten, and finds its boot dead if it returns', async () => {
+  const at = await meshOf(4, forgetful)
   const away = at.ids[2]!
   const boot = at.boot(away)
   await at.place('a', away, 'before')
@@ -99,7 +99,7 @@ test('a peer that stays away is forgotten, and finds its boot dead if it returns
   at.mesh.network.heal()
   await at.mesh.clock.run(20_000)
   expect(await at.tokens(away, 'a')).toEqual(['before', 'meanwhile'])
-  expect([listed(at), at.keepers('a').sort()]).toEqual([at.ids, at.ids])
+  expect(listed(at)).toEqual(at.ids)
 })
 
 test('peers whose copies a recovery waits for are not forgotten', async () => {

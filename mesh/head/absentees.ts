@@ -1,15 +1,16 @@
-// Peers that are gone for good, as when an autoscaler has ended their machines. The head takes the two steps of a leave for
-// them: `leaving` has their copies replaced, and `left` removes their entries. So a peer that has the last copy of
-// something is never forgotten. One that returns after all is admitted like any peer that has left.
+// Forgets peers that are gone for good, as when an autoscaler has ended their machines. The head takes the two steps of
+// a planned stop for them, but the second only once others have replaced all their copies. So a keeper is never
+// forgotten. One that returns after all is admitted like any peer that has left.
 
 import type { BootId } from '../ids.ts'
 import type { Parts } from '../parts.ts'
 import { isGone } from '../registry/access.ts'
-import type { Command, PeerEntry, RegistryState } from '../registry/types.ts'
+import { keepsAnything } from '../registry/copies.ts'
+import type { Command, RegistryState } from '../registry/types.ts'
 
 export class Absentees {
   readonly #parts: Parts
-  /** When this peer, as head, first saw that the boot was recovered and had no successor. */
+  /** When this peer, as head, first saw that the boot was over and had no successor. */
   #since: ReadonlyMap<BootId, number> = new Map()
 
   constructor(parts: Parts) {
@@ -20,17 +21,11 @@ export class Absentees {
     const { now, settings } = this.#parts.env
     const absent = [...state.peers.values()].filter(({ boot }) => isGone(state, boot))
     this.#since = new Map(absent.map(({ boot }) => [boot, this.#since.get(boot) ?? now]))
-    for (const entry of absent) {
-      const { peer, boot, leaving } = entry
-      if (now - this.#since.get(boot)! < settings.membership.forgetAfterMs) continue
+    for (const { peer, boot, store, leaving, removed } of absent) {
+      const hasSaidSo = removed || state.boots.get(boot)?.planned
+      if (!hasSaidSo && now - this.#since.get(boot)! < settings.membership.forgetAfterMs) continue
       if (!leaving) yield { kind: 'leaving', peer, boot }
-      else if (!this.#isKeeper(state, entry)) yield { kind: 'left', peer, boot }
+      else if (!keepsAnything(state, store)) yield { kind: 'left', peer, boot }
     }
-  }
-
-  #isKeeper({ journals }: RegistryState, { store }: PeerEntry): boolean {
-    return [this.#parts.pointers.current!, ...journals.values()].some(({ keepers }) =>
-      keepers.some((keeper) => keeper.store === store),
-    )
   }
 }

@@ -18,8 +18,7 @@ class Campaign {
   readonly own: string[] = []
   readonly chosen: string[] = []
   readonly gone: PeerId[] = []
-  mayKeepAlone = true
-  findsKeepers = true
+  isWellLinked = true
   readonly #candidate: Candidate
 
   constructor(nonce = '1', self = 'z') {
@@ -33,8 +32,7 @@ class Campaign {
     for (const block of blocks) follower.apply(block)
     this.#candidate = new Candidate(env, new PointerStore(env, pointer, () => {}), follower, {
       isGone: (id) => this.gone.includes(id),
-      mayKeepAlone: () => this.mayKeepAlone,
-      findsKeepers: () => this.findsKeepers,
+      isWellLinked: () => this.isWellLinked,
       chooseKeepers: () => [{ peer: peer('e'), store: store('e') }],
       holds: (_log, _term, then) => then(),
       chosen: ({ key }) => this.chosen.push(key),
@@ -257,27 +255,18 @@ test('C5 sealOwnFirst: it seals its own copy once that decides, so who is cut of
   expect(campaign.own).toEqual(['seal'])
 })
 
-test('C6 keepAlone: a candidate does not keep the registry alone while others are there that could', () => {
+test('C6 a candidate with bad links tries in the end, if nobody else has taken over', () => {
   const campaign = new Campaign()
-  const attempt = () => {
-    const ballot = campaign.begin()
-    for (const name of ['a', 'b', 'c']) campaign.sealed(name, ballot, 1)
-    campaign.acknowledged('made-0', 1)
-    return campaign.proposal()?.keepers.length
-  }
-  campaign.mayKeepAlone = false
-  expect(attempt()).toBe(undefined)
+  campaign.isWellLinked = false
   campaign.wait()
-  expect(campaign.tries).toBe(false)
-  campaign.mayKeepAlone = true
-  expect(attempt()).toBe(1)
+  expect(campaign.tries).toBe(true)
 })
 
 test('C6 sealForNothing: a candidate without links to other keepers seals nothing, so others can take over', () => {
   const campaign = new Campaign()
-  campaign.findsKeepers = false
+  campaign.isWellLinked = false
   expect(campaign.tries).toBe(false)
-  campaign.findsKeepers = true
+  campaign.isWellLinked = true
   expect(campaign.tries).toBe(true)
 })
 

@@ -6,14 +6,12 @@
 //
 // C1 (guarantees R3) one successor per ballot: a ballot that reached `accepting` is never used with another successor.
 // C2 if a majority's answers contain an accepted successor, the candidate adopts the one with the highest ballot.
-// C3 (protocol I5) the snapshot is on every listed keeper before the successor is proposed.
+// C3 (protocol I5) the snapshot is on a majority of the listed keepers before the successor is proposed.
 // C4 a candidate is one boot: a new boot starts with a new ballot, above everything it has seen.
 // C5 its own copy is sealed last, when that decides. So who is cut off, and does not know it yet, seals nothing, and comes back as a
 //    keeper with which the head goes on.
-// C6 it keeps the registry alone only if at most one other peer is there that could keep it. A peer with a bad network
-//    considers the others gone, and nobody could take over from it. Such a peer seals nothing either: it would stop the
-//    head, and hold up the candidates that can succeed. A live peer that nobody has a working link to does not count,
-//    unless the head is at work: a new term that can wait is no reason to give up keepers.
+// C6 a peer with bad links to most keepers seals nothing: it would stop the head, and hold up the candidates that can
+//    succeed. It tries only when nobody else has succeeded for a while.
 // C7 a slow step goes on while the peers that it waits for are there and cannot be replaced. A new attempt would only
 //    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals Q1).
 // C8 if nobody has enough good links to become head, slow ones count: on distant or overloaded machines, all links are slow.
@@ -32,6 +30,7 @@ import type { Ballot, ChosenLog, Keeper, Pointer, Successor } from '../log-types
 import { compareBallots } from '../logs/ballot.ts'
 import { LogReading } from '../logs/log-reading.ts'
 import type { Force, LogMessage, SealedMessage } from '../messages.ts'
+import { areSameKeepers } from '../placement/candidates.ts'
 import type { PointerStore } from '../pointer.ts'
 import { coversAcknowledged, decides, majority } from '../quorum.ts'
 import type { Follower } from '../registry/follower.ts'
@@ -63,6 +62,7 @@ type State =
       readonly kind: 'writing'
       readonly ballot: Ballot
       readonly next: NextLog
+      readonly keepers: readonly Keeper[]
       readonly table: RegistryTable
     }
   | {
@@ -73,12 +73,10 @@ type State =
     }
 
 export interface CandidateOwner {
-  /** Chooses keepers for the next term among the reachable peers, without those in `avoid` if possible. */
+  /** Chooses keepers for the next term without those in `avoid` if possible. */
   chooseKeepers(table: RegistryTable, avoid: ReadonlySet<StoreId>): readonly Keeper[]
-  /** It has links to other keepers for the next term, or may keep the registry alone. */
-  findsKeepers(state: RegistryState): boolean
-  /** At most one other is there that could keep the registry. */
-  mayKeepAlone(table: RegistryTable): boolean
+  /** It has good links to a majority of those. */
+  isWellLinked(state: RegistryState): boolean
   /** As far as known here it is dead, or left. An opinion: nothing but a wait depends on it. */
   isGone(peer: PeerId): boolean
   /**
@@ -92,6 +90,8 @@ export interface CandidateOwner {
 
 /** Under heavy overload, a step gets up to eight times its time-out. */
 const MAX_DOUBLINGS = 3
+/** After so many time-outs of the head, the peers with good links have had their turn (C6). */
+const OVERDUE_TIMEOUTS = 3
 
 export class Candidate {
   readonly #env: Env
@@ -112,8 +112,6 @@ export class Candidate {
   /** Logs to which this peer wrote snapshots. It may find its own successor accepted under a later ballot. */
   readonly #written = new Map<LogKey, number>()
   readonly #slow = new Set<StoreId>()
-  /** The table for which this peer found no other keeper (C6). While there is none, it stays out of the way of others. */
-  #alone: RegistryTable | undefined
   #hasStoppedHead = false
 
   constructor(env: Env, pointers: PointerStore, follower: Follower, owner: CandidateOwner) {
@@ -146,9 +144,9 @@ export class Candidate {
     // A seal stops the head for good, so this peer seals nothing unless it can reach a majority.
     const reached = pointer.keepers.filter(({ peer }) => this.#env.reaches(peer)).length
     if (reached < majority(pointer.keepers.length)) return
-    const { state } = this.#follower
-    if (state && !this.#owner.findsKeepers(state)) return
-    if (this.#alone && this.#isAlone(this.#alone)) return
+    const { state, progressAt } = this.#follower
+    const isOverdue = this.#env.now - progressAt >= OVERDUE_TIMEOUTS * this.#env.settings.headTimeoutMs
+    if (state && !isOverdue && !this.#owner.isWellLinked(state)) return // C6
     const ballot = { n: ++this.#highest, boot: this.#env.boot }
     this.#refusing.clear()
     this.#announcedAt = this.#env.now
@@ -183,7 +181,6 @@ export class Candidate {
     this.#waitUntil = 0
     this.#failures = 0
     this.#rivals.reset()
-    this.#alone = undefined
     this.#hasStoppedHead = false
   }
 
@@ -201,6 +198,8 @@ export class Candidate {
       case 'busy':
       case 'unknown':
         this.#refusing.add(message.store)
+        // A keeper that was away when the term began votes once it has the pointer (promises K9).
+        if (message.kind === 'unknown' && this.active) this.#pointers.sendTo(from)
         return
       case 'fetched':
         if (state.kind === 'reading') state.reading.handle(from, message)
@@ -229,11 +228,9 @@ export class Candidate {
     const { now, settings } = this.#env
     if (now - this.#startedAt >= SLOWEST_STEP * settings.stepTimeoutMs || !this.#hasMajority()) return false
     if (state.kind === 'reading') return this.#isThere(state.holder)
-    return (
-      state.kind !== 'writing' ||
-      !state.next.hasStragglers ||
-      this.#isAlone(state.table, state.next.missing())
-    )
+    if (state.kind !== 'writing' || !state.next.hasStragglers) return true
+    const others = this.#owner.chooseKeepers(state.table, new Set([...this.#slow, ...state.next.missing()]))
+    return areSameKeepers(others, state.keepers)
   }
 
   /** Enough keepers are there that may vote for this attempt. */
@@ -329,15 +326,10 @@ export class Candidate {
     this.#become({ kind: 'reading', ballot, reading, holder })
   }
 
-  /** Writes the table as the first record of a new log, and waits until every keeper of the next term has it (C3). */
+  /** Writes the table as the first record of a new log, and waits until most keepers of the next term have it (C3). */
   #write(ballot: Ballot, best: SealedMessage, pointer: Pointer, table: RegistryTable | undefined): void {
     const keepers = table ? this.#owner.chooseKeepers(table, this.#slow) : []
     if (!table || keepers.length === 0) return this.#backOff()
-    if (this.#isAlone(table)) {
-      this.#slow.clear() // all of them: so it was slow itself
-      this.#alone = table
-      return this.#backOff()
-    }
     const next = new NextLog(this.#env, {
       table,
       term: pointer.term + 1,
@@ -348,21 +340,12 @@ export class Candidate {
         this.#written.set(successor.key, length)
         this.#propose(ballot, successor)
       },
-      isGone: (peer) => this.#owner.isGone(peer),
-      // Nothing has been proposed under this ballot yet (C1).
-      lost: () => this.#write(ballot, best, pointer, table),
       failed: (slow) => {
         for (const store of slow) this.#slow.add(store)
         this.#backOff()
       },
     })
-    this.#become({ kind: 'writing', ballot, next, table })
-  }
-
-  /** C6 */
-  #isAlone(table: RegistryTable, without: readonly StoreId[] = []): boolean {
-    const avoid = new Set([...this.#slow, ...without])
-    return this.#owner.chooseKeepers(table, avoid).length === 1 && !this.#owner.mayKeepAlone(table)
+    this.#become({ kind: 'writing', ballot, next, keepers, table })
   }
 
   #propose(ballot: Ballot, successor: Successor): void {

@@ -25,7 +25,6 @@ test('H1 answerBeforeEstablished: nothing is answered out of the table of the te
     decide: (commands) => commands,
     applied: () => {},
     sealed: () => {},
-    keeperLost: () => {},
   })
   follower.moveTo(pointer)
   head.begin(pointer, 1)

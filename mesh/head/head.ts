@@ -28,7 +28,6 @@ export interface HeadOwner {
   applied(applied: readonly Applied[]): void
   /** Somebody sealed the log, so another term is coming. */
   sealed(): void
-  keeperLost(keeper: Keeper): void
 }
 
 interface Term {
@@ -87,7 +86,7 @@ export class Head {
     return this.#term?.pointer.keepers ?? []
   }
 
-  /** The successor that this peer wrote was chosen: `snapshot` blocks of it are on all its keepers. */
+  /** The successor that this peer wrote was chosen: `snapshot` blocks of it are on a majority of its keepers. */
   begin(pointer: Pointer, snapshot: number): void {
     this.resign()
     const env = this.#env
@@ -108,7 +107,6 @@ export class Head {
           this.#term.sealed = true
           this.#owner.sealed()
         },
-        keeperLost: (keeper) => this.#owner.keeperLost(keeper),
       },
     )
     this.#term = {

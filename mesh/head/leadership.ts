@@ -43,14 +43,11 @@ export class Leadership {
       chooseKeepers: (table, avoid) => {
         const without = new Set([...avoid, ...plan.silentStores(table)])
         const keepers = plan.registryKeepers(table, pointers.current?.keepers ?? [], without)
-        // Before anybody is admitted, and after everybody else is gone, the candidate's own store is what there is.
+        // In a mesh with a single copy, and nobody in its table who can keep that, the candidate's own store is what there is.
         return keepers.length > 0 ? keepers : [{ peer: env.self, store: env.store }]
       },
       // Silence does not count here: on slow machines, everybody is silent for a moment.
-      findsKeepers: (state) =>
-        plan.registryKeepers(state, pointers.current?.keepers ?? [], new Set()).length > 1 ||
-        plan.mayKeepAlone(state),
-      mayKeepAlone: (table) => plan.mayKeepAlone(table),
+      isWellLinked: (state) => plan.isWellLinked(state, pointers.current?.keepers ?? []),
       // Its stream may be open still: that of a frozen process, or of a cable that was pulled.
       isGone: (peer) => membership.isGone(peer) || !plan.canUseLink(peer),
       hearsHead: () => {
@@ -70,7 +67,6 @@ export class Leadership {
       decide: (commands) => (follower.state ? this.#steward.decide(follower.state, commands) : commands),
       applied: () => owner.applied(),
       sealed: () => this.#steward.reset(),
-      keeperLost: () => this.#candidate.campaign('consent'),
     })
     const roles = { ...parts, head: this.#head, candidate: this.#candidate }
     this.#steward = new Steward(roles)
@@ -171,7 +167,7 @@ export class Leadership {
     const { env, membership, pointers } = this.#parts
     const addresses: Record<PeerId, readonly string[]> = {}
     for (const peer of [env.self, ...log.keepers.map((keeper) => keeper.peer)])
-      addresses[peer] = membership.get(peer)?.description.addresses ?? []
+      addresses[peer] = membership.get(peer)?.description.addresses ?? pointers.current?.addresses[peer] ?? []
     const pointer = { ...log, addresses }
     pointers.adopt(pointer, () => {
       for (const peer of env.connected.keys()) env.send(peer, { kind: 'pointer', pointer })

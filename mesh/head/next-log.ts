@@ -1,13 +1,16 @@
 // Prepares the registry's next log: a new log whose first records are a snapshot of the table.
 //
-// C3 (protocol I5) the snapshot is on every listed keeper before the log is proposed or named to anybody.
+// C3 (protocol I5) the snapshot is on a majority of the listed keepers before the log is proposed or named to anybody.
+//    So every majority that seals it later has a copy.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'
 import type { Keeper, Successor } from '../log-types.ts'
 import { LogWriter } from '../logs/writer.ts'
 import type { LogMessage } from '../messages.ts'
+import { majority } from '../quorum.ts'
 import { snapshotBlocks } from '../registry/blocks.ts'
+import { withKeepers } from '../registry/copies.ts'
 import type { RegistryTable } from '../registry/state.ts'
 
 export interface NextLogInit {
@@ -17,12 +20,8 @@ export interface NextLogInit {
   readonly parent: Successor['parent']
   /** Blocks of that log are about to come into this store, whether it is a keeper or not. Calls `then` once that is on disk. */
   readonly holds: (log: LogKey, term: number, then: () => void) => void
-  /** Every keeper has the snapshot, of `length` blocks. */
+  /** A majority has the snapshot, of `length` blocks. */
   readonly ready: (successor: Successor, length: number) => void
-  /** The peer is considered gone, or has no working link to this one, so there is no point in waiting for it. */
-  readonly isGone: (peer: PeerId) => boolean
-  /** A keeper without the snapshot is gone, so other keepers must be chosen at once. */
-  readonly lost: () => void
   /** The snapshot cannot be written to these keepers in time. */
   readonly failed: (slow: readonly StoreId[]) => void
 }
@@ -58,7 +57,7 @@ export class NextLog {
     writer.handle(message)
     if (writer.holders(this.#blocks).length > 0)
       this.#fastestMs = Math.min(this.#fastestMs, this.#env.now - this.#startedAt)
-    if (this.#stopped || writer.length < this.#blocks || writer.missing().length > 0) return
+    if (this.#stopped || writer.committed < this.#blocks) return
     this.stop()
     const { term, keepers, parent, ready } = this.#init
     const { door, boot } = this.#env
@@ -66,11 +65,10 @@ export class NextLog {
   }
 
   tick(): void {
-    const { isGone, lost } = this.#init
     this.#writer?.tick()
-    if (this.#stopped || !this.#writer?.missing().some(({ peer }) => isGone(peer))) return
-    this.stop()
-    lost()
+    const { keepers } = this.#init
+    const gone = (this.#writer?.missing() ?? []).filter(({ peer }) => !this.#env.reaches(peer))
+    if (keepers.length - gone.length < majority(keepers.length)) this.#fail(gone.map(({ store }) => store))
   }
   reconnected(peer: PeerId): void {
     this.#writer?.reconnected(peer)
@@ -91,20 +89,21 @@ export class NextLog {
     this.#writer?.stop()
   }
 
+  #fail(slow: readonly StoreId[]): void {
+    if (this.#stopped) return
+    this.stop()
+    this.#init.failed(slow)
+  }
+
   #begin(key: LogKey): void {
-    const { table, term, keepers, holds, failed } = this.#init
-    const fail = (slow: readonly StoreId[]) => {
-      if (this.#stopped) return
-      this.stop()
-      failed(slow)
-    }
+    const { table, term, keepers, holds } = this.#init
     this.#key = key
-    const blocks = snapshotBlocks(table, this.#env.codec)
+    const blocks = snapshotBlocks(withKeepers(table, keepers), this.#env.codec)
     this.#blocks = blocks.length
     this.#writer = new LogWriter(
       this.#env,
       { key, class: 'registry', order: term, keepers, length: 0 },
-      { committed: () => {}, sealed: () => fail([]), keeperLost: ({ store }) => fail([store]) },
+      { committed: () => {}, sealed: () => this.#fail([]) },
     )
     const writer = this.#writer
     holds(key, term, () => {

@@ -7,27 +7,31 @@ import { type ActorKey, type BootId, type LogKey, type PeerId, type StoreId, typ
 import type { JournalClass, Keeper } from '../log-types.ts'
 import type { Membership } from '../membership/membership.ts'
 import { namesOf } from '../peer-names.ts'
-import { keyIdsOf } from '../placement/candidates.ts'
+import { areSameKeepers, canKeepNow, isAmong, keyIdsOf, withAbsent } from '../placement/candidates.ts'
 import { isOpen, suits } from '../placement/fit.ts'
 import {
   archiveKeepers,
   chooseKeepers,
-  chooseRegistryKeepers,
   goesOnAlone,
   type HostCandidate,
   type KeeperCandidate,
   keepersNeedChange,
-  registryKeepersNeedChange,
+  mayKeep,
 } from '../placement/keepers.ts'
+import { chooseRegistryKeepers } from '../placement/registry-keepers.ts'
 import { whyNoHome } from '../placement/why.ts'
-import { tolerance } from '../quorum.ts'
+import { majority, tolerance } from '../quorum.ts'
 import { roleIn } from '../registry/access.ts'
 import { sameClass } from '../registry/class.ts'
 import type { Follower } from '../registry/follower.ts'
 import { isBeforeChange } from '../registry/keys.ts'
 import { journalsOf } from '../registry/recover.ts'
-import type { ActorEntry, JournalEntry, RegistryState } from '../registry/types.ts'
+import type { ActorEntry, JournalEntry, PeerEntry, RegistryState } from '../registry/types.ts'
 import { HomePlan, hostActorOf } from './home-plan.ts'
+
+/** A peer that only stops keeps its copies, unless the mesh has no quorum to protect (docs/adr/0046). */
+const givesUpCopies = (state: RegistryState, { peer, leaving, removed }: PeerEntry): boolean =>
+  removed === true || roleIn(state, peer) === 'call' || (leaving && state.copies === 1)
 
 export class Plan {
   readonly #env: Env
@@ -52,8 +56,8 @@ export class Plan {
       labels: entry.labels,
       canKeep: entry.canKeep,
       onlyKeeps: roleIn(state, entry.peer) === 'keep',
-      leaving: entry.leaving,
-      ...this.#presence(entry.peer, entry.store, patienceMs),
+      leaving: givesUpCopies(state, entry),
+      ...this.#presence(entry, patienceMs),
       load: kept.get(entry.store) ?? 0,
     }))
   }
@@ -69,9 +73,13 @@ export class Plan {
   }
 
   /** `away`: it still counts as present, but gets nothing new meanwhile. */
-  #presence(peer: PeerId, store: StoreId, patienceMs: number): { live: boolean; away: boolean } {
+  #presence(
+    { peer, store, leaving }: PeerEntry,
+    patienceMs: number,
+  ): Pick<KeeperCandidate, 'live' | 'away' | 'stopping'> {
     const live = this.#isHere(peer, patienceMs) && this.#hasStore(peer, store)
-    return { live, away: live && !this.#isHere(peer, 0) }
+    const away = live && !this.#isHere(peer, 0)
+    return leaving ? { live: false, stopping: live && !away } : { live, away }
   }
 
   /**
@@ -94,7 +102,11 @@ export class Plan {
     const reached = choose(this.#reachedBy(entry.peer, all))
     // A minority may be out of the host's reach. Writes do not wait for them, and they get their copies once they have a link.
     const others = choose(all).filter(({ peer }) => !reached.some((keeper) => keeper.peer === peer))
-    return [...reached, ...others.slice(0, Math.min(wanted.keepers - reached.length, reached.length - 1))]
+    const spare = Math.max(0, Math.min(wanted.keepers - reached.length, reached.length - 1))
+    const present = [...reached, ...others.slice(0, spare)]
+    const allowed = all.filter((each) => mayKeep({ ...each, canKeep: true }, wanted))
+    const keepers = withAbsent(present, allowed, state.keepers, Math.min(wanted.keepers, state.copies))
+    return all.some((each) => (each.live || each.stopping) && isAmong(each, keepers)) ? keepers : []
   }
 
   /**
@@ -112,8 +124,8 @@ export class Plan {
       reach.relayBetween(host, each.peer) ? { ...each, relayed: true } : each,
     )
     if (!reach.isAnybodyApart) return candidates
-    const isLive = ({ peer, live, store }: KeeperCandidate): boolean =>
-      peer === host ? this.#hasStore(peer, store) : live && isLinked(peer)
+    const isLive = ({ peer, live, store, stopping }: KeeperCandidate): boolean =>
+      peer === host ? !stopping && this.#hasStore(peer, store) : live && isLinked(peer)
     const reached = candidates.map((candidate) => ({ ...candidate, live: isLive(candidate) }))
     return reached.filter(({ live, canKeep }) => live && canKeep).length > 1 ? reached : candidates
   }
@@ -150,9 +162,38 @@ export class Plan {
       const alone = goesOnAlone(archive.wanted, ofRegistry)
       const isOnlyCopy = alone !== undefined && archive.whole.length === 1 && archive.whole[0] === alone.store
       const next = archiveKeepers(candidates, spec, isOnlyCopy ? [alone] : archive.wanted, key)
-      const isWanted = ({ store }: Keeper): boolean => archive.wanted.some((each) => each.store === store)
-      if (next.length !== archive.wanted.length || !next.every(isWanted)) yield [key, next]
+      if (!areSameKeepers(next, archive.wanted)) yield [key, next]
     }
+  }
+
+  /**
+   * Ended journals that need other keepers, and from which no host copies the actors: these have no home. As archives,
+   * they get new copies by themselves.
+   */
+  stranded(state: RegistryState): readonly LogKey[] {
+    const homeless = state.actors.unusual().filter(({ home }) => home === null)
+    if (homeless.length === 0) return []
+    const candidates = this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
+    const sources = new Set(homeless.flatMap((group) => group.sources.map(({ journal }) => journal)))
+    return [...sources].filter((key) => {
+      const { status, archive, keepers, class: spec } = state.journals.get(key)!
+      if (status.kind === 'open' || archive) return false
+      return !areSameKeepers(archiveKeepers(candidates, spec, keepers, key), keepers)
+    })
+  }
+
+  /** Whether this peer, which is stopping, still has a copy that others are taking over, and cannot do without. */
+  awaitsSuccessor(state: RegistryState): boolean {
+    const all = this.#keeperCandidates(state, 0)
+    const own = all.find(({ peer }) => peer === this.#env.self)!
+    const staying = all.filter(canKeepNow)
+    return [{ keepers: state.keepers, class: {} }, ...state.journals.values()].some((log) => {
+      if (!isAmong(own, log.keepers)) return false
+      const able = staying.filter((each) => mayKeep(each, log.class))
+      if (own.leaving) return able.length > 0
+      const needed = majority(log.keepers.length)
+      return staying.filter((each) => isAmong(each, log.keepers)).length < needed && able.length >= needed
+    })
   }
 
   #needsRoll(
@@ -178,14 +219,13 @@ export class Plan {
     // A set that survives fewer losses than the present one is no improvement, so wait until somebody can take the
     // place. A keeper that is leaving does not count as a copy any more, and waits for this.
     const next = this.journalKeepers(state, journal.boot, journal.class, journal.boot)
-    const has = (keepers: readonly Keeper[], store: StoreId) =>
-      keepers.some((keeper) => keeper.store === store)
-    const staying = candidates.filter(
-      ({ store, live, leaving }) => live && !leaving && has(journal.keepers, store),
-    )
-    const worse = tolerance(next.length) < tolerance(journal.keepers.length, staying.length)
-    const same =
-      next.length === journal.keepers.length && next.every(({ store }) => has(journal.keepers, store))
+    const losses = (keepers: readonly Keeper[]): number =>
+      tolerance(
+        keepers.length,
+        candidates.filter((each) => each.live && !each.leaving && isAmong(each, keepers)).length,
+      )
+    const worse = losses(next) < losses(journal.keepers)
+    const same = areSameKeepers(next, journal.keepers)
     if (hasOldKey && next.length > 0 && !worse) return 'the encryption key has changed'
     return next.length === 0 || worse || same ? false : reason
   }
@@ -198,7 +238,12 @@ export class Plan {
     const candidates = this.#usable(this.#keeperCandidates(state, 0)).map((candidate) =>
       avoid.has(candidate.store) ? { ...candidate, live: false } : candidate,
     )
-    return chooseRegistryKeepers(candidates, current, this.#env.self)
+    return chooseRegistryKeepers({ ...this.#sizes(state), candidates, current, head: this.#env.self })
+  }
+
+  #sizes({ copies, journals }: RegistryState): { copies: number; most: number } {
+    const asked = journals.values().reduce((most, journal) => Math.max(most, journal.class.keepers), 3)
+    return { copies, most: Math.max(asked, this.#env.settings.maxCopies) }
   }
 
   /** A keeper that is away counts as present for a while, because it may return before a new copy is made. */
@@ -206,11 +251,11 @@ export class Plan {
     state: RegistryState,
     current: readonly Keeper[],
     isIgnored = (_keeper: Keeper): boolean => false,
-  ): false | string {
+  ): boolean {
     const all = this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
     // A peer that would not be chosen for the new term is no reason to begin one.
     const candidates = this.#usable(all).filter((each) => !isIgnored(each))
-    return this.#needsChange(candidates, current)
+    return this.#needsChange(state, candidates, current)
   }
 
   /**
@@ -220,58 +265,40 @@ export class Plan {
   isRegistrySafe(state: RegistryState, current: readonly Keeper[]): boolean {
     const linked = this.#keeperCandidates(state, 0)
     const admitted = linked.map((each) => ({ ...each, live: this.#mayBeRunning(state, each.peer) }))
-    return [linked, admitted].every((candidates) => !this.#needsChange(this.#usable(candidates), current))
+    return [linked, admitted].every(
+      (candidates) => !this.#needsChange(state, this.#usable(candidates), current),
+    )
   }
 
   #mayBeRunning(state: RegistryState, peer: PeerId): boolean {
-    const { boot } = state.peers.get(peer)!
+    const { boot, leaving } = state.peers.get(peer)!
     const isGone = this.#membership.isGone(peer) && this.#isPresentBoot(peer, boot)
-    return state.boots.get(boot)?.status === 'live' && !isGone
+    return state.boots.get(boot)?.status === 'live' && !isGone && !leaving
   }
 
-  #needsChange(candidates: readonly KeeperCandidate[], current: readonly Keeper[]): false | string {
+  #needsChange(state: RegistryState, all: readonly KeeperCandidate[], current: readonly Keeper[]): boolean {
     // Three keepers get no more over slow links: a lossy peer looks slow now and then (candidate C9).
-    const kept = candidates.filter(({ store }) => current.some((keeper) => keeper.store === store))
+    const kept = all.filter((each) => isAmong(each, current))
     const areEnough = this.#membership.lacksLinks && kept.filter(({ live }) => live).length >= 3
-    return registryKeepersNeedChange(areEnough ? kept : candidates, current)
+    const next = chooseRegistryKeepers({ ...this.#sizes(state), candidates: areEnough ? kept : all, current })
+    return next.length > 0 && !areSameKeepers(next, current)
   }
 
   /**
-   * Whether all keepers of the next term answer at present. The term begins when they have the snapshot, and until then
-   * nobody can commit anything. So while somebody is silent for an unknown reason, a head that works does not begin a
-   * new term. Nor does it give up its keepers for a single one because a live peer is slow (candidate C6).
+   * Whether a majority of the next term's keepers answers at present, and all that it would grow by. Until they have
+   * the snapshot, nobody can commit anything. So a head that works does not begin a term that may have to wait.
    */
   isTermPossible(state: RegistryState, current: readonly Keeper[]): boolean {
     const next = this.registryKeepers(state, current, new Set())
-    const endsAlone = next.length === 1 && current.length > 1 && this.#possibleKeepers(state).length >= 3
-    if (endsAlone && !this.registryNeedsChange(state, current)) return false
-    return next.every(({ peer }) => this.#answers(peer))
+    const needed = next.length > current.length ? next.length : majority(next.length)
+    return next.filter(({ peer }) => this.#answers(peer)).length >= needed
   }
 
-  /** At most one other peer is there that could keep the registry, so that more than one keeper would be no better. */
-  mayKeepAlone(state: RegistryState): boolean {
-    const { self } = this.#env
-    const reach = this.#membership.reach()
-    // A peer with a bad network reaches nobody either, so it must not conclude anything from that.
-    const isOut = (peer: PeerId): boolean => reach.isIsolated(peer) && !reach.isIsolated(self)
-    return this.#possibleKeepers(state).filter((peer) => !isOut(peer)).length < 3
-  }
-
-  /** The peers that could keep the registry, if their links were good. */
-  #possibleKeepers(state: RegistryState): readonly PeerId[] {
-    const reach = this.#membership.reach()
-    return [...state.peers.values()]
-      .filter(
-        ({ peer, store, canKeep, leaving }) =>
-          canKeep &&
-          !leaving &&
-          this.#hasStore(peer, store) &&
-          this.#membership.get(peer)?.liveness !== 'left' &&
-          this.#membership.get(peer)?.liveness !== 'busy' &&
-          !this.#membership.isSurelyDead(peer) &&
-          (peer === this.#env.self || !reach.isCutOff(peer)),
-      )
-      .map(({ peer }) => peer)
+  /** Whether this peer has good links to a majority of the next term's keepers (candidate C6). */
+  isWellLinked(state: RegistryState, current: readonly Keeper[]): boolean {
+    const next = this.registryKeepers(state, current, new Set())
+    const linked = next.filter(({ peer }) => this.#env.reaches(peer) && this.canUseLink(peer))
+    return next.length <= 1 || linked.length >= majority(next.length)
   }
 
   /** Stores of peers that left the last ping unanswered: who has to begin a term does not wait for them. */

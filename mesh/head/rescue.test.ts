@@ -36,7 +36,6 @@ class Attempt {
     this.#rescue = new Rescue(env, parts, {
       fence: () => void this.fenced++,
       chooseKeepers: () => [],
-      isGone: () => false,
       hearsHead: () => false,
       holds: (_log, _term, then) => then(),
       chosen: () => {},

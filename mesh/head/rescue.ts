@@ -66,7 +66,6 @@ export interface RescueOwner {
   /** This peer continues as a new boot, because no boot survives a rescue. */
   fence(): void
   chooseKeepers(table: RegistryTable, avoid: ReadonlySet<StoreId>): readonly Keeper[]
-  isGone(peer: PeerId): boolean
   /** The head had its majority a moment ago, and its process has not ended since. */
   hearsHead(): boolean
   holds(log: LogKey, term: number, then: () => void): void
@@ -364,8 +363,6 @@ export class Rescue {
       parent: null,
       holds: (log, term, then) => this.#owner.holds(log, term, then),
       ready: (successor, length) => this.#done(order, account, successor, length),
-      isGone: (peer) => this.#owner.isGone(peer),
-      lost: () => again([]),
       failed: again,
     })
     this.#become({ kind: 'writing', order, account, table, next })

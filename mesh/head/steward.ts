@@ -320,7 +320,7 @@ export class Steward {
     const { env } = this.#parts
     for (const [boot, recovery] of this.#recoveries) {
       const { result } = recovery
-      if (!result) continue
+      if (!result || this.#mayExplainItself(boot)) continue
       const why = this.#cause(boot)
       const command: Command = {
         kind: 'recover',
@@ -334,6 +334,15 @@ export class Steward {
       }
       this.#issue(`recover ${boot}`, command, () => this.#recoveries.delete(boot))
     }
+  }
+
+  /** Its peer is back after a time without a head. Its admission is about to say whether the end was planned (recover E2). */
+  #mayExplainItself(boot: BootId): boolean {
+    const { env, follower, head } = this.#parts
+    const isEarly = env.now - head.startedAt < env.settings.headTimeoutMs
+    return (
+      isEarly && follower.state?.boots.get(boot)?.status === 'live' && this.#cause(boot) === STARTED_AGAIN
+    )
   }
 
   /**
@@ -427,6 +436,9 @@ export class Steward {
     const { env, head, plan, membership } = this.#parts
     const isEarly = env.now - head.startedAt < env.settings.keeperLostAfterMs
     if (isEarly && [...state.peers.keys()].some((peer) => !membership.get(peer))) return
+    // The size is unknown here. Without one, the next host of these actors copies them out.
+    for (const journal of plan.stranded(state))
+      this.#issue(`archive ${journal}`, { kind: 'archive', journal, bytes: 0 })
     for (const [journal, keepers] of plan.rekeeping(state, head.keepers))
       this.#issue(`rekeep ${journal}`, { kind: 'rekeep', journal, keepers })
   }

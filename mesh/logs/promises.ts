@@ -9,8 +9,8 @@
 // K13 (guarantees R7) a seal counts every block that the copy ever had. If the copy is damaged, the answer says how many
 //     it has and how many it owes, so that nobody takes the missing ones for unacknowledged (quorum.ts).
 // K9 (guarantees R3, R7) a keeper does not vote on a log that it may have forgotten, together with an acceptance. It
-//    has facts about a registry log before the log's term is chosen (candidate C3), so it never votes on an unknown
-//    one.
+//    forgets only registry logs that are older than its pointer. If it does not know the log of the pointer itself, it was
+//    away when that term began, and votes with an empty copy.
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId } from '../ids.ts'
@@ -52,7 +52,8 @@ export class Promises {
     const pointer = this.#pointers.current
     const logClass = message.registry ? 'registry' : 'journal'
     const known = this.#logs.get(message.log)
-    if (message.registry && !known) return this.#refuse(from, message, message.order)
+    if (message.registry && !known && pointer?.key !== message.log)
+      return this.#refuse(from, message, message.order)
     if (this.#logs.isForgotten(message.log, logClass, message.order, pointer))
       return env.send(from, { kind: 'unknown', log: message.log, store: message.store })
     if (
@@ -116,12 +117,13 @@ export class Promises {
     const env = this.#env
     if (message.store !== env.store)
       return env.send(from, { kind: 'unknown', log: message.log, store: message.store })
-    const log = this.#logs.get(message.log)
+    const pointer = this.#pointers.current
+    const log =
+      pointer?.key === message.log
+        ? this.#logs.open(pointer.key, 'registry', pointer.term)
+        : this.#logs.get(message.log)
     if (!log) return this.#refuse(from, message, message.successor.term - 1)
-    if (log.facts.retired === true || this.#logs.isOutdated(log, this.#pointers.current)) {
-      const pointer = this.#pointers.current
-      return pointer ? env.send(from, { kind: 'pointer', pointer }) : undefined
-    }
+    if (log.facts.retired === true || this.#logs.isOutdated(log, pointer)) return this.#pointers.sendTo(from)
     const promised = log.facts.promised
     if (promised && compareBallots(message.ballot, promised) < 0) return this.#nack(from, message, promised)
     this.#promise(log, message.ballot, message.successor, () =>
@@ -143,8 +145,7 @@ export class Promises {
   /** Refuses to vote on an unknown registry log of that term (K9). */
   #refuse(from: PeerId, { log, store }: LogMessage & { kind: 'seal' | 'accept' }, term: number): void {
     const pointer = this.#pointers.current
-    if (pointer && pointer.key !== log && term <= pointer.term)
-      return this.#env.send(from, { kind: 'pointer', pointer })
+    if (pointer && term <= pointer.term) return this.#env.send(from, { kind: 'pointer', pointer })
     this.#env.send(from, { kind: 'unknown', log, store })
   }
 

@@ -27,7 +27,7 @@ export interface WriterOwner {
   /** A keeper has sealed the log, which ends this writer. */
   sealed(): void
   /** A keeper does not know the log any more, and will never acknowledge again. */
-  keeperLost(keeper: Keeper): void
+  keeperLost?(keeper: Keeper): void
 }
 
 interface Replica {
@@ -186,7 +186,7 @@ export class LogWriter {
       this.#owner.sealed()
     } else if (message.kind === 'unknown' && !replica.lost) {
       replica.lost = true
-      this.#owner.keeperLost(replica.keeper)
+      this.#owner.keeperLost?.(replica.keeper)
     }
   }
 

@@ -71,10 +71,10 @@ export class Reach {
 
   /**
    * Of the peers that can keep, none has working links to two others, as three keepers would need. Nor is there one pair
-   * that could go on without the rest, because those are isolated (candidate C6).
+   * that could go on without the rest, because those are isolated.
    */
   get lacksLinks(): boolean {
-    if (this.#live.length < 3 || !this.isAnybodyApart) return false
+    if (!this.isAnybodyApart) return false
     const keepers = this.#live.flatMap(({ peer, description }) => (description.canKeep ? peer : []))
     const links = (peer: PeerId): number =>
       keepers.filter((other) => other !== peer && !this.areApart(peer, other)).length

@@ -21,6 +21,9 @@ export interface KeeperCandidate {
   readonly away?: boolean
   /** Its link to the writer of the log passes through a relay. That is slower, and ends with the relay. */
   readonly relayed?: boolean
+  /** It is about to stop, so it does not count as live. But it still answers. */
+  readonly stopping?: boolean
+  /** It gives up its copies, with or without a successor. */
   readonly leaving: boolean
   /** Number of journals that it keeps. */
   readonly load: number
@@ -60,6 +63,31 @@ export const canKeepNow = (candidate: KeeperCandidate): boolean =>
   candidate.canKeep && candidate.live && candidate.away !== true && !candidate.leaving
 
 export const asKeeper = ({ peer, store }: Keeper): Keeper => ({ peer, store })
+
+export const isAmong = ({ store }: Keeper, keepers: readonly Keeper[]): boolean =>
+  keepers.some((keeper) => keeper.store === store)
+
+export const areSameKeepers = (some: readonly Keeper[], others: readonly Keeper[]): boolean =>
+  some.length === others.length && some.every((keeper) => isAmong(keeper, others))
+
+/**
+ * Fills a set up to `count` with peers that cannot take a copy now, so that its quorum stays the same. Those that still
+ * answer come first, then the peers of `ofRegistry`. These keep their places even if they no longer offer to keep.
+ */
+export function withAbsent(
+  chosen: readonly Keeper[],
+  candidates: readonly KeeperCandidate[],
+  ofRegistry: readonly Keeper[],
+  count: number,
+): readonly Keeper[] {
+  const has = (keepers: readonly Keeper[], { peer }: Keeper) => keepers.some((each) => each.peer === peer)
+  const rank = (each: KeeperCandidate): number =>
+    (each.live || each.stopping ? 0 : 2) + (has(ofRegistry, each) ? 0 : 1)
+  const others = candidates
+    .filter((each) => !each.leaving && !has(chosen, each) && (each.canKeep || has(ofRegistry, each)))
+    .sort((a, b) => rank(a) - rank(b) || compareIds(a.store, b.store))
+  return [...chosen, ...others.slice(0, Math.max(0, count - chosen.length))].map(asKeeper)
+}
 
 /** Orders candidates for a key: those with direct links first, then the highest score, ties by store. */
 export function byScore<T extends Pick<KeeperCandidate, 'store' | 'load' | 'relayed'>>(

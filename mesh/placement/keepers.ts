@@ -21,7 +21,6 @@ import {
 export type { KeeperCandidate } from './candidates.ts'
 export type { HostActor, HostCandidate } from './fit.ts'
 export { assignHomes, chooseHost, Places } from './hosts.ts'
-export { chooseRegistryKeepers, registryKeepersNeedChange } from './registry-keepers.ts'
 
 export interface KeeperQuestion {
   readonly candidates: readonly KeeperCandidate[]
@@ -37,7 +36,7 @@ const isSame = (candidate: KeeperCandidate, keeper: Keeper): boolean =>
 /** Whether the journal's class allows it. */
 export const mayKeep = (
   candidate: Pick<KeeperCandidate, 'peer' | 'name' | 'labels' | 'canKeep'>,
-  spec: JournalClass,
+  spec: Pick<JournalClass, 'labels' | 'peers'>,
 ): boolean =>
   candidate.canKeep &&
   hasLabels(candidate.labels, spec.labels) &&
@@ -71,7 +70,7 @@ function wantedKeepers({ spec, host, head }: KeeperQuestion, able: number): numb
  * The head only when nobody else is left: with keepers {host, head, x}, host and head dying together would take the
  * majority of the journal at the very moment when a new head must recover it.
  *
- * With fewer candidates than wanted, all of them. Two of two must both answer, until one goes on alone.
+ * With fewer candidates than wanted, all of them. The plan then adds absent ones, up to the mesh's number of copies.
  */
 export function chooseKeepers(question: KeeperQuestion & { readonly seed: string }): Keeper[] {
   const { candidates, spec, host, head, seed } = question
@@ -133,7 +132,8 @@ export function archiveKeepers(
 /**
  * Why a journal should continue in a new one with other keepers, or false. A keeper that is only away is replaced by
  * another one, but never just dropped, because it may return with its copy. The exceptions: a smaller set of present
- * keepers can survive more losses than the rest of a large one, or `alone` is left ({@link goesOnAlone}).
+ * keepers, but none below the mesh's number of copies, can survive more losses than the rest of a large one, or
+ * `alone` is left ({@link goesOnAlone}).
  */
 export function keepersNeedChange(
   question: KeeperQuestion & { readonly keepers: readonly Keeper[]; readonly alone?: Keeper | undefined },

@@ -1,8 +1,9 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
-import { type PeerId, peerId, storeId } from '../ids.ts'
+import { peerId, storeId } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
-import { chooseRegistryKeepers, type KeeperCandidate, registryKeepersNeedChange } from './keepers.ts'
+import { canKeepNow, type KeeperCandidate } from './candidates.ts'
+import { chooseRegistryKeepers, type RegistryQuestion } from './registry-keepers.ts'
 
 const candidate = (peer: string, change: Partial<KeeperCandidate> = {}): KeeperCandidate => ({
   peer: peerId(peer),
@@ -17,7 +18,15 @@ const candidate = (peer: string, change: Partial<KeeperCandidate> = {}): KeeperC
 })
 const keepers = (peers: string): Keeper[] =>
   [...peers].map((peer) => ({ peer: peerId(peer), store: storeId(`store-${peer}`) }))
-const peersOf = (chosen: readonly Keeper[]): string => chosen.map(({ peer }) => peer).join('')
+const choose = (
+  candidates: readonly KeeperCandidate[],
+  current: string,
+  more: Partial<RegistryQuestion> = {},
+): string =>
+  chooseRegistryKeepers({ candidates, current: keepers(current), copies: current.length, most: 5, ...more })
+    .map(({ peer }) => peer)
+    .sort()
+    .join('')
 const live = (peers: string, dead = '') =>
   [...peers].map((peer) => candidate(peer, { live: !dead.includes(peer) }))
 
@@ -40,79 +49,50 @@ const setting = fc.record({
       ),
     ),
   ),
-  current: fc
-    .uniqueArray(fc.constantFrom(...'abcdefghz'), { maxLength: 5 })
-    .map((peers) => keepers(peers.join(''))),
-  head: fc.option(fc.constantFrom(...'abcdefghz').map(peerId), { nil: undefined }),
+  current: fc.constantFrom('a', 'z', 'abc', 'cdz', 'abcde', 'defgh'),
+  head: fc.constantFrom(...'abcdefghz').map(peerId),
 })
-const ableOf = (candidates: readonly KeeperCandidate[]): PeerId[] =>
-  candidates.filter((c) => c.live && !c.away && c.canKeep && !c.leaving).map((c) => c.peer)
 
-test('1, 3 or 5 able stores of different peers, the head’s among them unless another one keeps it alone', () => {
+test('whoever is present, there are never fewer keepers than copies, and a set just chosen needs no change', () => {
   fc.assert(
     fc.property(setting, ({ candidates, current, head }) => {
-      const chosen = chooseRegistryKeepers(candidates, current, head)
-      const able = ableOf(candidates)
-      expect(chosen.length).toBe(able.length >= 5 ? 5 : able.length >= 3 ? 3 : Math.min(1, able.length))
-      expect(new Set(chosen.map((k) => k.peer)).size).toBe(chosen.length)
-      for (const { peer } of chosen) expect(able).toContain(peer)
-      const keeping = current.map((k) => k.peer).filter((peer) => able.includes(peer))
-      const hasHead =
-        head !== undefined && (chosen.length === 1 && keeping.length > 0 ? keeping : able).includes(head)
-      if (hasHead) expect(chosen[0]?.peer).toBe(head)
-      // Current keepers stay, as far as there is room beside the head.
-      const stay = current.filter((k) => able.includes(k.peer) && k.peer !== head).length
-      const kept = chosen.filter((k) => current.some((c) => c.peer === k.peer) && k.peer !== head).length
-      const room = chosen.length - (hasHead ? 1 : 0)
-      expect(kept).toBe(Math.min(stay, room))
+      const able = candidates.filter(canKeepNow).length
+      fc.pre(able > 0 || current.length > 1)
+      const chosen = choose(candidates, current, { head })
+      expect(new Set(chosen).size).toBe(Math.max(current.length, able >= 5 ? 5 : able >= 3 ? 3 : 1))
+      expect(choose(candidates, chosen)).toBe(chosen)
     }),
     { numRuns: 3000 },
   )
 })
 
-test('a set just chosen needs no change, and choosing again gives the same', () => {
-  fc.assert(
-    fc.property(setting, ({ candidates, current, head }) => {
-      const chosen = chooseRegistryKeepers(candidates, current, head)
-      expect(registryKeepersNeedChange(candidates, chosen)).toBe(false)
-      const again = chooseRegistryKeepers(candidates, chosen, head)
-      expect(peersOf(again).split('').sort()).toEqual(peersOf(chosen).split('').sort())
-    }),
-    { numRuns: 3000 },
-  )
-})
+const c = (change: Partial<KeeperCandidate>) => candidate('c', change)
 
-test.each([
-  ['one peer', live('a'), 'a', false],
-  ['two peers: one keeper', live('ab'), 'a', false],
-  ['a third peer', live('abc'), 'a', /1 of 1 registry keepers are present, 3 could be/],
-  ['a fourth peer', live('abcd'), 'abc', false],
-  ['a fifth peer', live('abcde'), 'abc', /5 could be/],
-  ['one of three away, nobody to replace it', live('abc', 'c'), 'abc', false],
-  ['one of three away, a fourth is there', live('abcd', 'c'), 'abc', /2 of 3/],
-  ['one of five away, nobody to replace it', live('abcde', 'e'), 'abcde', false],
-  ['two of five away: three are better', live('abcde', 'de'), 'abcde', /3 of 5/],
-  ['a keeper left the mesh', live('ab'), 'abc', /store of registry keeper c is gone/],
-  ['a keeper leaves', [...live('ab'), candidate('c', { leaving: true })], 'abc', /leaving/],
-  ['a keeper declines', [...live('ab'), candidate('c', { canKeep: false })], 'abc', /declines/],
-  ['a wiped keeper', [...live('ab'), candidate('c', { store: storeId('new') })], 'abc', /gone/],
-  [
-    'one of three may be restarting, a fourth is there',
-    [...live('abd'), candidate('c', { away: true })],
-    'abc',
-    false,
-  ],
-  ['a third peer that may be restarting', [...live('ab'), candidate('c', { away: true })], 'a', false],
-  ['nobody is there', live('abc', 'abc'), 'abc', false],
-])('%s', (_, candidates, current, expected) => {
-  const reason = registryKeepersNeedChange(candidates, keepers(current))
-  if (typeof expected === 'boolean') expect(reason).toBe(expected)
-  else expect(reason).toMatch(expected)
+test.each<[string, KeeperCandidate[], string, string, Partial<RegistryQuestion>?]>([
+  ['two peers: the one that had it', live('ab'), 'b', 'b', { head: peerId('a') }],
+  ['a third peer', live('abc'), 'a', 'abc'],
+  ['a fourth peer', live('abcd'), 'abc', 'abc'],
+  ['a fifth peer', live('abcde'), 'abc', 'abcde'],
+  ['a fifth peer in a group that expects three', live('abcde'), 'abc', 'abc', { most: 3 }],
+  ['a fifth member that is away', live('abcde', 'e'), 'abc', 'abc'],
+  ['one of three away, nobody to replace it', live('abc', 'c'), 'abc', 'abc'],
+  ['one of three away, a fourth is there', live('abcd', 'c'), 'abc', 'abd'],
+  ['one of three away, and a fourth too', live('abcd', 'ad'), 'bcd', 'bcd'],
+  ['two of five away', live('abcde', 'de'), 'abcde', 'abcde'],
+  ['two of five removed', live('abc'), 'abcde', 'abc', { copies: 3 }],
+  ['a keeper stops', [...live('ab'), c({ live: false, stopping: true })], 'abc', 'abc'],
+  ['a keeper declines, nobody to replace it', [...live('ab'), c({ canKeep: false })], 'abc', 'abc'],
+  ['a keeper declines, a fourth is there', [...live('abd'), c({ canKeep: false })], 'abc', 'abd'],
+  ['a removed keeper is needed for the majority', [...live('abd', 'bd'), c({ leaving: true })], 'abc', 'abc'],
+  ['one of three may be restarting, a fourth is there', [...live('abd'), c({ away: true })], 'abc', 'abc'],
+  ['a third peer that may be restarting', [...live('ab'), c({ away: true })], 'a', 'a'],
+  ['nobody is there', live('abc', 'abc'), 'abc', 'abc'],
+])('%s', (_, candidates, current, expected, more = {}) => {
+  expect(choose(candidates, current, more)).toBe(expected)
 })
 
 test('spreads over zones', () => {
   const zoned = [...'abcdef'].map((peer, i) => candidate(peer, { labels: { zone: i < 4 ? 'x' : peer } }))
-  expect(peersOf(chooseRegistryKeepers(zoned, [], peerId('a')))).toContain('e')
-  const three = chooseRegistryKeepers(zoned.slice(2), keepers(''), peerId('c')) // c, d in x; e; f
-  expect(peersOf(three).split('').sort().join('')).toBe('cef')
+  expect(choose(zoned, 'a', { head: peerId('a') })).toContain('ef')
+  expect(choose(zoned.slice(2), 'c', { head: peerId('c') })).toBe('cef')
 })

@@ -1,69 +1,54 @@
-// Chooses the stores that keep the registry: 1, 3 from three peers on, 5 from five on. Never 2 or 4, because one keeper
-// more than 1 or 3 does not survive another failure, and can fail itself. Of two peers, the one that had it keeps it,
-// whoever is head: a second peer must not take the mesh along when it goes (docs/adr/0046).
-// The other peer follows the log like everybody, so `mesh rescue` can use its copy.
+// Chooses the stores that keep the registry: as many as the mesh has copies, and more once enough peers are present
+// (docs/adr/0047). Of two peers, the one that had it keeps it, whoever is head: a second peer must not take the mesh
+// along when it goes (docs/adr/0046). The other peer follows the log like everybody, so `mesh rescue` can use its copy.
 
 import type { PeerId } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
-import { tolerance } from '../quorum.ts'
-import { asKeeper, byScore, canKeepNow, type KeeperCandidate, takeSpread } from './candidates.ts'
+import { majority } from '../quorum.ts'
+import { copiesFor } from '../registry/copies.ts'
+import {
+  asKeeper,
+  byScore,
+  canKeepNow,
+  isAmong,
+  type KeeperCandidate,
+  takeSpread,
+  withAbsent,
+} from './candidates.ts'
 
-const sizeFor = (able: number): 0 | 1 | 3 | 5 => (able >= 5 ? 5 : able >= 3 ? 3 : able >= 1 ? 1 : 0)
-
-const isOf = (candidate: KeeperCandidate, keepers: readonly Keeper[]): boolean =>
-  keepers.some(({ peer, store }) => peer === candidate.peer && store === candidate.store)
-
-/** One candidate for each peer that can keep now. If a peer has several stores, one that is already a keeper comes first. */
-function ableOf(candidates: readonly KeeperCandidate[], current: readonly Keeper[]): KeeperCandidate[] {
-  const byPeer = new Map<PeerId, KeeperCandidate>()
-  for (const candidate of candidates) {
-    if (!canKeepNow(candidate)) continue
-    if (!byPeer.has(candidate.peer) || isOf(candidate, current)) byPeer.set(candidate.peer, candidate)
-  }
-  const able = [...byPeer.values()]
-  // With a single keeper that cannot be head, the loss of either peer would stop the mesh.
-  const hosts = able.filter(({ onlyKeeps }) => !onlyKeeps)
-  return able.length === 2 && hosts.length === 1 ? hosts : able
+export interface RegistryQuestion {
+  readonly candidates: readonly KeeperCandidate[]
+  readonly current: readonly Keeper[]
+  /** The stored number of copies: there are never fewer keepers. */
+  readonly copies: number
+  /** The number up to which it may grow. */
+  readonly most: number
+  /** The writer of the next term. Without one, the answer differs from `current` only if that needs a change. */
+  readonly head?: PeerId
 }
 
 /**
  * The head's store first, where it may keep (it writes the log), then current keepers (their disks have it already),
- * then others; within each, spread over zones. A single keeper is a current one if possible. Empty only when nobody may keep.
+ * then others, and last those that are absent; within each, spread over zones. A single keeper is a current one if
+ * possible, and there is none if nobody may keep.
  */
-export function chooseRegistryKeepers(
-  candidates: readonly KeeperCandidate[],
-  current: readonly Keeper[],
-  head: PeerId | undefined,
-): Keeper[] {
-  const able = byScore('registry', ableOf(candidates, current))
-  const size = sizeFor(able.length)
-  const keeping = able.filter((candidate) => isOf(candidate, current))
-  const own = (size === 1 && keeping.length > 0 ? keeping : able).filter(({ peer }) => peer === head)
-  const kept = takeSpread(own, keeping, size)
-  return takeSpread(kept, able, size).slice(0, size).map(asKeeper)
-}
-
-/**
- * Why the registry should begin a new term with other keepers, or false. It should if a keeper is gone for good, or if
- * a new set would survive more failures than the rest of this one. So the set does not shrink just because a keeper is
- * away, but only when that helps (five with two away are worse than three). It grows as soon as there are more peers.
- */
-export function registryKeepersNeedChange(
-  candidates: readonly KeeperCandidate[],
-  current: readonly Keeper[],
-): false | string {
-  const able = ableOf(candidates, current)
-  if (able.length === 0) return false
-  let present = 0
-  for (const keeper of current) {
-    const candidate = candidates.find(({ peer, store }) => peer === keeper.peer && store === keeper.store)
-    if (candidate === undefined) return `the store of registry keeper ${keeper.peer} is gone`
-    if (candidate.leaving) return `registry keeper ${keeper.peer} is leaving`
-    if (!candidate.canKeep) return `registry keeper ${keeper.peer} declines to keep`
-    if (current.length === 1 && candidate.onlyKeeps && able.some(({ onlyKeeps }) => !onlyKeeps))
-      return `the only registry keeper ${keeper.peer} cannot be head`
-    if (candidate.live) present += 1
+export function chooseRegistryKeepers(question: RegistryQuestion): readonly Keeper[] {
+  const { candidates, current, copies, most, head } = question
+  const able = byScore('registry', candidates.filter(canKeepNow))
+  const size = Math.max(copies, copiesFor(Math.min(most, able.length)))
+  // A keeper that may be restarting holds its place.
+  const keeping = byScore('registry', candidates).filter(
+    (each) => isAmong(each, current) && canKeepNow({ ...each, away: false }),
+  )
+  const own = able.filter(({ peer }) => peer === head)
+  if (size === 1) {
+    const order = [...own.filter((each) => keeping.includes(each)), ...keeping, ...own, ...able]
+    // With a single keeper that cannot be head, the loss of either peer would stop the mesh.
+    const one = order.find(({ onlyKeeps }) => !onlyKeeps) ?? order[0]
+    return one ? [asKeeper(one)] : []
   }
-  if (tolerance(sizeFor(able.length)) <= tolerance(current.length, present)) return false
-  return `${present} of ${current.length} registry keepers are present, ${sizeFor(able.length)} could be`
+  const chosen = withAbsent(takeSpread(takeSpread(own, keeping, size), able, size), candidates, current, size)
+  const answering = candidates.filter((each) => isAmong(each, chosen) && (each.live || each.stopping))
+  // Whoever can end the present term can begin one with the same keepers.
+  return chosen.length === size && answering.length >= majority(size) ? chosen : current
 }

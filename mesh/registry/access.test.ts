@@ -86,11 +86,12 @@ test('X4 once the mesh has a secret, an unlisted key can do nothing', () => {
 })
 
 test('X5 most of the hosts make an admin, but only while none runs', () => {
-  const { apply, admit, leave, roleOf } = meshWith({ b: 'host', c: 'host', d: 'host', k: 'keep' })
+  const { table, apply, admit, leave, roleOf } = meshWith({ b: 'host', c: 'host', d: 'host', k: 'keep' })
   const nominate = (by: string) => apply(by, { kind: 'nominate', peer: peer('b') })
   expect(nominate('b')).toBe('not-allowed')
   leave('a')
   expect([...[...'bbk'].map(nominate), roleOf('b')]).toEqual(['ok', 'ok', 'not-allowed', 'host'])
+  table.boots.delete(boot('a')) // it returns under the same name of a boot
   admit('a')
   leave('a')
   expect([nominate('c'), roleOf('b'), nominate('d'), roleOf('b')]).toEqual(['ok', 'host', 'ok', 'admin'])

@@ -11,6 +11,7 @@
 
 import { type BootId, type PeerId, peerOfBoot } from '../ids.ts'
 import { majority, tolerance } from '../quorum.ts'
+import { lowerCopies } from './copies.ts'
 import { allows, type Role, withinRole } from './roles.ts'
 import type { RegistryTable } from './state.ts'
 import type {
@@ -102,13 +103,23 @@ export function arrive(
  * The peer has left the table of peers, and may return by its key. A machine that came by the secret and has vanished
  * needs no key. It stays listed only if the mesh misses its copies, so that the status can name it.
  */
-export function mayReturn(table: RegistryTable, { peer, boot, canKeep, addresses }: PeerEntry): void {
+export function mayReturn(
+  table: RegistryTable,
+  { peer, boot, canKeep, removed, addresses }: PeerEntry,
+): void {
   const member = memberOf(table, peer)
   if (member === undefined) return
-  const isMissed = canKeep && tolerance([...table.peers.values()].filter((each) => each.canKeep).length) < 1
-  if (member.invitedBy || isMissed || !isGone(table, boot))
-    enter(table, { ...member, left: { kept: canKeep, addresses } })
+  const kept = canKeep && !removed
+  const isMissed = kept && tolerance([...table.peers.values()].filter((each) => each.canKeep).length) < 1
+  if (member.invitedBy || isMissed || table.boots.get(boot)?.planned)
+    enter(table, { ...member, left: { kept, addresses } })
   else change(table, { members: table.access.members.filter((each) => each !== member) })
+}
+
+/** A person has removed a peer that had left before, so the status no longer asks for it. */
+export function notMissed(table: RegistryTable, peer: PeerId): CommandResult {
+  const member = memberOf(table, peer)
+  return member?.left?.kept ? enter(table, { ...member, left: { ...member.left, kept: false } }) : done
 }
 
 export function invite(
@@ -156,6 +167,7 @@ export function expel(table: RegistryTable, by: PeerId, { peer, at, key }: Of<'e
   const result = takeRights(table, by, member, key)
   if (!result.ok) return result
   table.peers.delete(peer)
+  lowerCopies(table)
   endBoots(table, peer) // X2
   const { members, expelled } = table.access
   return change(table, {
@@ -172,6 +184,7 @@ export function setRole(table: RegistryTable, by: PeerId, { peer, role, key }: O
   if (!result.ok) return result
   const entry = table.peers.get(peer)
   if (entry) table.peers.set(peer, withinRole(entry, role))
+  if (!allows(role, 'keep')) lowerCopies(table)
   if (!allows(role, 'host')) endBoots(table, peer) // Nobody takes its records any more, so it cannot hand over.
   return enter(table, { ...member, role })
 }

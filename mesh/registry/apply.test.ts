@@ -365,15 +365,16 @@ describe('who is who', () => {
 })
 
 describe('who leaves (leaving L1)', () => {
-  test('leaveUnannounced: nobody leaves who may still be made a home or a keeper, or whose store keeps a journal', () => {
+  test('leaveUnannounced: nobody leaves who may still be made a home, and a keeper keeps its entry', () => {
     const table = mesh()
     expect(table.left('c')).toMatchObject({ why: 'not-leaving' })
     table.open('b', 'J')
     table.leaving('c')
-    expect(table.left('c')).toMatchObject({ why: 'journal-in-use' })
+    expect([table.left('c'), table.table.peers.size]).toEqual([{ ok: true }, 3])
     table.recover('b', { J: 0 })
     table.apply('a', { kind: 'retire', journals: [logKey('J')] })
-    expect(table.left('c')).toEqual({ ok: true })
+    table.apply('a', { kind: 'left', peer: peerId('c'), boot: table.boot('c') })
+    expect(table.table.peers.size).toBe(2)
   })
 })
 
@@ -413,7 +414,7 @@ describe('commands are applied once (A5)', () => {
     expect(table.open('b2', 'J')).toEqual({ ok: true })
   })
 
-  test('what left is answered again when it asks again, and is forgotten in the end', () => {
+  test('what left finds its boot dead when it asks again, and is forgotten in the end', () => {
     const table = mesh()
     for (let n = 0; n < 1000; n++) {
       const boot = `d${n}`
@@ -423,8 +424,9 @@ describe('commands are applied once (A5)', () => {
       const left = () =>
         applyIssued(table.table, { boot: table.boot(boot), n: 10_000, floor: 10_000, command })
       expect(left()).toEqual({ ok: true })
-      expect(left()).toEqual({ ok: true })
+      expect(left()).toMatchObject({ why: 'boot-dead' })
     }
+    expect(table.table.boots.size).toBeLessThan(300)
     expect(table.table.issued.size).toBeLessThan(300)
   })
 })

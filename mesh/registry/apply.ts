@@ -30,20 +30,10 @@ import {
   type StoreId,
   typeOfActor,
 } from '../ids.ts'
-import {
-  arrive,
-  expel,
-  invite,
-  mayReturn,
-  nominate,
-  redeem,
-  roleIn,
-  rotate,
-  setRole,
-  withdraw,
-} from './access.ts'
+import { arrive, expel, invite, nominate, redeem, roleIn, rotate, setRole, withdraw } from './access.ts'
 import { archive, rekeep, stored, woken } from './archived.ts'
 import { sameClass } from './class.ts'
+import { leaving, left, remove, stopping } from './departures.ts'
 import { deleteActor, end, failed, kill, restart, restartedByKill, started, stop } from './endings.ts'
 import { movedIn, needsHome } from './homes.ts'
 import { dropKey, rekey, useKey, whyKeysAreWrong } from './keys.ts'
@@ -112,6 +102,8 @@ function applyCommand(table: RegistryTable, issuer: BootId, command: Command): C
       return stopping(table, command.boot)
     case 'left':
       return left(table, command)
+    case 'remove':
+      return remove(table, command)
     case 'invite':
       return invite(table, peerOfBoot(issuer), command)
     case 'redeem':
@@ -232,7 +224,7 @@ function admit(
   arrive(table, entry, role)
   table.keyId ??= entry.keyId
   const leavingStill = known?.boot === entry.boot && known.leaving
-  table.peers.set(entry.peer, { ...entry, leaving: leavingStill })
+  table.peers.set(entry.peer, { ...entry, leaving: leavingStill, ...(known?.removed && { removed: true }) })
   table.boots.set(entry.boot, { ...own, boot: entry.boot, store: entry.store, status: 'live' })
   return done
 }
@@ -258,47 +250,6 @@ function acceptLoss(
   if (boot.lossAccepted) return done
   if (refusal !== null) return reject('recoverable', refusal)
   table.boots.set(key, giveUp(boot))
-  return done
-}
-
-/** The end of this boot is planned (recover E2). */
-function stopping(table: RegistryTable, key: BootId): CommandResult {
-  const boot = table.boots.get(key)
-  if (boot !== undefined && boot.status !== 'dead') table.boots.set(key, { ...boot, planned: true })
-  return done
-}
-
-function leaving(table: RegistryTable, { peer, boot }: Command & { kind: 'leaving' }): CommandResult {
-  const entry = table.peers.get(peer)
-  if (entry?.boot !== boot) return reject('boot-dead', 'not the admitted boot of this peer')
-  table.peers.set(peer, { ...entry, leaving: true })
-  stopping(table, boot)
-  for (const actor of table.actors.values())
-    if (actor.home === boot && actor.status.kind === 'running')
-      table.actors.set(actor.key, { ...actor, status: { kind: 'moving' } })
-  return done
-}
-
-function left(table: RegistryTable, { peer, boot }: Command & { kind: 'left' }): CommandResult {
-  const entry = table.peers.get(peer)
-  if (entry?.boot !== boot) return reject('boot-dead', 'not the admitted boot of this peer')
-  if (!entry.leaving) return reject('not-leaving', 'it may still be made a home or a keeper') // leaving L1
-  for (const actor of table.actors.values())
-    if (actor.home === boot) return reject('not-home', `${actor.key} is still hosted here`)
-  for (const { boot: writer, status, keepers } of table.journals.values()) {
-    if (writer === boot && status.kind === 'open')
-      return reject('journal-in-use', 'a journal of this boot is still open')
-    if (keepers.some(({ store }) => store === entry.store))
-      return reject('journal-in-use', 'its store still keeps a journal')
-  }
-  table.peers.delete(peer)
-  mayReturn(table, entry)
-  // A boot that was recovered may only be cut off, and has to find itself dead (A5).
-  if (table.boots.get(boot)?.status !== 'dead') table.boots.delete(boot)
-  table.issued.delete(boot)
-  // Its store keeps nothing, so an older state of it could not give wrong answers. No boot speaks for it any more.
-  for (const old of table.boots.values())
-    if (old.store === entry.store) table.boots.set(old.boot, { ...old, store: null })
   return done
 }
 

@@ -31,7 +31,7 @@ export interface Applied {
 /** Nobody has to react to these commands, of which there can be many. */
 const UNNOTICED: ReadonlySet<Command['kind']> = new Set(['trying', 'tried', 'counted'])
 
-const ENDINGS: ReadonlySet<Command['kind']> = new Set(['delete', 'stop', 'kill', 'acceptLoss'])
+const ENDINGS: ReadonlySet<Command['kind']> = new Set(['delete', 'stop', 'kill', 'acceptLoss', 'remove'])
 
 export class Follower {
   readonly #env: Env

@@ -21,6 +21,7 @@ export const COMMAND_ROLES: Readonly<Record<Command['kind'], Role | 'head' | 'pr
   stopping: 'call',
   leaving: 'call',
   left: 'call',
+  remove: 'call',
 
   stored: 'keep',
 
@@ -89,6 +90,7 @@ function isOwn(state: RegistryState, peer: PeerId, command: Command): boolean {
     const { entry, stopped = entry.boot } = command
     return [entry.peer, peerOfBoot(entry.boot), peerOfBoot(stopped)].every((each) => each === peer)
   }
+  if (command.kind === 'remove') return command.peer === peer
   if (command.kind === 'stored') return command.store === state.peers.get(peer)?.store
   return command.kind === 'acceptLoss' || !('boot' in command) || peerOfBoot(command.boot) === peer
 }

@@ -225,7 +225,7 @@ function describe(actor: ActorEntry, loss: string): string {
 
 /** Dead boots are remembered because late messages of theirs may still arrive. The newest few are enough. */
 const MAX_DEAD_BOOTS = 256
-function forgetOldBoots(table: RegistryTable, latest: BootId): void {
+export function forgetOldBoots(table: RegistryTable, latest: BootId): void {
   // `acceptLoss` can still name a boot whose journals are needed.
   const writers = new Set([...table.journals.values()].map(({ boot }) => boot))
   const dead = [...table.boots.values()].filter(

@@ -5,6 +5,7 @@
 import { firstOf, generationOf } from '../generation.ts'
 import { type BootId, peerOfBoot } from '../ids.ts'
 import { enter, roleIn } from './access.ts'
+import { resetCopies } from './copies.ts'
 import { raiseNext } from './life-numbers.ts'
 import { giveUp } from './recover.ts'
 import { addReport } from './reports.ts'
@@ -32,6 +33,7 @@ export function rescueRegistry(table: RegistryTable, { generation, boot, at, cau
   table.nextOrder = firstOf(generation)
   // The logs of shards may have members that were born after deletions of which this copy has not heard.
   raiseNext(table, { incarnation: firstOf(generation), epoch: table.forgotten.next.epoch + UNHEARD_EPOCHS })
+  resetCopies(table)
   for (const entry of table.peers.values()) table.peers.set(entry.peer, { ...entry, outdated: true })
   const writers = new Set([...table.journals.values()].map((journal) => journal.boot))
   for (const entry of table.boots.values()) {

@@ -6,6 +6,7 @@
 
 import type { LogKey } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
+import { resetCopies } from './copies.ts'
 import { journalsOf, leftBehind } from './recover.ts'
 import { NO_ACCESS, type RegistryTable } from './state.ts'
 
@@ -50,6 +51,7 @@ export function restoreRegistry(table: RegistryTable, { meshId, keeper, ends }: 
   }
   table.access = NO_ACCESS
   table.peers.clear()
+  resetCopies(table, [keeper])
   table.issued.clear()
   table.cutJournals.clear()
   table.reports.length = 0

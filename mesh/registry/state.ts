@@ -2,6 +2,7 @@
 // one; everybody else reads it as a RegistryState.
 
 import type { ActorKey, BootId, LogKey, PeerId } from '../ids.ts'
+import type { Keeper } from '../log-types.ts'
 import { defaultMeshSettings } from '../settings.ts'
 import { ActorTable } from './actor-table.ts'
 import type {
@@ -28,6 +29,8 @@ export interface RegistryTable extends RegistryState {
   keyChange: KeyChange | undefined
   usedFeatures: readonly string[]
   access: Access
+  copies: number
+  keepers: readonly Keeper[]
   peers: Map<PeerId, PeerEntry>
   boots: Map<BootId, BootEntry>
   journals: Map<LogKey, JournalEntry>
@@ -55,6 +58,8 @@ export function emptyRegistry(meshId: LogKey, shards = defaultMeshSettings.shard
     keyChange: undefined,
     usedFeatures: [],
     access: NO_ACCESS,
+    copies: 1,
+    keepers: [],
     peers: new Map(),
     boots: new Map(),
     journals: new Map(),
@@ -82,6 +87,8 @@ export function encodeRegistry(table: RegistryTable): unknown {
     ...(table.keyChange && { keyChange: table.keyChange }),
     ...(table.usedFeatures.length === 0 ? {} : { usedFeatures: table.usedFeatures }),
     ...(table.access !== NO_ACCESS && { access: table.access }),
+    copies: table.copies,
+    keepers: table.keepers,
     peers: [...table.peers.values()],
     boots: [...table.boots.values()],
     journals: [...table.journals.values()],
@@ -111,6 +118,8 @@ type Encoded = {
   keyChange?: KeyChange
   usedFeatures?: string[]
   access?: Access
+  copies: number
+  keepers: Keeper[]
   peers: PeerEntry[]
   boots: BootEntry[]
   journals: JournalEntry[]
@@ -134,6 +143,8 @@ export function decodeRegistry(value: unknown): RegistryTable {
     keyChange: encoded.keyChange,
     usedFeatures: encoded.usedFeatures ?? [],
     access: encoded.access ?? NO_ACCESS,
+    copies: encoded.copies,
+    keepers: encoded.keepers,
     peers: new Map(encoded.peers.map((entry) => [entry.peer, entry])),
     boots: new Map(encoded.boots.map((entry) => [entry.boot, entry])),
     journals: new Map(encoded.journals.map((entry) => [entry.key, entry])),

@@ -28,8 +28,10 @@ export interface PeerEntry {
   readonly previousKeyIds?: readonly string[]
   readonly canHost: boolean
   readonly canKeep: boolean
-  /** It is leaving: it gets nothing new, and its actors move away. */
+  /** It is stopping, or has stopped: its actors move away. It keeps its copies until others replace them. */
   readonly leaving: boolean
+  /** A person has taken it out of the mesh. It gives up its copies, and then stops. */
+  readonly removed?: true
   /**
    * The entry is from before a rescue. The registry may be older than this peer's disk, and cannot tell whether the
    * disk is a copy.
@@ -338,6 +340,10 @@ export interface RegistryState {
   /** Features that are in use. A peer that lacks one is not admitted (apply A10). */
   readonly usedFeatures: readonly string[]
   readonly access: Access
+  /** No new log has fewer keepers, unless its class says so: copies.ts. */
+  readonly copies: number
+  /** The keepers of the registry in this term. */
+  readonly keepers: readonly Keeper[]
   readonly peers: ReadonlyMap<PeerId, PeerEntry>
   readonly boots: ReadonlyMap<BootId, BootEntry>
   readonly journals: ReadonlyMap<LogKey, JournalEntry>
@@ -367,7 +373,7 @@ export type Command =
   | { readonly kind: 'use'; readonly feature: string }
   | {
       readonly kind: 'admit'
-      readonly entry: Omit<PeerEntry, 'leaving' | 'outdated'>
+      readonly entry: Omit<PeerEntry, 'leaving' | 'removed' | 'outdated'>
       /** Boots under which this store may have been admitted before. One of them must be the registry's, or the store is foreign. */
       readonly previous: readonly BootId[]
       /** The last boot of this store that was stopped on purpose. */
@@ -376,8 +382,10 @@ export type Command =
   /** The boot is being stopped on purpose, without a hand-over. */
   | { readonly kind: 'stopping'; readonly boot: BootId }
   | { readonly kind: 'leaving'; readonly peer: PeerId; readonly boot: BootId }
-  /** The peer has left for good, after its actors moved. Removes its entry. */
+  /** The boot ends, after its actors moved. If the peer keeps nothing, its entry goes too. */
   | { readonly kind: 'left'; readonly peer: PeerId; readonly boot: BootId }
+  /** A person takes the peer out, whether it runs or not. That can lower the number of copies. */
+  | { readonly kind: 'remove'; readonly peer: PeerId }
   /** `at` and `endsAt`, here and below, are wall-clock milliseconds. */
   | {
       readonly kind: 'invite'

@@ -58,6 +58,7 @@ export interface Audit {
     | 'withdraw'
     | 'join'
     | 'role'
+    | 'remove'
     | 'expel'
     | 'rotate'
     | 'delete'
@@ -66,6 +67,13 @@ export interface Audit {
   readonly by: PeerRef
   /** A sentence, such as `laptop expelled shop-3`. */
   readonly text: string
+}
+
+/** The result of `node.removePeer`. */
+export interface RemoveOutcome {
+  readonly peer: PeerRef
+  /** The number of copies of the registry from now on: 1, 3 or 5. */
+  readonly copies: number
 }
 
 /** Options of `node.expel`. */

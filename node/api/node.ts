@@ -19,6 +19,7 @@ import type {
   ExpelOutcome,
   InviteOptions,
   InviteStatus,
+  RemoveOutcome,
   RoleOutcome,
   RotateOutcome,
 } from './membership.ts'
@@ -501,6 +502,13 @@ export interface MeshNode {
    */
   setRole(peer: string, role: Role): Promise<RoleOutcome>
   /**
+   * Takes a peer out of the mesh, by its name or ID, whether it runs or not. Resolves once others have all its copies. A
+   * running peer then stops, as by {@link leave}. If too few peers remain, the mesh keeps fewer copies from now on.
+   * Only an admin removes another peer than itself (ROLE_TOO_LOW). Rejects with BAD_INPUT if there is no such peer, and with
+   * MESH_UNAVAILABLE without a majority, if nobody can take its copies, or if copying goes on after ten minutes.
+   */
+  removePeer(peer: string): Promise<RemoveOutcome>
+  /**
    * Removes another peer for good, by its name or ID. All invites end, and for an admin the secret changes.
    * Its links are cut, its actors are
    * recovered, and its copies are replaced. Rejects like {@link invite}, with BAD_INPUT if there is no such peer, and with
@@ -558,7 +566,7 @@ export interface MeshNode {
    * Finishes the calls, sends and streams that this peer makes and runs, hands the actors over to other peers, and
    * closes, after at most `settings.leaveTimeoutMs` and a few seconds. Calls that the app makes too late reject with
    * MESH_UNAVAILABLE and `executed: 'no'`. The last peer, and peers that all leave at once, keep everything on their disks, including the changes of
-   * `onDeactivate`.
+   * `onDeactivate`. The peer keeps its vote and its copies, so two of three have to run; see {@link removePeer}.
    */
   leave(): Promise<LeaveOutcome>
   /**

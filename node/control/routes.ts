@@ -43,6 +43,7 @@ export type ControlledNode = Pick<
   | 'withdrawInvite'
   | 'rotateSecret'
   | 'setRole'
+  | 'removePeer'
   | 'expel'
   | 'call'
   | 'actor'
@@ -131,6 +132,7 @@ export const ROUTES = {
   'POST /v1/role': operation({ peer: filled, role }, GIVE_UP_MS, (node, asked) =>
     node.setRole(asked.peer, asked.role),
   ),
+  'POST /v1/remove': operation({ peer: filled }, COPY_MS, (node, { peer }) => node.removePeer(peer)),
   'POST /v1/expel': operation(
     { peer: filled, force: optional(flag) },
     GIVE_UP_MS,

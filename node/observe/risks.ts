@@ -88,7 +88,7 @@ function look(mesh: MeshHandle): { readonly seen: Seen; readonly logs: readonly 
       isRenewed: true,
       writer: peerOfBoot(pointer.writer),
       keepers: pointer.keepers,
-      class: { keepers: SAFE_KEEPERS },
+      class: { keepers: Math.max(SAFE_KEEPERS, registry.copies) },
     },
     ...[...registry.journals.values()].map((journal) => ({
       ...journal,
@@ -243,7 +243,7 @@ function flawOf(
 /** What is said of one peer, and of several. */
 const FLAWS: Readonly<Record<Flaw, readonly [string, string]>> = {
   lost: ['is lost', 'are lost'],
-  left: ['has left', 'have left'],
+  left: ['has stopped', 'have stopped'],
   'new disk': ['has lost its disk', 'have lost their disks'],
   damaged: ['has damaged copies', 'have damaged copies'],
   behind: ['is behind with its copies', 'are behind with their copies'],
@@ -261,7 +261,9 @@ function whyTooFew(
   const isPicky = (log.class.labels ?? log.class.peers) !== undefined
   const allowed = [...registry.peers.values()].filter((peer) => mayKeep(peer, log.class))
   const able = allowed.filter(({ peer, leaving }) => here.has(peer) && !leaving).length
-  const isShort = able < asked
+  // Five copies stay five, and need four peers to survive a loss.
+  const fixed = Math.min(log.class.keepers, registry.copies)
+  const isShort = able < asked || (fixed > SAFE_KEEPERS && able <= majority(fixed))
   // A log that began without a missing peer does not name it, but would have it as a keeper.
   const flaws = new Map<PeerId, Flaw | undefined>(
     isShort && !isPicky ? leftKeepers(registry).map((peer) => [peer, 'left']) : [],
@@ -289,8 +291,9 @@ function whyTooFew(
   if (away.length > 0 && sound.length < majority(log.keepers.length))
     return said(`Start ${listed(away)} again`)
   if (away.length > 0 && isShort) {
-    const alone = able === 1 && !isPicky ? '. If one peer is all you want, "mesh expel" the others' : ''
-    return said(`Start ${listed(away)} again, or add ${another}${alone}`)
+    const fewer =
+      able !== 2 && !isPicky ? '. If you want no more peers than run now, "mesh remove" the others' : ''
+    return said(`Start ${listed(away)} again, or add ${another}${fewer}`)
   }
   if (away.length > 0 && !log.isRenewed) return said(`If that lasts, start ${listed(away)} again`)
   if (isShort) return said(`Add ${another}`, 'fewer than three peers can keep copies')

@@ -82,9 +82,9 @@ export function checkOptions(options: NodeOptions): void {
     )
 }
 
-/** The given settings, with defaults for missing ones. Throws BadInputError. */
-export const settingsOf = (given: NodeSettings = {}): MeshSettings =>
-  withDefaults(given, defaultMeshSettings, 'settings')
+/** The given settings, with defaults for missing ones. A group may shrink to the size that it expects. Throws BadInputError. */
+export const settingsOf = (given: NodeSettings = {}, expect = defaultMeshSettings.maxCopies): MeshSettings =>
+  withDefaults(given, { ...defaultMeshSettings, maxCopies: expect }, 'settings')
 
 function withDefaults<Values extends object>(given: object, defaults: Values, path: string): Values {
   checkNames(given, defaults, path)

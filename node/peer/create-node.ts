@@ -48,7 +48,7 @@ import { typesWithoutClass } from './types-without-class.ts'
 /** Apps call it through on-demand.ts, which describes it. */
 export async function createNode(options: NodeOptions): Promise<MeshNode> {
   checkOptions(options)
-  const settings = settingsOf(options.settings)
+  const settings = settingsOf(options.settings, options.expect)
   if (options.resources !== undefined) checkResources(options.resources, 'resources of createNode')
   if (options.labels !== undefined) checkLabels(options.labels, 'labels of createNode')
   const ciphers = ciphersOf(options.encryption)

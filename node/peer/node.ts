@@ -3,6 +3,7 @@
 import { resolve } from 'node:path'
 import { type PeerHead, writeBackup } from '../../checkpoint/records/backup-file.ts'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
+import { keepsAnything } from '../../mesh/registry/copies.ts'
 import { allows, type Role } from '../../mesh/registry/roles.ts'
 import type { ActorClass, DeactivateReason } from '../api/actor.ts'
 import { MeshUnavailableError } from '../api/errors.ts'
@@ -12,6 +13,7 @@ import type {
   ExpelOutcome,
   InviteOptions,
   InviteStatus,
+  RemoveOutcome,
   RoleOutcome,
   RotateOutcome,
 } from '../api/membership.ts'
@@ -20,6 +22,7 @@ import { onBlock } from '../blocked-loop.ts'
 import type { ControlServer } from '../control/serve.ts'
 import type { DashServer } from '../dash/serve-dash.ts'
 import type { DataDirectory } from '../directory/data-directory.ts'
+import { handOver } from '../hand-over.ts'
 import type { Figures } from '../observe/figures.ts'
 import { LastingGaps } from '../observe/lasting-gaps.ts'
 import { inSentences } from '../observe/link-sentences.ts'
@@ -31,7 +34,7 @@ import { encodeIdentity, type Identity } from '../transport/identity.ts'
 import type { LibP2pNetwork } from '../transport/index.ts'
 import type { Doorkeeper } from '../trust/doorkeeper.ts'
 import { inviteStatuses, makeInvite, withdrawInvite } from '../trust/invites.ts'
-import { changeRole, expelPeer, rotateSecret } from '../trust/members.ts'
+import { changeRole, expelPeer, removePeer, rotateSecret } from '../trust/members.ts'
 import { BaseNode, type BaseParts } from './base-node.ts'
 import { recoverBoot, rescueMesh } from './giving-up.ts'
 
@@ -98,6 +101,9 @@ export class Node extends BaseNode implements MeshNode {
   rotateSecret(): Promise<RotateOutcome> {
     return rotateSecret(this.#parts)
   }
+  removePeer(peer: string): Promise<RemoveOutcome> {
+    return removePeer(this.#parts, peer, () => this.isEnding)
+  }
   expel(peer: string, options?: ExpelOptions): Promise<ExpelOutcome> {
     return expelPeer(this.#parts, peer, options)
   }
@@ -158,8 +164,16 @@ export class Node extends BaseNode implements MeshNode {
     warnings.look(performance.now())
     this.#lookForAddresses()
     this.#lookForDeparted()
+    this.#stopIfRemoved()
     const own = missingLinksOf(this.#parts).filter(({ from, lost }) => from.peerId === driver.self && !lost)
     for (const text of inSentences(this.#gaps.news(own, performance.now()))) driver.warning('NO_LINK', text)
+  }
+
+  /** Its copies move first, without a time limit. Only then does the hand-over of its actors begin. */
+  #stopIfRemoved(): void {
+    const { registry, self, admitted } = this.#parts.driver
+    const own = admitted ? registry?.peers.get(self) : undefined
+    if (own?.removed && !this.isEnding && !keepsAnything(registry!, own.store)) void handOver(this)
   }
 
   /** A server that has left and returns cannot dial the peers behind routers, so they have to find it. */
@@ -171,7 +185,7 @@ export class Node extends BaseNode implements MeshNode {
     const last = [...Map.groupBy(departed, ({ kept }) => kept).values()].flatMap((alike) =>
       alike.slice(-DEPARTED),
     )
-    // One that could not hand everything over is still in the table of peers.
+    // One that has stopped with its copies is still in the table of peers.
     for (const { peer, addresses } of [...peers.values(), ...last]) network.lookFor(peer, addresses)
   }
 

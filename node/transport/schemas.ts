@@ -137,7 +137,7 @@ export const commands: Variants<Command, 'kind'> = {
   noop: { unlogged: optional(oneOf(true)) },
   use: { feature: name },
   admit: {
-    entry: object<Omit<PeerEntry, 'leaving' | 'outdated'>>({
+    entry: object<Omit<PeerEntry, 'leaving' | 'removed' | 'outdated'>>({
       peer,
       name,
       store,
@@ -170,6 +170,7 @@ export const commands: Variants<Command, 'kind'> = {
   stopping: { boot },
   leaving: { peer, boot },
   left: { peer, boot },
+  remove: { peer },
   invite: { id, key: publicKey, role, uses: count, at: time, endsAt: time },
   redeem: { key: publicKey, proof: id, peer, name, at: time },
   withdraw: { id },

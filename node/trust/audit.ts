@@ -34,6 +34,8 @@ export function auditOf(
       return said('rotate', 'rotated the secret')
     case 'expel':
       return said('expel', `expelled ${whom}${secret}`)
+    case 'remove':
+      return said('remove', `removed ${whom}`)
     case 'role':
       return said('role', `gave ${whom} the role ${command.role}${secret}`)
     case 'nominate': {

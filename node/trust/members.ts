@@ -1,4 +1,4 @@
-// Changes the secret, expels members, and changes their roles. mesh/registry/access.ts has the rules.
+// Changes the secret, removes and expels members, and changes their roles. mesh/registry/access.ts has the rules.
 
 import { type PeerId, peerId } from '../../mesh/ids.ts'
 import type { Keeper } from '../../mesh/log-types.ts'
@@ -7,10 +7,17 @@ import { isCalled, knownNames, knownPeers, shortId } from '../../mesh/peer-names
 import { goesOnAlone } from '../../mesh/placement/keepers.ts'
 import { majority } from '../../mesh/quorum.ts'
 import { isExpelled, isOpenInvite, memberOf, missingVotes, roleIn } from '../../mesh/registry/access.ts'
+import { keepsAnything } from '../../mesh/registry/copies.ts'
 import { allows, type Role } from '../../mesh/registry/roles.ts'
 import type { Command } from '../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError, NotNeededError } from '../api/errors.ts'
-import type { ExpelOptions, ExpelOutcome, RoleOutcome, RotateOutcome } from '../api/membership.ts'
+import type {
+  ExpelOptions,
+  ExpelOutcome,
+  RemoveOutcome,
+  RoleOutcome,
+  RotateOutcome,
+} from '../api/membership.ts'
 import { checkNames } from '../api/option-names.ts'
 import type { MeshDriver } from '../driver/driver.ts'
 import { until } from '../real-world.ts'
@@ -18,11 +25,37 @@ import { checkAdmin, checkRoleName, commit, ownRole, refsOf, type TrustParts } f
 
 /** After a peer has joined or was lost, the copies are in order again within this time. */
 const COPIES_MS = 10_000
+/** How long a removal waits for its copies. They are made all the same if they take longer. */
+const REMOVAL_MS = 600_000
 
 export async function rotateSecret(parts: TrustParts): Promise<RotateOutcome> {
   await checkAdmin(parts.driver, 'changing the secret')
   const key = parts.doorkeeper.credentials.propose()
   return await carryOut(parts, { kind: 'rotate', key })
+}
+
+export async function removePeer(
+  { driver }: TrustParts,
+  target: string,
+  isEnding: () => boolean,
+): Promise<RemoveOutcome> {
+  await driver.catchUp()
+  const peer = findPeer(driver, target)
+  if (peer !== driver.self) await checkAdmin(driver, 'removing another peer')
+  const ref = refsOf(driver)(peer)
+  const runs = driver.members().some((member) => member.peer === peer && isLive(member.liveness))
+  if (!runs) await checkUnneeded(driver, peer, '. If the disks are gone, "mesh status" says how to continue')
+  await commit(driver, { kind: 'remove', peer })
+  const isDone = (): boolean => {
+    const entry = driver.registry!.peers.get(peer)
+    return !entry?.removed || !keepsAnything(driver.registry!, entry.store)
+  }
+  await until(() => isDone() || isEnding(), REMOVAL_MS)
+  if (isDone()) return { peer: ref, copies: driver.registry!.copies }
+  throw new MeshUnavailableError(
+    `the copies of ${ref.name} are still being replaced, so keep its disk. "mesh status" says what is missing. Run the command again to wait for the end`,
+    { executed: 'unknown' },
+  )
 }
 
 export async function expelPeer(
@@ -74,7 +107,7 @@ export async function changeRole(parts: TrustParts, target: string, role: Role):
 function newSecretAgainst({ driver, doorkeeper }: TrustParts, peer: PeerId): { readonly key?: string } {
   if (peer === driver.self)
     throw new BadInputError(
-      'that is this peer, which would know the new secret. Run the command on another admin. To end this peer, use "mesh leave"',
+      'that is this peer, which would know the new secret. Run the command on another admin. To take this peer out, use "mesh remove"',
     )
   return roleIn(driver.registry!, peer) === 'admin' ? { key: doorkeeper.credentials.propose() } : {}
 }
@@ -136,6 +169,6 @@ function whyNeeded(driver: MeshDriver, peer: PeerId): string {
   const remedy =
     missing.length > 0
       ? `Start ${[...new Set(missing.map((keeper) => nameOf(keeper.peer)))].join(', ')} first`
-      : `Add another peer first, or run "mesh leave" on ${nameOf(peer)}`
+      : `Add another peer first, or run "mesh remove" on ${nameOf(peer)}`
   return `without ${nameOf(peer)}, some logs would lack a majority of their keepers, so nothing was changed. ${remedy}`
 }

@@ -133,6 +133,7 @@ export class PeerNode extends BaseNode implements MeshNode {
   readonly withdrawInvite = missing('withdrawInvite')
   readonly rotateSecret = missing('rotateSecret')
   readonly setRole = missing('setRole')
+  readonly removePeer = missing('removePeer')
   readonly expel = missing('expel')
   readonly backup = missing('backup')
   readonly backupPeer = missing('backupPeer')

@@ -229,6 +229,7 @@ export class FakeNode implements MeshNode {
   withdrawInvite = (): never => notFaked()
   rotateSecret = (): never => notFaked()
   setRole = (): never => notFaked()
+  removePeer = (): never => notFaked()
   expel = (): never => notFaked()
   async createActor(
     type: string | ActorClass,

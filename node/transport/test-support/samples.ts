@@ -76,6 +76,7 @@ export const commands = [
   },
   { kind: 'leaving', peer, boot },
   { kind: 'left', peer, boot },
+  { kind: 'remove', peer },
   { kind: 'open', journal: log, boot, class: journalClass, keepers: [] },
   { kind: 'close', journal: log, length: 3 },
   { kind: 'retire', journals: [log] },

@@ -1,0 +1,77 @@
+// How a peer goes. `leaving` and `left` are the two steps of a planned stop, which ends a boot. The peer's entry stays
+// for as long as its store keeps anything. `remove` is a person's word that it should keep nothing any more.
+
+import type { BootId } from '../ids.ts'
+import { mayKeep } from '../placement/keepers.ts'
+import { isGone, mayReturn, notMissed } from './access.ts'
+import { keepsAnything, lowerCopies } from './copies.ts'
+import { forgetOldBoots, journalsOf } from './recover.ts'
+import type { RegistryTable } from './state.ts'
+import type { Command, CommandResult, PeerEntry, RejectReason } from './types.ts'
+
+const done: CommandResult = { ok: true }
+const reject = (why: RejectReason, detail: string): CommandResult => ({ ok: false, why, detail })
+
+type Of<Kind extends Command['kind']> = Command & { kind: Kind }
+
+/** The end of this boot is planned (recover E2). */
+export function stopping(table: RegistryTable, key: BootId): CommandResult {
+  const boot = table.boots.get(key)
+  if (boot !== undefined && boot.status !== 'dead') table.boots.set(key, { ...boot, planned: true })
+  return done
+}
+
+export function leaving(table: RegistryTable, { peer, boot }: Of<'leaving'>): CommandResult {
+  const entry = table.peers.get(peer)
+  if (entry?.boot !== boot) return reject('boot-dead', 'not the admitted boot of this peer')
+  table.peers.set(peer, { ...entry, leaving: true })
+  stopping(table, boot)
+  for (const actor of table.actors.values())
+    if (actor.home === boot && actor.status.kind === 'running')
+      table.actors.set(actor.key, { ...actor, status: { kind: 'moving' } })
+  return done
+}
+
+/** The head repeats it for an absent peer, once others have replaced its copies. */
+export function left(table: RegistryTable, { peer, boot }: Of<'left'>): CommandResult {
+  const entry = table.peers.get(peer)
+  if (entry?.boot !== boot) return reject('boot-dead', 'not the admitted boot of this peer')
+  if (!entry.leaving) return reject('not-leaving', 'it may still be made a home') // leaving L1
+  for (const actor of table.actors.values())
+    if (actor.home === boot) return reject('not-home', `${actor.key} is still hosted here`)
+  if (journalsOf(table, boot).some(({ status }) => status.kind === 'open'))
+    return reject('journal-in-use', 'a journal of this boot is still open')
+  if (!isGone(table, boot)) table.boots.set(boot, { boot, store: entry.store, status: 'dead', planned: true })
+  table.issued.delete(boot)
+  forgetOldBoots(table, boot)
+  if (!keepsAnything(table, entry.store)) forget(table, entry)
+  return done
+}
+
+function forget(table: RegistryTable, entry: PeerEntry): void {
+  table.peers.delete(entry.peer)
+  mayReturn(table, entry)
+  // Its store keeps nothing, so an older state of it could not give wrong answers. No boot speaks for it any more.
+  for (const old of table.boots.values())
+    if (old.store === entry.store) table.boots.set(old.boot, { ...old, store: null })
+}
+
+export function remove(table: RegistryTable, { peer }: Of<'remove'>): CommandResult {
+  const entry = table.peers.get(peer)
+  if (entry === undefined) return notMissed(table, peer)
+  const others = [...table.peers.values()].filter(
+    (each) => each !== entry && !each.removed && !isGone(table, each.boot),
+  )
+  const isLast = [{ keepers: table.keepers, class: {} }, ...table.journals.values()].some(
+    (log) =>
+      log.keepers.some((each) => each.peer === peer) && !others.some((each) => mayKeep(each, log.class)),
+  )
+  if (isLast)
+    return reject(
+      'no-keepers',
+      `no running peer may take all copies of ${entry.name}. Start one first, with the labels that their classes ask for`,
+    )
+  table.peers.set(peer, { ...entry, removed: true })
+  lowerCopies(table)
+  return done
+}
