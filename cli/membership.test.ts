@@ -1,4 +1,4 @@
-// `mesh invite`, `role`, `rotate-secret` and `expel`, against real nodes.
+// `mesh invite`, `role`, `rotate-secret`, `remove` and `expel`, against real nodes.
 
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -6,6 +6,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
 import { createNode, type MeshNode } from '../node/index.ts'
+import { Counter, isWhole, start } from '../node/trust/test-support/nodes.ts'
 import { cli } from './test-support/run-cli.ts'
 
 test('a peer is invited, the secret is changed, and a peer is expelled', async () => {
@@ -59,4 +60,21 @@ test('a peer is invited, the secret is changed, and a peer is expelled', async (
   ])
     expect(said).toContain(words)
   await nodes[1]!.closed
+})
+
+test('a dead peer is removed by an admin, a running one by itself, and the last one serves', async () => {
+  const a = await start({ name: 'a', control: true })
+  const b = await start({ name: 'b', control: true, invite: await a.invite() })
+  const c = await start({ name: 'c', invite: await a.invite() })
+  await isWhole([a, b, c])
+  await a.actor(Counter, 'n').increment()
+  const remove = ({ dataDir }: typeof a, ...peer: string[]) =>
+    cli(['remove', '--yes', '--data-dir', dataDir, ...peer])
+  await c.close()
+  expect(await remove(b, 'c')).toMatchObject({ code: 5 })
+  expect(await remove(a, 'c')).toMatchObject({ code: 0, out: expect.stringContaining('Fewer than three') })
+  expect(await remove(b)).toMatchObject({ code: 0, out: expect.stringContaining('b is removed') })
+  await b.closed
+  expect(await a.actor(Counter, 'n').increment()).toBe(2)
+  expect((await remove(a)).err).toContain('no running peer')
 })

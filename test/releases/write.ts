@@ -1,4 +1,4 @@
-// Records what this version writes, in written/<version>/.
+// Records what this version writes, in written/<version>/ or in the given folder.
 
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs'
@@ -13,7 +13,7 @@ import { samples } from '../../node/transport/test-support/samples.ts'
 import { manifestOf, ROOT } from '../package/install.ts'
 import { fill, MESHES } from './stored-app.ts'
 
-const target = join(import.meta.dirname, 'written', manifestOf(ROOT).version)
+const target = process.argv[2] ?? join(import.meta.dirname, 'written', manifestOf(ROOT).version)
 mkdirSync(target, { recursive: true })
 
 const lines = samples.map(
