@@ -160,7 +160,9 @@ export class ArchiveIndex {
 
   async summary(order: number): Promise<Summary> {
     const [value] = await this.#table.get([`s${order}`])
-    return value === undefined ? [] : (decode(value) as Summary)
+    // An empty summary would let every shard drop the archive.
+    if (value === undefined) throw new Error(`archive ${order} has no summary`)
+    return decode(value) as Summary
   }
 }
 

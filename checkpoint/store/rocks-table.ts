@@ -1,5 +1,11 @@
 // A sorted table in a RocksDB of its own. It is opened at its first use, so a small mesh never pays for it.
+//
+// RocksDB's checksums find damage within what it reads. But it takes a short manifest or write-ahead log for the remains
+// of a crash, and opens without the writes that were there, even if it has later ones. So the writes form a chain: each
+// adds a random link, and deletes the link of the write before it. After a gap, or with files of another table, a second
+// link remains, or the mark of the first write is missing. Checking that takes a few reads, however large the table is.
 
+import { randomBytes } from 'node:crypto'
 import { rm } from 'node:fs/promises'
 import RocksDB from 'rocksdb-native'
 import { StoreClosedError } from './errors.ts'
@@ -10,13 +16,28 @@ const WRITE_BUFFER_BYTES = 8 * 1024 * 1024
 /** Rows that one trip to RocksDB's threads brings. */
 const ROWS_PER_TRIP = 256
 
+// The first byte of each key says what it is.
+const FIRST_WRITE = Buffer.of(1)
+const LAST_LINK = Buffer.of(2)
+const LINKS = Buffer.of(3)
+const ROWS = Buffer.of(4)
+const LINK_BYTES = 16
+const PRESENT = Buffer.of(1)
+
 // RocksDB compares bytes. In big-endian UTF-16, that is the order of JavaScript's texts.
-const bytesOf = (key: string): Buffer => Buffer.from(key, 'utf16le').swap16()
-const keyOf = (bytes: Buffer): string => Buffer.from(bytes).swap16().toString('utf16le')
+const bytesOf = (key: string): Buffer => Buffer.concat([ROWS, Buffer.from(key, 'utf16le').swap16()])
+const keyOf = (bytes: Buffer): string => Buffer.from(bytes.subarray(ROWS.length)).swap16().toString('utf16le')
+
+interface Opened {
+  readonly db: RocksDB
+  /** That of the last write, once it is done. Rejects for good if the chain is broken, or a write has failed. */
+  link: Promise<Buffer | undefined>
+  readonly checked: Promise<unknown>
+}
 
 export class RocksTable implements SortedTable {
   readonly #directory: string
-  #db: RocksDB | undefined
+  #opened: Opened | undefined
   /** Resolves when no former database is being closed or deleted. */
   #isFree: Promise<unknown> = Promise.resolve()
   #isClosed = false
@@ -26,7 +47,7 @@ export class RocksTable implements SortedTable {
   }
 
   async get(keys: readonly string[]): Promise<readonly (Uint8Array | undefined)[]> {
-    const batch = (await this.#open()).read({ autoDestroy: true })
+    const batch = (await this.#open()).db.read({ autoDestroy: true })
     const values = Promise.all(keys.map((key) => batch.get(bytesOf(key))))
     batch.tryFlush()
     return (await values).map((value) => value ?? undefined)
@@ -36,17 +57,14 @@ export class RocksTable implements SortedTable {
     if (limit === 0) return [] // RocksDB's iterator would never end
     const rows: Row[] = []
     const range = { gte: bytesOf(from), lt: bytesOf(to), limit, capacity: Math.min(limit, ROWS_PER_TRIP) }
-    for await (const { key, value } of (await this.#open()).iterator(range)) rows.push([keyOf(key), value])
+    for await (const { key, value } of (await this.#open()).db.iterator(range)) rows.push([keyOf(key), value])
     return rows
   }
 
   async write(changes: readonly Change[]): Promise<void> {
-    const batch = (await this.#open()).write({ autoDestroy: true })
-    for (const [key, value] of changes) {
-      if (value === undefined) batch.tryDelete(bytesOf(key))
-      else batch.tryPut(bytesOf(key), value)
-    }
-    await batch.flush()
+    const opened = await this.#open()
+    opened.link = opened.link.then((before) => writeAfter(opened.db, before, changes))
+    await opened.link
   }
 
   async clear(): Promise<void> {
@@ -62,19 +80,59 @@ export class RocksTable implements SortedTable {
   }
 
   #shut(): Promise<unknown> {
-    const db = this.#db
-    this.#db = undefined
+    const db = this.#opened?.db
+    this.#opened = undefined
     return Promise.allSettled([this.#isFree, db?.close()])
   }
 
-  async #open(): Promise<RocksDB> {
+  async #open(): Promise<Opened> {
     const isFree = this.#isFree
     await isFree
     if (isFree !== this.#isFree) return this.#open() // it is being cleared by now
     if (this.#isClosed) throw new StoreClosedError()
-    this.#db ??= new RocksDB(this.#directory, { writeBufferSize: WRITE_BUFFER_BYTES })
-    const db = this.#db
-    await db.ready()
-    return db
+    this.#opened ??= open(this.#directory)
+    const opened = this.#opened
+    await opened.checked
+    return opened
   }
+}
+
+function open(directory: string): Opened {
+  const db = new RocksDB(directory, { writeBufferSize: WRITE_BUFFER_BYTES })
+  const link = lastLink(db)
+  return { db, link, checked: link }
+}
+
+/** Undefined if the table is empty. Rejects if the chain is broken. */
+async function lastLink(db: RocksDB): Promise<Buffer | undefined> {
+  await db.ready()
+  const last = await db.get(LAST_LINK)
+  const expected = last === null ? [] : [FIRST_WRITE, LAST_LINK, last]
+  const limit = expected.length + 1
+  const found: Buffer[] = []
+  for await (const { key } of db.iterator({ ...(last && { lt: ROWS }), limit, capacity: limit }))
+    found.push(key)
+  if (found.length !== expected.length || found.some((key, n) => !key.equals(expected[n]!)))
+    throw new Error('some of its files are cut short, missing, or from another time or peer')
+  return last ?? undefined
+}
+
+/** Resolves with the new link. */
+async function writeAfter(
+  db: RocksDB,
+  before: Buffer | undefined,
+  changes: readonly Change[],
+): Promise<Buffer> {
+  const batch = db.write({ autoDestroy: true })
+  for (const [key, value] of changes) {
+    if (value === undefined) batch.tryDelete(bytesOf(key))
+    else batch.tryPut(bytesOf(key), value)
+  }
+  const link = Buffer.concat([LINKS, randomBytes(LINK_BYTES)])
+  if (before === undefined) batch.tryPut(FIRST_WRITE, PRESENT)
+  else batch.tryDelete(before)
+  batch.tryPut(link, PRESENT)
+  batch.tryPut(LAST_LINK, link)
+  await batch.flush()
+  return link
 }

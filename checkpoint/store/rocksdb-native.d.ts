@@ -9,6 +9,7 @@ declare module 'rocksdb-native' {
     constructor(path: string, options: { writeBufferSize: number })
     ready(): Promise<void>
     close(): Promise<void>
+    get(key: Buffer): Promise<Buffer | null>
     read(options: BatchOptions): { get(key: Buffer): Promise<Buffer | null>; tryFlush(): void }
     write(options: BatchOptions): {
       tryPut(key: Buffer, value: Uint8Array): void
@@ -16,8 +17,8 @@ declare module 'rocksdb-native' {
       flush(): Promise<void>
     }
     iterator(range: {
-      gte: Buffer
-      lt: Buffer
+      gte?: Buffer
+      lt?: Buffer
       limit: number
       capacity: number
     }): AsyncIterable<{ key: Buffer; value: Buffer }>

@@ -1,6 +1,7 @@
 // The port to a table of sorted keys, for data that can be made again from the logs. rocks-table.ts has it on a disk.
 //
 // The contract: a write is atomic. After a crash, the table has the writes up to some moment, which may be its beginning.
+// The same holds after any damage to its files, or else reading fails. It never lacks a write and has a later one.
 
 export type Row = readonly [key: string, value: Uint8Array]
 

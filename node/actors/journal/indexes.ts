@@ -205,13 +205,10 @@ export class Indexes {
     read: (disk: ArchiveIndex, orders: readonly number[]) => Promise<Answer>,
   ): Promise<Answer | undefined> {
     for (let before = this.#onDisk; before.has(journal); before = this.#onDisk) {
-      const answer = await this.#guarded(
-        read(
-          this.#disk,
-          [...before.values()].map(({ order }) => order),
-        ),
-      )
-      if (before === this.#onDisk) return answer
+      const orders = [...before.values()].map(({ order }) => order)
+      const answer = read(this.#disk, orders)
+      await answer.catch(() => {}) // it may fail only because its rows were removed meanwhile
+      if (before === this.#onDisk) return this.#guarded(answer)
     }
     return undefined
   }
