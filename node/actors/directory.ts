@@ -110,7 +110,7 @@ export class Directory {
       const {
         actors: [entry],
         unreadable,
-      } = await this.list({ prefix: actor, after: '', limit: 1 })
+      } = await this.#listKnown({ prefix: actor, after: '', limit: 1 })
       if (entry?.key === actor) return { entry }
       throw unavailable(actor, [reasonOf(error), ...unreadable].join('; '))
     })
@@ -194,7 +194,17 @@ export class Directory {
   }
 
   /** In the order of their keys. */
-  async list({ prefix, after, limit }: NameRange): Promise<Listed> {
+  async list(range: NameRange): Promise<Listed> {
+    // This peer's registry may lack shards and journals, above all after a start.
+    const behind = await this.#init.mesh.catchUp(GLANCE_MS).then(
+      () => [],
+      (error: unknown) => [`this peer could not ask the head for the newest registry: ${reasonOf(error)}`],
+    )
+    const { actors, unreadable } = await this.#listKnown(range)
+    return { actors, unreadable: [...behind, ...unreadable] }
+  }
+
+  async #listKnown({ prefix, after, limit }: NameRange): Promise<Listed> {
     const actors: ActorEntry[] = []
     const unreadable = new Set<string>()
     for (let from: string | undefined = after; from !== undefined && actors.length < limit; ) {
@@ -345,11 +355,12 @@ export class Directory {
     const add = async ({ key: journal, order, status, boot }: JournalEntry): Promise<void> => {
       if (read.has(order) || (status.kind !== 'open' && status.length === 0)) return
       try {
-        const { orders, rows } = await this.#rowsOf(
+        const { orders, rows, doubt } = await this.#rowsOf(
           { journal, order, length: status.kind === 'open' ? 0 : status.length },
           boot,
           range,
         )
+        if (doubt) unreadable.set(journal, doubt)
         for (const each of orders) read.add(each)
         for (const [actor, own] of rows) traces.set(actor, [...(traces.get(actor) ?? []), ...own])
         const end = rows[range.limit - 1]?.[0]
@@ -367,15 +378,20 @@ export class Directory {
   }
 
   /** Only the writer of an open journal is sure to have all that was answered. */
-  async #rowsOf(extent: Extent, writer: BootId, range: NameRange): Promise<Rows> {
+  async #rowsOf(
+    extent: Extent,
+    writer: BootId,
+    range: NameRange,
+  ): Promise<Rows & { readonly doubt?: string }> {
     const { mesh, reader } = this.#init
-    const isThere =
-      extent.length === 0 &&
-      mesh.members().some(({ boot, liveness }) => boot === writer && liveness === 'alive')
+    if (extent.length > 0) return reader.range(extent, range)
+    const isThere = mesh.members().some(({ boot, liveness }) => boot === writer && liveness === 'alive')
     const rows =
       isThere &&
       (await mesh.ask(peerOfBoot(writer), RANGE, { ...extent, ...range }, GLANCE_MS).catch(() => undefined))
-    return rows || reader.range(extent, range)
+    if (rows) return rows
+    const doubt = `the writer of journal ${extent.journal.slice(0, 8)} does not answer, and a copy may lack its newest actors`
+    return { ...(await reader.range(extent, range)), doubt }
   }
 }
 

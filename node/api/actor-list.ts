@@ -25,6 +25,6 @@ export interface ActorPage {
   readonly actors: readonly ActorStatus[]
   /** Give it as `after` to get the next page. Undefined on the last one. */
   readonly next: string | undefined
-  /** Sentences: why actors may be missing from the page. Left out if every journal could be read. */
+  /** Sentences: why actors may be missing from the page. Left out if it lacks no actor that had answered a call. */
   readonly unreadable?: readonly string[]
 }

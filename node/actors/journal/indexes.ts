@@ -116,6 +116,10 @@ export class Indexes {
   /** The same for a range of names. The length 0 stands for all that this store has. */
   async range(asked: Extent, range: NameRange): Promise<Rows | undefined> {
     const extent = { ...asked, length: asked.length || (await this.#init.store.length(asked.journal)) }
+    // A retired journal would look empty.
+    const { registry } = this.#init.mesh
+    if (registry && asked.order < registry.nextOrder && !registry.journals.has(asked.journal))
+      return undefined
     return this.#answer(
       extent,
       (disk, orders) => disk.range(range).then((rows) => ({ orders, rows })),
