@@ -37,7 +37,7 @@ export const describeReports = (reports: readonly Report[], nameOf: NameOf, all:
 function describe(report: Report, nameOf: NameOf, all: boolean): string {
   const name = nameOf(report.boot.slice(0, report.boot.indexOf('/')))
   const by = (outcome: string): number => actorsIn(report.actors.filter((actor) => actor.outcome === outcome))
-  const counts = (['recovered', 'waiting', 'stopped', 'dead'] as const)
+  const counts = (['recovered', 'uncertain', 'lost', 'waiting', 'stopped', 'dead'] as const)
     .filter((outcome) => by(outcome) > 0)
     .map((outcome) => `${by(outcome)} ${outcome}`)
   // A report names first the actors that need a person.

@@ -58,7 +58,7 @@ function registryText(outcome: RegistryRescue, nameOf: NameOf): string {
   return [
     `${missing.length} of the ${count(keepers.length, 'peer')} that kept the registry are not here: ${missing.map(({ peerId }) => nameOf(peerId)).join(', ')}`,
     `A rescue continues from the longest copy that is here: ${copy}.`,
-    'It loses later changes of the registry: actors created, moved or stopped, and peers admitted.',
+    'It loses later changes of the registry, such as actors stopped and peers admitted. Later records in the journals that are here are used.',
     'If an actor has lost a majority of its keepers too, its latest acknowledged calls may be lost. Every actor is reported.',
     'If one of the missing peers may return with its disk, start it instead: with a majority nothing is lost.',
     'Nothing was done. To proceed: mesh rescue --accept-loss',

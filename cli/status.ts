@@ -43,7 +43,10 @@ function describe(status: NodeStatus, nameOf: NameOf): string {
       `${head}, term ${status.term}${status.generation > 0 ? ` after ${count(status.generation, 'rescue')}` : ''}`,
     ],
     ['members', status.members],
-    ['actors', `${status.actorsHere} here, ${status.actorsTotal} in the mesh`],
+    [
+      'actors',
+      `${status.actorsHere} here, ${status.actorsTotal} in the mesh${status.countsComplete ? '' : ' (not all are counted yet)'}`,
+    ],
     ...(Object.keys(status.resources).length > 0
       ? ([['resources', `${usage(status.resources)} used`]] as const)
       : []),

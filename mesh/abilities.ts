@@ -32,9 +32,11 @@ export const hasMethod = (peer: Able, type: string, method: string): boolean =>
 export const isReadOnly = (peer: Able, type: string, method: string): boolean =>
   abilityOf(peer, type)?.readOnly?.includes(method) === true
 
+export const isDaemon = (peer: Able, type: string): boolean => abilityOf(peer, type)?.daemon === true
+
 /** Whether a call of the method needs an actor that is stored. Callers cannot reach a method whose name begins with `_`. */
 export const needsActor = (peer: Able, type: string, method: string, isStream: boolean): boolean =>
-  abilityOf(peer, type)?.daemon === true ||
+  isDaemon(peer, type) ||
   (!isStream && hasMethod(peer, type, method) && !isReadOnly(peer, type, method) && !method.startsWith('_'))
 
 export const optionsAt = (peer: Able, type: string): number | undefined => abilityOf(peer, type)?.options

@@ -6,7 +6,7 @@ import type { Door } from './door.ts'
 import type { Effect, MeshEvent, StoreEffect, StoreResults } from './effect.ts'
 import type { BootId, LogKey, PeerId, StoreId } from './ids.ts'
 import { LargeMessages } from './large-messages.ts'
-import type { Copied, FactsPatch } from './log-types.ts'
+import type { Copied, FactsPatch, RecordedLife } from './log-types.ts'
 import type { MeshMessage } from './messages.ts'
 import { allows } from './registry/roles.ts'
 import { type PeerOpinions, Relays } from './relays.ts'
@@ -18,6 +18,8 @@ export interface Codec {
   decode(bytes: Uint8Array): unknown
   /** Why a peer would refuse this issued command from the wire; undefined if it would not. */
   whyUnreadable(issued: unknown): string | undefined
+  /** Whose records these blocks of a journal have, each life once. Only a rescue needs to know. */
+  livesIn(blocks: readonly Uint8Array[]): readonly RecordedLife[]
 }
 
 export interface Random {

@@ -1,6 +1,6 @@
 // A replicated log as the protocol sees it: its keepers, its class, and the facts that a keeper must have on disk about it.
 
-import type { BootId, LogKey, PeerId, StoreId } from './ids.ts'
+import type { ActorKey, BootId, LogKey, PeerId, StoreId } from './ids.ts'
 
 /** A store chosen to hold a copy of a log. The peer says where to find it; only the store counts. */
 export interface Keeper {
@@ -132,6 +132,18 @@ export interface JournalClass {
   readonly labels?: Readonly<Record<string, string>>
   /** Only these peers (ids or names) may keep. */
   readonly peers?: readonly string[]
+}
+
+/** Keepers of a journal, unless the actors' class asks for another number. */
+export const DEFAULT_KEEPERS = 3
+
+/** A life of an actor that has records in a journal. */
+export interface RecordedLife {
+  readonly actor: ActorKey
+  readonly incarnation: number
+  readonly epoch: number
+  readonly isBornInShard: boolean
+  readonly isTombstone: boolean
 }
 
 /** The copy of a log at one of its keepers. */

@@ -124,6 +124,13 @@ export interface RegistryCopy {
   readonly length: number
 }
 
+/** A journal with readable blocks in a store. */
+export interface JournalCopy {
+  readonly log: LogKey
+  readonly order: number
+  readonly length: number
+}
+
 export type RegistryMessage =
   /** The sender is in no mesh yet, and helps to found one. */
   | ({ readonly kind: 'vote'; readonly store: StoreId } & Vote)
@@ -172,6 +179,7 @@ export type RegistryMessage =
       readonly damaged: boolean
       /** Registry copies on its disk. */
       readonly copies: readonly RegistryCopy[]
+      readonly journals: readonly JournalCopy[]
     }
 
 /**

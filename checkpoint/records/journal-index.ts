@@ -4,9 +4,9 @@
 //
 //  R10 A question names the journal's committed length. An answer never contains anything at or beyond it.
 
-import type { ActorKey, Births, LogKey } from '../mesh-types.ts'
+import type { ActorKey, Births, LogKey, RecordedLife } from '../mesh-types.ts'
 import type { LogStore } from '../store/port.ts'
-import { type AnyEntry, type BlockEntry, readEntries, readHeader } from './records.ts'
+import { type AnyEntry, type BlockEntry, readEntries, readHeader, UnreadableBlock } from './records.ts'
 
 /** One life of an actor at one home. */
 export interface ActorLife {
@@ -58,6 +58,24 @@ export function headerOf(block: Uint8Array): Header {
     if (header.get(entry.actor)?.push(entry) === undefined) header.set(entry.actor, [entry])
   headers.set(block, header)
   return header
+}
+
+/** The lives with a snapshot or a tombstone in these blocks, each once. */
+export function livesIn(blocks: readonly Uint8Array[]): readonly RecordedLife[] {
+  const lives = new Map<string, RecordedLife>()
+  for (const block of blocks)
+    try {
+      for (const { actor, incarnation, epoch, kind, tags } of readEntries(block)) {
+        if (kind === 'delta' || kind === 'carried') continue
+        const name = `${incarnation} ${epoch} ${actor}`
+        const isBornInShard = tags?.birth !== undefined || lives.get(name)?.isBornInShard === true
+        lives.set(name, { actor, incarnation, epoch, isBornInShard, isTombstone: kind === 'tombstone' })
+      }
+    } catch (error) {
+      // The actors that may depend on such a block fail when they are read back. The others need not.
+      if (!(error instanceof UnreadableBlock)) throw error
+    }
+  return [...lives.values()]
 }
 
 export class JournalIndex {

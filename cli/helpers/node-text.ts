@@ -83,8 +83,10 @@ const record = (actor: ActorRecovered): string => {
   switch (actor.outcome) {
     case 'recovered':
       return `${name} recovered: ${actor.detail}`
+    case 'uncertain':
+    case 'lost':
     case 'waiting':
-      return `${name} is waiting: ${actor.detail}`
+      return `${name} is ${actor.outcome}: ${actor.detail}`
     case 'stopped':
       return `${name} is stopped, as requested`
     case 'dead':

@@ -53,6 +53,7 @@ class Attempt {
       rescuing: false,
       damaged: false,
       copies,
+      journals: [],
     })
     env.now += env.settings.stepTimeoutMs
     this.#rescue.tick()

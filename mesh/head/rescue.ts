@@ -20,12 +20,14 @@ import { compareIds, type LogKey, type PeerId, type StoreId } from '../ids.ts'
 import type { ChosenLog, Keeper, Pointer, Successor } from '../log-types.ts'
 import { formerLength, type KeptLogs, soundLength } from '../logs/kept-logs.ts'
 import { LogReading } from '../logs/log-reading.ts'
-import type { LogMessage, RegistryCopy, RegistryMessage } from '../messages.ts'
+import type { JournalCopy, LogMessage, RegistryCopy, RegistryMessage } from '../messages.ts'
 import type { PointerStore } from '../pointer.ts'
 import { majority } from '../quorum.ts'
 import type { Follower } from '../registry/follower.ts'
+import { addFoundJournals, type FoundJournal } from '../registry/found-journals.ts'
 import { rescueRegistry } from '../registry/rescued.ts'
 import type { RegistryTable } from '../registry/state.ts'
+import { JournalSearch } from './journal-search.ts'
 import { NextLog } from './next-log.ts'
 import type { RescueAccount, RescueResult } from './rescue-result.ts'
 
@@ -51,7 +53,8 @@ type State =
       readonly order: Order
       readonly answers: ReadonlyMap<PeerId, Survey>
       readonly account: RescueAccount
-      readonly reading: LogReading
+      /** First the registry, then the journals. */
+      readonly reading: LogReading | JournalSearch
     }
   | {
       readonly kind: 'writing'
@@ -146,6 +149,7 @@ export class Rescue {
       rescuing: this.#state.kind !== 'idle' && this.#state.order.acceptLoss,
       damaged: this.#isDamaged(),
       copies: this.#stored(),
+      journals: this.#journals(),
     })
   }
 
@@ -177,7 +181,7 @@ export class Rescue {
       else if (due) this.#ask()
     } else if (state.kind === 'reading') {
       if (late)
-        this.#refuse('failed', `${state.account.holder} stopped sending its copy. Run the rescue again`)
+        this.#refuse('failed', `${state.reading.holder} stopped sending its copy. Run the rescue again`)
       else if (due) {
         this.#askedAt = now
         state.reading.ask()
@@ -305,6 +309,13 @@ export class Rescue {
       .map((log) => ({ log: log.facts.key, term: log.facts.order, length: soundLength(log) }))
   }
 
+  #journals(): readonly JournalCopy[] {
+    return this.#logs
+      .held()
+      .filter((log) => log.facts.class !== 'registry' && log.facts.order > 0 && soundLength(log) > 0)
+      .map((log) => ({ log: log.facts.key, order: log.facts.order, length: soundLength(log) }))
+  }
+
   #read(
     order: Order,
     answers: ReadonlyMap<PeerId, Survey>,
@@ -318,7 +329,7 @@ export class Rescue {
     }
     const done = (blocks: readonly Uint8Array[]) => {
       const table = this.#follower.replay(log, blocks)
-      return table ? this.#rescue(order, account, table) : failed()
+      return table ? this.#search(order, answers, account, table) : failed()
     }
     if (follower) return done(this.#follower.blocks)
     const reading = new LogReading(this.#env, {
@@ -336,11 +347,32 @@ export class Rescue {
     this.#become({ kind: 'reading', order, answers, account, reading })
   }
 
-  #rescue(order: Order, account: RescueAccount, table: RegistryTable): void {
+  #search(
+    order: Order,
+    answers: ReadonlyMap<PeerId, Survey>,
+    account: RescueAccount,
+    table: RegistryTable,
+  ): void {
+    const own = { peer: this.#env.self, store: this.#env.store, journals: this.#journals() }
+    const reading = new JournalSearch(this.#env, {
+      registry: table,
+      disks: [own, ...[...answers].map(([peer, { store, journals }]) => ({ peer, store, journals }))],
+      id: this.#id,
+      progressed: () => {
+        this.#since = this.#env.now
+      },
+      done: (found) => this.#rescue(order, account, table, found),
+    })
+    this.#become({ kind: 'reading', order, answers, account, reading })
+    reading.next()
+  }
+
+  #rescue(order: Order, account: RescueAccount, table: RegistryTable, found: readonly FoundJournal[]): void {
     const env = this.#env
     const pointer = this.#pointers.current!
-    const cause = `the registry lost the majority of its keepers. It was rescued from the copy of ${account.holder}, up to record ${account.records} of term ${account.term}. Later changes are lost`
+    const cause = `the registry lost the majority of its keepers. It was rescued from the copy of ${account.holder}, up to record ${account.records} of term ${account.term}. Later changes are lost, unless a remaining journal has them`
     env.event({ kind: 'warning', code: 'RESCUE', text: cause })
+    addFoundJournals(table, found, env.boot) // this boot ends now
     this.#owner.fence()
     rescueRegistry(table, { generation: this.#generation(pointer), boot: env.boot, at: env.wall, cause })
     this.#write(order, account, table)

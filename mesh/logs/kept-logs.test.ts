@@ -28,7 +28,12 @@ function started(logs: readonly LogFacts[], journalFloor: number) {
     boot: bootId(peerId('a'), '1'),
     store: storeId('1'),
     settings: { ...defaultMeshSettings, retiredNames: 1 },
-    codec: { encode: () => new Uint8Array(), decode: () => undefined, whyUnreadable: () => undefined },
+    codec: {
+      encode: () => new Uint8Array(),
+      decode: () => undefined,
+      whyUnreadable: () => undefined,
+      livesIn: () => [],
+    },
     random: { id: () => '', number: () => 0 },
     door: doorWithoutKeys(() => undefined),
     opinions: noOpinions,

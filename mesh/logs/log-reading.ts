@@ -17,8 +17,8 @@ export interface ReadingInit {
   readonly progressed: () => void
   /** Called with all blocks, in order. */
   readonly done: (blocks: readonly Uint8Array[]) => void
-  /** The holder's copy has turned out to be damaged. */
-  readonly failed: () => void
+  /** The holder's copy has turned out to be damaged after these blocks. */
+  readonly failed: (blocks: readonly Uint8Array[]) => void
 }
 
 export class LogReading {
@@ -32,6 +32,10 @@ export class LogReading {
     this.#init = init
     this.#blocks = init.known.slice(0, init.length)
     env.read(init.log, this.#blocks.length, init.length, (blocks) => this.#add(blocks))
+  }
+
+  get holder(): PeerId {
+    return this.#init.holder
   }
 
   stop(): void {
@@ -51,7 +55,7 @@ export class LogReading {
     if (!isNext() || from !== holder || message.id !== id || message.log !== log) return
     if (message.proofs.length === 0) {
       this.stop()
-      return failed()
+      return failed(this.#blocks)
     }
     this.#env.verify(log, message.proofs, (verified) => {
       if (!isNext() || !verified?.every(({ index }, n) => index === message.from + n)) return

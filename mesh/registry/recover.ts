@@ -5,6 +5,8 @@
 //    names every actor that has it as a source.
 // E2 only a crash counts against the actors of a boot. A boot whose end was planned says so in the registry. If it had no
 //    majority for that, its disk says so when its peer is admitted again.
+// E3 an actor is called recovered only if it has all answered calls. After a rescue of the registry, nothing proves that:
+//    it may have gone on in a journal that no remaining disk has.
 
 import { type ActorKey, type BootId, isShard, peerOfBoot } from '../ids.ts'
 import { namesIn, sizeOf } from './actor-table.ts'
@@ -30,6 +32,12 @@ import type {
 /** How many journals that ended with loss are remembered, so that longer copies of them are kept: the newest. */
 const MAX_CUT_JOURNALS = 4096
 
+/** The length of a source in a journal that a rescue has found open. Its recovery shortens the source (E1). */
+export const UNKNOWN_END = Number.MAX_SAFE_INTEGER
+
+const AFTER_RESCUE =
+  '; possible loss: the registry was rescued, and only the lost disks may have had later records'
+
 export function settleRecovery(table: RegistryTable, command: Command & { kind: 'recover' }): CommandResult {
   const boot = table.boots.get(command.boot)
   if (!boot || !needsRecovery(boot)) return { ok: true }
@@ -47,13 +55,14 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
     .filter(({ key }) => wereOpen.has(key))
     .reverse()
   const mayLose = journals.filter(({ status }) => status.kind === 'sealed' && status.loss)
+  const doubt = lossAccepted && boot.store === null ? AFTER_RESCUE : '' // E3
   const isCrash = !planned && !command.noCrash // E2
   const counted = (actor: ActorEntry): ActorEntry =>
     isCrash ? crashed(actor, command.hostLives ? undefined : command.at) : actor
   for (const actor of table.actors.values()) {
     const isLost = actor.home === command.boot
     if (!isLost && !cut.has(actor.key)) continue
-    const loss = lossOf(actor, mayLose, cut.get(actor.key) ?? [])
+    const loss = lossOf(actor, mayLose, cut.get(actor.key) ?? []) || doubt
     const marked = loss === '' ? actor : withLoss(actor)
     if (!isLost) table.actors.set(actor.key, marked)
     const next = isLost ? withoutHome(table, counted(marked), journals, command.homes[actor.key]) : marked
@@ -63,7 +72,7 @@ export function settleRecovery(table: RegistryTable, command: Command & { kind: 
     for (const name of names.length === 0 && loss !== '' ? [actor.key] : names)
       reports.push({
         actor: name,
-        outcome: outcomeOf(next),
+        outcome: outcomeOf(next, loss, !isLost && mayHaveWritten(table, next)),
         detail,
         ...(isShard(name) && { count: sizeOf(actor) - actor.census!.known.length }),
       })
@@ -201,11 +210,17 @@ function lossOf(actor: ActorEntry, own: readonly JournalEntry[], cut: readonly J
     .join('')
 }
 
-function outcomeOf(actor: ActorEntry): ActorReport['outcome'] {
+function outcomeOf(actor: ActorEntry, loss: string, mayHaveMore: boolean): ActorReport['outcome'] {
   const { status, home } = actor
   if (status.kind === 'stopped' || status.kind === 'dead') return status.kind
+  if (loss !== '') return actor.sources.length > 0 || mayHaveMore ? 'uncertain' : 'lost' // E3
   return home === null || isHalted(actor) ? 'waiting' : 'recovered'
 }
+
+/** An open journal of its home is no source yet. */
+const mayHaveWritten = (state: RegistryState, actor: ActorEntry): boolean =>
+  actor.home !== null &&
+  journalsOf(state, actor.home).some((journal) => journal.status.kind === 'open' && mayHold(journal, actor))
 
 function describe(actor: ActorEntry, loss: string): string {
   const { status, sources, home, options } = actor
@@ -214,7 +229,7 @@ function describe(actor: ActorEntry, loss: string): string {
   if (status.kind === 'dead') return status.cause
   const newest = sources[0]
   const state = newest
-    ? `from journal ${newest.journal.slice(0, 8)} up to record ${newest.length}`
+    ? `from journal ${newest.journal.slice(0, 8)} up to ${newest.length === UNKNOWN_END ? 'its end' : `record ${newest.length}`}`
     : 'from its initial arguments, because it had no record yet'
   const from = loss && !newest ? `from its initial arguments${loss}` : `${state}${loss}`
   if (isHalted(actor)) return `${whyHalted(actor)}. It will start ${from}`

@@ -17,7 +17,7 @@ export function addReport(
   actors: readonly Outcome[],
 ): void {
   const rank = ({ outcome, count }: Outcome): number =>
-    (outcome === 'recovered' ? 2 : 0) + Number(count === undefined)
+    (outcome === 'recovered' ? 4 : outcome === 'uncertain' ? 2 : 0) + Number(count === undefined)
   // If not all fit, those that need a person are named first, and shards before single actors.
   const listed = actors.length > MAX_REPORTED_ACTORS ? actors.toSorted((a, b) => rank(a) - rank(b)) : actors
   table.reports.push({

@@ -253,7 +253,7 @@ export function counted(table: RegistryTable, { actors }: Of<'counted'>): Comman
   return done
 }
 
-const withMore = (census: Census, more: number, names: readonly ActorKey[]): Census => ({
+export const withMore = (census: Census, more: number, names: readonly ActorKey[]): Census => ({
   ...census,
   count: Math.min(census.count + more, MAX_COUNTED),
   known: [...new Set([...census.known, ...names])].slice(0, MAX_KNOWN),

@@ -226,7 +226,11 @@ export interface ActorReport {
   readonly actor: ActorKey
   /** For a shard: about how many members that is. */
   readonly count?: number
-  readonly outcome: 'recovered' | 'waiting' | 'stopped' | 'dead'
+  /**
+   * `recovered`: with all answered calls. After an accepted loss, `uncertain`: some or all of them may be missing, and
+   * `lost`: no record is left, so it begins anew.
+   */
+  readonly outcome: 'recovered' | 'uncertain' | 'lost' | 'waiting' | 'stopped' | 'dead'
   readonly detail: string
 }
 export interface Report {

@@ -28,6 +28,7 @@ function referenceCodec(): Codec {
     encode: (value) => new Uint8Array([values.push(structuredClone(value)) - 1]),
     decode: ([index]) => structuredClone(values[index!]),
     whyUnreadable: () => undefined,
+    livesIn: () => [],
   }
 }
 

@@ -155,6 +155,11 @@ export interface NodeStatus {
   readonly actorsHere: number
   /** Actors of the mesh that are neither stopped nor dead. All counts of actors may be a second behind. */
   readonly actorsTotal: number
+  /**
+   * False if the counts of actors, here and in `members()` and `groups()`, may be further behind: after a start, without
+   * a head, and until the journals of a lost host have been read.
+   */
+  readonly countsComplete: boolean
   /** The resources that this peer offers, by name. */
   readonly resources: Readonly<Record<string, ResourceStatus>>
   readonly registryKeepers: number
@@ -324,7 +329,11 @@ export interface LeaveOutcome {
 export interface ActorRecovered {
   readonly type: string
   readonly name: string
-  readonly outcome: 'recovered' | 'waiting' | 'stopped' | 'dead'
+  /**
+   * `recovered`: with all answered calls. After an accepted loss, `uncertain`: some or all of them may be missing, and
+   * `lost`: no record is left, so it begins anew.
+   */
+  readonly outcome: 'recovered' | 'uncertain' | 'lost' | 'waiting' | 'stopped' | 'dead'
   /** The record from which it continues, or why it was not recovered. */
   readonly detail: string
 }
@@ -441,7 +450,7 @@ export interface MeshNode {
   members(): readonly MemberStatus[]
   /**
    * One page of the mesh's actors, also stopped and dead ones. An actor that exists from the first page to the last is
-   * on exactly one of them. What other peers did a moment ago may be missing. Without `type`, the mesh's own actors are
+   * on exactly one of them. If any may be missing, `unreadable` says why. Without `type`, the mesh's own actors are
    * listed, too; their types begin with `mesh:`. It reads the logs, also at other peers. Rejects with BAD_INPUT.
    */
   actors(query?: ActorQuery): Promise<ActorPage>

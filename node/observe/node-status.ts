@@ -20,7 +20,7 @@ import { sameClass } from '../../mesh/registry/class.ts'
 import { isHalted, whyHalted } from '../../mesh/registry/endings.ts'
 import { memberEntry, viewOf } from '../../mesh/registry/shards.ts'
 import { isSetAside } from '../../mesh/registry/trials.ts'
-import type { ActorEntry } from '../../mesh/registry/types.ts'
+import type { ActorEntry, Source } from '../../mesh/registry/types.ts'
 import { amountOf, type Resources } from '../../mesh/resources.ts'
 import { START, setAside } from '../actors/activation/trials.ts'
 import type { Runtime } from '../actors/runtime.ts'
@@ -73,6 +73,7 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     members: live(driver).length,
     actorsHere: livingIn(groups.filter(({ home }) => home === driver.boot)),
     actorsTotal: livingIn(groups),
+    countsComplete: areCountsComplete(driver),
     resources: resourcesOf(driver, driver.boot, registry?.peers.get(driver.self)?.resources),
     registryKeepers: pointer?.keepers.length ?? 0,
     registrySafe: driver.registrySafe,
@@ -87,6 +88,22 @@ export function nodeStatus(parts: StatusParts): NodeStatus {
     memory: { rss, heapUsed },
     messages: driver.messages,
   }
+}
+
+/** The last births at a lost host are counted when the next home reads its journal (cleaner L2). */
+function areCountsComplete({ admitted, hearsHead, registry }: MeshDriver): boolean {
+  if (!admitted || !hearsHead || registry === undefined) return false
+  const isUnread = ({ journal }: Source): boolean => {
+    const { status, archive } = registry.journals.get(journal)!
+    return status.kind === 'sealed' && archive === undefined
+  }
+  return registry.actors
+    .values()
+    .every(
+      ({ census, home, sources }) =>
+        !census ||
+        ((home === null || registry.boots.get(home)?.status === 'live') && !sources.some(isUnread)),
+    )
 }
 
 export const missingLinksOf = ({

@@ -165,7 +165,7 @@ test('a recovery is published with the time since the peer was first missed', ()
       peer: 'p',
       lost: 'q',
       durationMs: expect.any(Number),
-      actors: { recovered: 2, waiting: 1, stopped: 0, dead: 0 },
+      actors: { recovered: 2, uncertain: 0, lost: 0, waiting: 1, stopped: 0, dead: 0 },
     },
   ])
 })

@@ -138,7 +138,7 @@ export class NodeEventSource {
   #publish({ boot, actors }: Report): void {
     const lost = peerOfBoot(boot)
     const since = this.#missedAt.get(lost)
-    const counts = { recovered: 0, waiting: 0, stopped: 0, dead: 0 }
+    const counts = { recovered: 0, uncertain: 0, lost: 0, waiting: 0, stopped: 0, dead: 0 }
     for (const { outcome, count = 1 } of actors) counts[outcome] += count
     const durationMs = since === undefined ? undefined : performance.now() - since
     peerRecovered.publish({ peer: this.#self, lost, durationMs, actors: counts })
@@ -156,7 +156,7 @@ export class NodeEventSource {
       const detail = withNames(raw, (peer) => this.#describe(peerId(peer)).name)
       const event = { type: typeOfActor(actor), name: nameOfActor(actor), outcome, detail }
       const isHeard = !isShard(actor) && this.emit('actor:recovered', event)
-      if (!isHeard && (outcome === 'waiting' || outcome === 'dead'))
+      if (!isHeard && outcome !== 'recovered' && outcome !== 'stopped')
         bad.push(`${actor} is ${outcome}: ${detail}`)
     }
     if (bad.length === 0) return

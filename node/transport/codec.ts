@@ -6,6 +6,7 @@ import { asBuffer, readPlain } from '../../checkpoint/cbor-reader.ts'
 import { writePlain } from '../../checkpoint/cbor-writer.ts'
 import { isBytes } from '../../checkpoint/realms.ts'
 import { decode as decodeRecord, encode as encodeRecord } from '../../checkpoint/records/codec.ts'
+import { livesIn } from '../../checkpoint/records/journal-index.ts'
 import { tryRead } from '../../checkpoint/shapes.ts'
 import type { Codec } from '../../mesh/env.ts'
 import type { Fact } from '../../mesh/membership/types.ts'
@@ -80,6 +81,7 @@ export const decodeMeshMessage = (value: unknown, refused?: (why: string) => voi
 export const registryCodec: Codec = {
   encode: encodeRecord,
   decode: decodeRecord,
+  livesIn,
   whyUnreadable(issued) {
     let why: string | undefined
     tryRead(issuedCommand, issued, (reason) => {

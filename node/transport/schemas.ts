@@ -27,7 +27,7 @@ import type { StoreId } from '../../mesh/ids.ts'
 import type { Ballot, Candidacy, Keeper, LogCopy, Pointer, Successor } from '../../mesh/log-types.ts'
 import { MAX_RELAYED, MAX_UNREACHED } from '../../mesh/membership/settings.ts'
 import type { Fact, PeerDescription, RelayedPeer } from '../../mesh/membership/types.ts'
-import type { MeshMessage, RegistryCopy, RelayedMessage } from '../../mesh/messages.ts'
+import type { JournalCopy, MeshMessage, RegistryCopy, RelayedMessage } from '../../mesh/messages.ts'
 import type {
   ActorWork,
   Births,
@@ -378,6 +378,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
     rescuing: flag,
     damaged: flag,
     copies: list(object<RegistryCopy>({ log, term: count, length: count }), 1_000),
+    journals: list(object<JournalCopy>({ log, order: count, length: count }), 100_000),
   },
   relay: { to: peer, message },
   relayed: { from: peer, boot, message },

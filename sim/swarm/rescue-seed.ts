@@ -155,6 +155,12 @@ function unreported(world: World, rescued: ReadonlySet<string>): string[] {
  */
 async function divided(world: World): Promise<string[]> {
   const wrong: string[] = []
+  // A stop that has waited for the last recovery ends a moment after it.
+  await world.mesh.until('no actor is being stopped', () =>
+    world.live.every(({ driver }) =>
+      driver.registry?.actors.values().every(({ status }) => status.kind !== 'stopping'),
+    ),
+  )
   for (const actor of world.work.actors) {
     // Actors that were being stopped when the registry was lost are stopped by now, and are created again. All others
     // exist.

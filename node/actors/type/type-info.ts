@@ -2,6 +2,7 @@
 
 import { types } from 'node:util'
 import type { Ability } from '../../../mesh/abilities.ts'
+import { DEFAULT_KEEPERS } from '../../../mesh/log-types.ts'
 import { canShare, digestOfOptions } from '../../../mesh/registry/shards.ts'
 import type { GroupOptions } from '../../../mesh/registry/types.ts'
 import type { ActorClass } from '../../api/actor.ts'
@@ -59,7 +60,6 @@ const HOOKS: ReadonlySet<string> = new Set(['onActivate', 'onDeactivate'])
 const REF_MEMBERS: readonly string[] = ['with', 'status', 'presence', 'history', 'rewind', 'fork']
 /** A class must have both or neither. */
 const OWN_STATE: readonly string[] = ['getState', 'loadState']
-const DEFAULT_KEEPERS = 3
 /** More copies slow down every write, without making anything safer in practice. */
 const MAX_KEEPERS = 9
 

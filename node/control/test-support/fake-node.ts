@@ -33,6 +33,7 @@ export const FAKE_STATUS: NodeStatus = {
   members: 2,
   actorsHere: 1,
   actorsTotal: 2,
+  countsComplete: true,
   resources: { gpu: { offered: 2, used: 1 } },
   registryKeepers: 1,
   registrySafe: true,

@@ -235,6 +235,7 @@ export const samples = [
     rescuing: true,
     damaged: false,
     copies: [{ log, term: 2, length: 7 }],
+    journals: [{ log, order: 5, length: 9 }],
   },
   {
     kind: 'relay',

@@ -1,0 +1,94 @@
+// A rescue from a disk whose copy of the registry is older than its journals (docs/adr/0049).
+
+import { expect, test } from 'vitest'
+import type { PeerId } from '../mesh/ids.ts'
+import { ActorMesh, type ActorMeshOptions } from './actor-mesh.ts'
+
+/** After `fallBehind`, the peer `last` stores no more of the registry. `rescue` leaves only its disk. */
+async function stage(options: ActorMeshOptions) {
+  const on = await ActorMesh.of(3, options)
+  const [first, second, last] = on.ids as [PeerId, PeerId, PeerId]
+  const driver = () => on.mesh.peers.get(last)!.driver
+  const fallBehind = (isLost = (logClass: string): boolean => logClass === 'registry'): void => {
+    on.mesh.network.fate = (_from, to, message) =>
+      to === last && message.kind === 'append' && isLost(message.class) ? 'lost' : 0
+  }
+  const rescue = async (): Promise<void> => {
+    await on.mesh.clock.run(100)
+    for (const id of on.ids) on.mesh.kill(id)
+    on.mesh.network.fate = undefined
+    await on.mesh.start(last)
+    expect(await on.mesh.await(driver().rescue(true))).toMatchObject({ ok: true, done: true })
+    await on.mesh.until(
+      'every boot is recovered',
+      () =>
+        driver().admitted &&
+        !driver()
+          .registry!.boots.values()
+          .some(({ lossAccepted }) => lossAccepted),
+    )
+  }
+  const outcomes = (name: string) =>
+    on
+      .registry(last)
+      .reports.flatMap(({ actors }) => actors)
+      .flatMap(({ actor, outcome }) => (actor === on.key(name) ? outcome : []))
+  return { on, first, second, last, fallBehind, rescue, outcomes }
+}
+
+test.each([
+  [1, 128, 10_000, 0],
+  [2, 128, 4, 0],
+  [3, 1, 10_000, 0],
+  [4, 2, 4, 0],
+  [5, 2, 8, 20],
+  [6, 128, 8, 20],
+])(
+  'a rescue finds what was written after the end of its registry: seed %i, %i shards, journals of %i blocks',
+  async (seed, shards, journalMaxBlocks, idleMs) => {
+    const { on, first, second, last, fallBehind, rescue, outcomes } = await stage({
+      seed,
+      idleMs,
+      settings: { shards, journalMaxBlocks },
+    })
+    const written = new Map<string, string[]>()
+    const add = async (name: string, token: string): Promise<void> => {
+      await on.call(first, name, 'add', token)
+      written.set(name, [...(written.get(name) ?? []), token])
+    }
+    for (const name of ['stays', 'moves', 'sleeps', 'again']) await add(name, 'before')
+    await on.mesh.await(on.runtimes.get(first)!.kv.put('old', 1))
+    fallBehind()
+    await on.mesh.await(on.runtimes.get(first)!.delete('Ledger', 'again'))
+    written.delete('again')
+    for (const [round, to] of [second, first, last, second].entries()) {
+      if (on.home('moves') !== to) await on.move('moves', to)
+      for (const name of ['stays', 'moves', 'again', `new-${round}`, 'synced-of-a-new-type'])
+        await add(name, `${round}`)
+    }
+    for (const key of ['old', 'new']) await on.mesh.await(on.runtimes.get(first)!.kv.put(key, 2))
+    await rescue()
+    for (const name of ['stays', 'moves', 'new-0']) expect(outcomes(name), name).toContain('uncertain')
+    for (const name of written.keys()) expect(outcomes(name), name).not.toContain('recovered')
+    for (const key of ['old', 'new'])
+      expect(await on.mesh.await(on.runtimes.get(last)!.kv.get(key))).toMatchObject({ value: 2 })
+    for (const name of written.keys()) await on.call(last, name, 'add', 'after')
+    await on.mesh.clock.run(10_000)
+    on.mesh.kill(last)
+    await on.mesh.start(last)
+    for (const [name, tokens] of written)
+      expect(await on.tokens(last, name), name).toEqual([...tokens, 'after'])
+    on.end()
+  },
+)
+
+test('an actor of which the remaining disk has nothing is reported as lost', async () => {
+  const { on, first, last, fallBehind, rescue, outcomes } = await stage({
+    describe: (id) => ({ canHost: !id.endsWith('2') }),
+  })
+  fallBehind((logClass) => logClass !== 'registry')
+  await on.place('a', first, 'paid')
+  await rescue()
+  expect(new Set(outcomes('a'))).toEqual(new Set(['lost']))
+  expect(on.entry('a', last)!.sources).toEqual([])
+})
