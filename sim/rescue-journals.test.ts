@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import type { Copied } from '../mesh/log-types.ts'
 import { ActorMesh, type ActorMeshOptions } from './actor-mesh.ts'
 
 /** After `fallBehind`, the peer `last` stores no more of the registry. `rescue` leaves only its disk. */
@@ -13,12 +14,16 @@ async function stage(options: ActorMeshOptions) {
     on.mesh.network.fate = (_from, to, message) =>
       to === last && message.kind === 'append' && isLost(message.class) ? 'lost' : 0
   }
-  const rescue = async (): Promise<void> => {
+  const rescue = async (copied?: Copied): Promise<void> => {
     await on.mesh.clock.run(100)
-    for (const id of on.ids) on.mesh.kill(id)
+    for (const { id } of on.live) on.mesh.kill(id)
     on.mesh.network.fate = undefined
+    const disk = on.mesh.disks.get(last)!
+    const image = disk.image()
+    if (copied) disk.restore({ ...image, facts: { ...image.facts!, copied } })
     await on.mesh.start(last)
-    expect(await on.mesh.await(driver().rescue(true))).toMatchObject({ ok: true, done: true })
+    const result = await on.mesh.await(driver().rescue(true))
+    if (!result.ok) throw new Error(result.detail)
     await on.mesh.until(
       'every boot is recovered',
       () =>
@@ -63,7 +68,7 @@ test.each([
     written.delete('again')
     for (const [round, to] of [second, first, last, second].entries()) {
       if (on.home('moves') !== to) await on.move('moves', to)
-      for (const name of ['stays', 'moves', 'again', `new-${round}`, 'synced-of-a-new-type'])
+      for (const name of ['stays', 'moves', 'again', `new-${round}`, 'wide-of-a-new-type'])
         await add(name, `${round}`)
     }
     for (const key of ['old', 'new']) await on.mesh.await(on.runtimes.get(first)!.kv.put(key, 2))
@@ -91,4 +96,12 @@ test('an actor of which the remaining disk has nothing is reported as lost', asy
   await rescue()
   expect(new Set(outcomes('a'))).toEqual(new Set(['lost']))
   expect(on.entry('a', last)!.sources).toEqual([])
+})
+
+test('a copy of the last disk can be rescued, and one that is torn says what to do first', async () => {
+  const { on, first, last, rescue } = await stage({})
+  await on.place('a', first, 'paid')
+  await expect(rescue('torn')).rejects.toThrow('--moved')
+  await rescue('whole')
+  expect(await on.tokens(last, 'a')).toEqual(['paid'])
 })

@@ -119,6 +119,14 @@ export class Rescue {
         why: 'nothing-found',
         detail: 'this peer has never been in a mesh, so there is nothing to rescue',
       })
+    // Such a store would never acknowledge the new log (keeper K10).
+    if (this.#env.copied === 'torn')
+      return this.#answer(order, {
+        ok: false,
+        why: 'failed',
+        detail:
+          'this data directory was copied from a peer that was running or had crashed. If the original will never run again, start this peer with moved: true (--moved), and run the rescue again',
+      })
     this.#id++
     this.#slow.clear()
     this.#parts.clear()
