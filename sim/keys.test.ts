@@ -7,6 +7,7 @@ import type { ActorOptions } from '../node/api/actor-options.ts'
 import type { CallOptions } from '../node/api/call-options.ts'
 import type { SentFrame } from './actor-mesh.ts'
 import { code, meshOf, watch } from './actor-stage.ts'
+import { around, cutPairs } from './cuts.ts'
 import { Ledger as PlainLedger, WideLedger } from './ledger.ts'
 import { SIM_ISOLATION } from './sim-thread.ts'
 
@@ -528,4 +529,50 @@ describe('a session', () => {
       expect(await tokens('a')).toEqual(all)
     },
   )
+})
+
+describe('outgoing-call C15: a keyed call whose peer is cut off and replaced', () => {
+  /** The cut begins while the method runs. */
+  async function cutOff(caller: 'gateway' | 'host' | 'other', how: CallOptions, method = 'order') {
+    const made = await stage()
+    const { at, begin, hold, reached } = made
+    const from = made[caller]
+    const step = method === 'order' ? 'put x after 1' : 'put x'
+    const release = hold(step)
+    const called = begin(from, how, method, 'x')
+    await reached(step)
+    const mend = cutPairs(at.mesh.network, around(from, at.ids))
+    release()
+    await at.recovered(at.boot(from))
+    return { ...made, called, mend }
+  }
+
+  test.each([
+    ['gateway', KEY],
+    ['gateway', inSession(1)],
+    ['host', KEY],
+    ['other', inSession(1)],
+  ] as const)('gets its result, and takes effect once: from the %s, with %j', async (caller, how) => {
+    const { called, mend, end, tokens } = await cutOff(caller, how)
+    mend()
+    expect(await end(called)).toBe('2')
+    expect([await tokens('a'), await tokens('b')]).toEqual([['x'], ['x after 1']])
+  })
+
+  test.each(['gateway', 'host'] as const)(
+    'also if it is a read that calls others: from the %s',
+    async (caller) => {
+      const { called, mend, end, tokens } = await cutOff(caller, inSession(1), 'look')
+      mend()
+      expect(await end(called)).toBe('2')
+      expect(await tokens('b')).toEqual(['x'])
+    },
+  )
+
+  test('leaves the repeat to its caller after minutes, because its actor will forget it', async () => {
+    const { at, called, mend, end } = await cutOff('gateway', { ...inSession(1), timeoutMs: DAY_MS })
+    await at.mesh.clock.run(5 * MINUTE_MS)
+    mend()
+    expect(await end(called)).toBe('MESH_UNAVAILABLE')
+  })
 })

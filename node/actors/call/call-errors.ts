@@ -142,6 +142,12 @@ export const tooDeep = (chain: readonly ActorKey[], key: ActorKey): ReentrantCal
   return new ReentrantCallError(`${last}: these calls would never end. Pass the data as an argument`)
 }
 
+export const repeatedTooLate = ({ key }: Target): MeshUnavailableError =>
+  new MeshUnavailableError(
+    `this peer was cut off during a call to ${key}, and has had no answer for minutes. Repeat the call while its key or session lasts`,
+    { executed: 'unknown' },
+  )
+
 export function callerGone({ id }: CallFrame, executed: Executed): Answer {
   const why = `the mesh has replaced the caller of call ${id.n}. The call is refused, so that it is never executed twice`
   return { kind: 'expired', why, executed }

@@ -28,6 +28,8 @@
 //     wait for the creation, or it would overtake them.
 //  C14 A call of a run that was given up begins no further attempt. The next run makes the same call, and may have heard
 //     that it threw or changed nothing. The target's next home does not know that answer, and would run it again.
+//  C15 A keyed call gets another ID from the next boot even if it may have been executed, because its key makes it a
+//     repeat. It still belongs to its incarnation. This ends long before its actor can forget the key.
 
 import type { CallKey } from '../../../checkpoint/records/key-table.ts'
 import {
@@ -50,7 +52,7 @@ import { typeOfError } from '../messages/error-type.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
 import { Absence, isStandIn, STAND_IN } from './absence.ts'
-import { cancelled, halted, recreated, retriesUsedUp } from './call-errors.ts'
+import { cancelled, halted, recreated, repeatedTooLate, retriesUsedUp } from './call-errors.ts'
 import type { CallIdentity } from './call-numbers.ts'
 import type { CallServices } from './call-services.ts'
 import type { Listener } from './exchange.ts'
@@ -78,6 +80,8 @@ const RESEND_MS = 3000
 const ASK_MS = 500
 /** Large arguments get as much time as the slowest link needs for them, because each copy makes its queue longer. */
 const SLOWEST_BYTES_PER_MS = 1024
+/** For so long after its start, a keyed call outlives its boot (C15). Actors remember a session three times as long. */
+const REPEAT_MS = 5 * 60_000
 
 export interface OutgoingCallInit extends Outgoing {
   /** Names the only life of the target that may get the call, which need not exist yet. Undefined: any. */
@@ -164,6 +168,8 @@ export class OutgoingCall implements Waiting, Listener {
   #hadOthers = false
   /** The replaced boot of this peer that refused the call (C5). */
   #expired: CallerId | undefined
+  /** Only its key keeps it from taking effect twice (C15). */
+  #reliesOnKey = false
   #asking: Promise<void> | undefined
   #sent: Sent | undefined
   /** What the registry said about a living actor at the last look. */
@@ -296,11 +302,10 @@ export class OutgoingCall implements Waiting, Listener {
   }
 
   #publish(error: unknown): void {
-    const { clock, mesh } = this.#services
-    const { target, method, timeoutMs } = this.#init
-    const durationMs = clock.now() - (this.#deadline - timeoutMs)
+    const { mesh } = this.#services
+    const { target, method } = this.#init
     const { type, name } = target
-    const message = { peer: mesh.self, type, name, method, durationMs }
+    const message = { peer: mesh.self, type, name, method, durationMs: this.#ageMs }
     if (error === undefined) callEnded.publish(message)
     else
       callEnded.publish({
@@ -330,6 +335,7 @@ export class OutgoingCall implements Waiting, Listener {
     if (this.#services.closed())
       throw new MeshUnavailableError('this node was closed during the call', { executed: this.#executed })
     if (this.#services.clock.now() >= this.#deadline) throw this.#outage.timedOut(this.#init, this.#executed)
+    if (this.#reliesOnKey && this.#ageMs >= REPEAT_MS) throw repeatedTooLate(this.#init.target)
     if (this.#init.isTooLate) return this.#unavailable('this peer is leaving its mesh', PAUSE_MOST_MS)
     if (this.#expired === this.#services.mesh.boot) return this.#awaitBoot()
     if (isStandIn(this.#sent)) return this.#stayWithStandIn(this.#sent!, this.#absence!) // C12
@@ -453,6 +459,10 @@ export class OutgoingCall implements Waiting, Listener {
     if (!this.#isOver) await this.#signal?.wait(ms)
   }
 
+  get #ageMs(): number {
+    return this.#services.clock.now() - (this.#deadline - this.#init.timeoutMs)
+  }
+
   get #resendMs(): number {
     return Math.max(RESEND_MS, this.#transferMs)
   }
@@ -464,11 +474,12 @@ export class OutgoingCall implements Waiting, Listener {
   #send(entry: Address, home: BootId, isNew: boolean): boolean {
     const { exchange, clock, numbers } = this.#services
     const { target, method, args, chain, system, durability, trace, failures, after, alarm, key } = this.#init
+    const hasNewId = this.#identity === undefined
     this.#identity ??= this.#init.identity ?? numbers.take(target.key)
     const { epoch, incarnation } = entry
     const now = clock.now()
     const isLate = !isNew && Number.isFinite(this.#sent?.at)
-    if (isNew || this.#sent === undefined) {
+    if (isNew || hasNewId || this.#sent === undefined) {
       this.#stopListening() // C2
       const token = exchange.token()
       this.#sent = {
@@ -606,15 +617,18 @@ export class OutgoingCall implements Waiting, Listener {
     return this.#knownOutage
   }
 
-  /** The host refuses this peer's boot (C5). */
+  /** The host refuses this peer's boot (C5, C15). */
   #expire(why: string, executed: Executed): void {
-    if (executed === 'unknown' || this.#hadOthers || this.#mayBeRepeat) {
+    const mayHaveRun = executed === 'unknown' || this.#hadOthers || this.#reliesOnKey
+    if (this.#mayBeRepeat || (mayHaveRun && this.#init.key === undefined)) {
       this.#isFinal = true
       throw new CallExpiredError(why, { executed: 'unknown' })
     }
     this.#expired = this.#identity?.id.caller
     this.#forget()
-    this.#withdraw()
+    this.#reliesOnKey = mayHaveRun
+    if (!mayHaveRun) this.#withdraw()
+    else if (this.#sent !== undefined) this.#sent.at = Number.NEGATIVE_INFINITY
     this.#identity = undefined
     this.#outage.pause.reset()
   }
