@@ -23,6 +23,7 @@ import { Damage } from './logs/damage.ts'
 import { LogKeeper } from './logs/keeper.ts'
 import { KeptLogs, soundLength } from './logs/kept-logs.ts'
 import { Repairs } from './logs/repairs.ts'
+import { Clocks } from './membership/clocks.ts'
 import { initialFact } from './membership/facts.ts'
 import { Membership } from './membership/membership.ts'
 import type { Reach } from './membership/reach.ts'
@@ -76,6 +77,7 @@ export class MeshCore {
   readonly #addresses: Addresses
   readonly #admission: Admission
   readonly #apart: Apart
+  readonly #clocks: Clocks
   /** What the node offers, and the role within which this peer describes that. */
   #offer: PeerDescription
   #role: Role = 'admin'
@@ -132,6 +134,7 @@ export class MeshCore {
     this.#journals = new Journals(parts, () => this.#fence())
     this.#leaving = new Leaving({ ...parts, leadership: this.#leadership, journals: this.#journals })
     this.#addresses = new Addresses(parts, facts.peers)
+    this.#clocks = new Clocks(membership, () => this.#describe())
     this.#apart = new Apart(env, pointers)
     this.#admission = new Admission(
       {
@@ -228,10 +231,15 @@ export class MeshCore {
     return this.#env.relays
   }
 
+  get clocks(): Pick<Clocks, 'corrected' | 'settled'> {
+    return this.#clocks
+  }
+
   step(input: Input, now: number, wall: number): Effect[] {
     const env = this.#env
     env.now = now
-    env.wall = wall
+    this.#clocks.read(now, wall)
+    env.wall = this.#clocks.corrected(now) ?? wall
     this.#handle(input)
     this.#drainLocal()
     this.#leadership.work()
@@ -258,6 +266,7 @@ export class MeshCore {
         if (env.connected.get(input.peer) === input.boot) {
           env.connected.delete(input.peer)
           env.relays.disconnected(input.peer)
+          this.#clocks.disconnected(input.peer)
         }
         return this.#member(input)
       case 'message':
@@ -404,6 +413,7 @@ export class MeshCore {
     this.#env.connected.set(peer, boot)
     this.#env.relays.connected(peer)
     this.#apart.connected(peer)
+    this.#clocks.connected(peer)
     // This comes first, so that peers of different meshes find out before they exchange anything else.
     this.#parts.pointers.sendTo(peer)
     this.#member({ type: 'connected', peer, boot, relay })
@@ -416,7 +426,7 @@ export class MeshCore {
   #member(input: MembershipInput): void {
     const env = this.#env
     for (const effect of this.#parts.membership.step(input, env.now)) {
-      if (effect.type === 'send') env.send(effect.to, effect.message)
+      if (effect.type === 'send') env.send(effect.to, this.#clocks.sending(effect.to, effect.message))
       else if (effect.type === 'publish' || effect.type === 'relink') env.emit(effect)
       else if (effect.type === 'knock') env.emit({ ...effect, type: 'probe' })
       else {
@@ -426,16 +436,19 @@ export class MeshCore {
           env.event({ kind: 'peer', peer: effect.peer, boot, before: effect.before, after: effect.after })
       }
     }
+    if (input.type === 'message') this.#clocks.heard(input.from, input.message)
   }
 
   #describe(): void {
     const damaged = this.#damage.copies.length > 0
     const torn = this.#env.copied === 'torn'
+    const clockAheadMs = this.#clocks.aheadMs
     const description = {
       ...withinRole(this.#offer, this.#role),
       store: this.#env.store,
       ...(damaged && { damaged }),
       ...(torn && { torn }),
+      ...(clockAheadMs !== undefined && { clockAheadMs }),
     }
     this.#member({ type: 'describe', description })
   }
@@ -489,6 +502,7 @@ export class MeshCore {
     for (const boot of env.relays.avoided()) this.#parts.membership.asks(boot)
     this.#dismissExpelled()
     this.#followRole()
+    this.#clocks.tick(this.admitted)
     this.#member({ type: 'tick' })
     this.#founding?.tick()
     this.#parts.follower.tick()

@@ -31,7 +31,7 @@ export interface Random {
 
 export class Env {
   now = 0
-  /** Wall-clock milliseconds of this step, for people only. */
+  /** Wall-clock milliseconds of this step, corrected if the machine's clock is wrong. For people, and for invites. */
   wall = 0
   boot: BootId
   store: StoreId

@@ -46,6 +46,8 @@ export interface ActorMeshOptions {
   readonly idleMs?: number
   /** Replaces the classes under the names of the ledgers, for all peers or for each of them. Called at each start of a peer. */
   readonly types?: ActorClasses | ((id: PeerId) => ActorClasses)
+  /** How far the wall clock of a peer is ahead at its start, in milliseconds. */
+  readonly aheadMs?: (id: PeerId) => number
   readonly describe?: SimOptions['describe']
   /** The encryption key of a peer, or its keys with the newest first. Called at each start of the peer. */
   readonly cipher?: (id: PeerId) => Cipher | readonly Cipher[] | undefined
@@ -217,6 +219,7 @@ export class ActorMesh {
   }
 
   #start(peer: SimPeer): void {
+    peer.clock.jump(this.#options.aheadMs?.(peer.id) ?? 0)
     const { types: given = [Ledger, WideLedger] } = this.#options
     const types = typeof given === 'function' ? given(peer.id) : given
     const threads = new SimThreads(types, peer.clock, seededRandom(this.#options.seed ?? 1))

@@ -302,13 +302,14 @@ test('whole-mesh-restart: waiting sends are delivered, and alarms of the meantim
   expect(await at.tokens(zero, 'wide-a')).toEqual(['a1', 's', 'armed', 'armed.rung'])
 })
 
-test('a wrong clock makes alarms early or late, and has no other effect', async () => {
+test('wrong clocks on all peers make alarms early or late, and have no other effect', async () => {
   const { at, zero, one } = await pair()
   await at.call(zero, 'a', 'arm', 'armed', 60_000)
-  at.mesh.peers.get(one)!.clock.jump(100_000)
+  for (const { clock } of at.live) clock.jump(100_000)
   await at.mesh.clock.run(40_000)
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'armed', 'armed.rung'])
-  at.mesh.kill(one) // the next host has another time
+  at.mesh.kill(one)
+  for (const { clock } of at.live) clock.jump(-100_000)
   await at.mesh.clock.run(60_000)
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'armed', 'armed.rung'])
   expect(await code(at.mesh.await(at.send(zero, 'a', 'arm', ['late', -5])))).toContain('size')
@@ -317,21 +318,24 @@ test('a wrong clock makes alarms early or late, and has no other effect', async 
 })
 
 const HOUR = 3_600_000
-const jump = (at: ActorMesh, id: PeerId, ms: number) => at.mesh.peers.get(id)!.clock.jump(ms)
+/** Sets all clocks, so that none is outvoted. */
+function jump(at: ActorMesh, ms: number): void {
+  for (const { clock } of at.live) clock.jump(ms)
+}
 const beats = async (at: ActorMesh, from: PeerId): Promise<number> =>
   (await at.tokens(from, 'a')).filter((token) => token === 'beat').length
 
 test.each([HOUR, -HOUR])(
   'alarms M4: a wall clock that is wrong for five seconds changes no alarm, by %i ms',
   async (ms) => {
-    const { at, zero, one } = await pair()
+    const { at, zero } = await pair()
     await at.call(zero, 'a', 'every', 'beat', 1000)
     await at.call(zero, 'a', 'arm', 'before', 60_000)
     const before = await beats(at, zero)
-    jump(at, one, ms)
+    jump(at, ms)
     await at.call(zero, 'a', 'arm', 'meanwhile', 10_000)
     await at.mesh.clock.run(5000)
-    jump(at, one, -ms)
+    jump(at, -ms)
     await at.mesh.clock.run(7000)
     expect((await beats(at, zero)) - before).toBeGreaterThanOrEqual(11)
     expect((await beats(at, zero)) - before).toBeLessThanOrEqual(13)
@@ -345,10 +349,10 @@ test.each([HOUR, -HOUR])(
 test.each([HOUR, -HOUR])(
   'alarms M4: an interval goes on while the clock stays %i ms off for minutes, and when it is right again',
   async (ms) => {
-    const { at, zero, one } = await pair()
+    const { at, zero } = await pair()
     await at.call(zero, 'a', 'every', 'beat', 5000)
     for (const offset of [ms, -ms]) {
-      jump(at, one, offset)
+      jump(at, offset)
       await at.mesh.clock.run(30_000)
       const before = await beats(at, zero)
       await at.mesh.clock.run(60_000)
@@ -360,9 +364,9 @@ test.each([HOUR, -HOUR])(
 
 test('alarms M4: an interval continues on a peer whose clock is an hour behind', async () => {
   const { at, zero, two } = await pair()
-  jump(at, two, -HOUR)
-  await at.mesh.clock.run(20_000)
   await at.call(zero, 'a', 'every', 'beat', 5000)
+  jump(at, -HOUR)
+  await at.mesh.clock.run(20_000)
   await at.move('a', two)
   const before = await beats(at, zero)
   await at.mesh.clock.run(30_000)
@@ -371,12 +375,13 @@ test('alarms M4: an interval continues on a peer whose clock is an hour behind',
 
 test('alarms M4: an alarm that began at a lost home runs at once at the next one, even if its clock is behind', async () => {
   const { at, zero, one, two } = await pair()
-  for (const id of at.others(one)) jump(at, id, -HOUR)
-  await at.mesh.clock.run(20_000)
-  // The alarm calls `b`, whose answer gets lost.
-  const seen = endAt(at, one, ({ frame, from }) => frame.kind === 'answer' && from === two)
+  // The alarm calls `b`, whose answers get lost.
+  at.onFrame = ({ frame, from }) => frame.kind !== 'answer' || from !== two
   await at.call(zero, 'a', 'armRelay', 'r', 1000, 'Ledger', 'b')
-  await at.mesh.until('it died', () => seen.dead)
+  jump(at, -HOUR)
+  await at.mesh.clock.run(20_000)
+  at.mesh.kill(one)
+  at.onFrame = () => true
   await at.mesh.clock.run(20_000)
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'r', 'r.a', 'r.b'])
   expect(await at.tokens(zero, 'b')).toEqual(['b1', 'r.other'])

@@ -54,12 +54,12 @@ export class HomePlan {
   }
 
   /** A better home than the present one, which has everything that the actor needs. */
-  betterFor(actor: ActorEntry): PeerId | undefined {
+  betterFor(actor: ActorEntry, may = (_candidate: HostCandidate): boolean => true): PeerId | undefined {
     const { places } = this
     const found = places.choose(
       hostActorOf(actor),
       this.#holders(actor),
-      ({ candidate }) => candidate.boot !== actor.home,
+      ({ candidate }) => candidate.boot !== actor.home && may(candidate),
     )
     if (found && actor.home !== null) places.send(occupantOf(actor), actor.home, found.candidate.boot)
     return found?.candidate.peer

@@ -381,6 +381,7 @@ export class Plan {
         !reach.isCutOff(entry.peer) &&
         this.#isPresentBoot(entry.peer, entry.boot) &&
         state.boots.get(entry.boot)?.status === 'live',
+      hasWrongClock: this.#membership.hasWrongClock(entry.boot),
       shaky: this.#membership.isShaky(entry.peer),
       head: entry.peer === this.#follower.head,
       occupancy: state.actors.at(entry.boot),

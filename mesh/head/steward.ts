@@ -232,6 +232,7 @@ export class Steward {
     this.#recoverLostBoots(state)
     this.#assignHomeless(state)
     this.#moveMisplaced(state)
+    this.#leaveWrongClocks(state)
     this.#rebalance(state)
     this.#rollJournals(state)
     this.#retireJournals(state)
@@ -394,6 +395,20 @@ export class Steward {
     for (const actor of misplaced) {
       const to = homes.betterFor(actor)
       if (to) this.#issue(`move ${actor.key}`, { kind: 'move', actor: actor.key, epoch: actor.epoch, to })
+    }
+  }
+
+  /** An actor that no peer with a right clock can run stays where it is (hosts P4). */
+  #leaveWrongClocks(state: RegistryState): void {
+    const { membership, plan } = this.#parts
+    for (const { boot } of state.peers.values()) {
+      if (!membership.hasWrongClock(boot) || state.actors.at(boot).load === 0) continue
+      const homes = plan.homes(state)
+      for (const actor of state.actors.values()) {
+        if (actor.home !== boot || actor.status.kind !== 'running') continue
+        const to = homes.betterFor(actor, ({ hasWrongClock }) => !hasWrongClock)
+        if (to) this.#issue(`move ${actor.key}`, { kind: 'move', actor: actor.key, epoch: actor.epoch, to })
+      }
     }
   }
 

@@ -85,6 +85,7 @@ const canonical = (d: PeerDescription): string =>
     d.canKeep,
     d.damaged === true,
     d.torn === true,
+    d.clockAheadMs ?? 0,
     d.keyId ?? '',
     d.previousKeyIds ?? [],
     Object.entries(d.resources ?? {}).sort(([x], [y]) => compareIds(x, y)),

@@ -164,6 +164,12 @@ export class Membership {
     return this.#links.isShaky(peer)
   }
 
+  /** That boot says that its wall clock is wrong (clocks W2). */
+  hasWrongClock(boot: BootId): boolean {
+    const fact = this.#table.fact(peerOfBoot(boot))
+    return fact?.boot === boot && fact.description.clockAheadMs !== undefined
+  }
+
   /** This peer's own fact, as others should know it. */
   get self(): Fact {
     return this.#view.self

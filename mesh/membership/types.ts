@@ -26,6 +26,8 @@ export interface PeerDescription {
   readonly damaged?: boolean
   /** Its store is a copy that answers nothing before it is admitted (keeper K10); left out otherwise. */
   readonly torn?: boolean
+  /** Its wall clock is wrong: so far ahead of the mesh's time, or behind if negative (clocks W2). Left out otherwise. */
+  readonly clockAheadMs?: number
 }
 
 /** `busy`: silent like a dead peer, but its process is there. It keeps its actors, and has no other duties. */
@@ -66,9 +68,22 @@ export interface Member extends Fact {
   readonly connected: boolean
 }
 
+/** The clock of the sender's machine, uncorrected. Left out while that has not settled (clocks W3). */
+export interface ClockReading {
+  /** Milliseconds since 1970. */
+  readonly wall: number
+  /** `used`: its peer has been admitted, and the clock was not set since. */
+  readonly standing: 'wrong' | 'new' | 'used'
+}
+
 /** Messages between two peers, and facts for everybody (gossip). */
 export type MembershipMessage =
-  | { readonly kind: 'view'; readonly facts: readonly Fact[]; readonly reply: boolean }
+  | {
+      readonly kind: 'view'
+      readonly facts: readonly Fact[]
+      readonly reply: boolean
+      readonly clock?: ClockReading
+    }
   | { readonly kind: 'ping'; readonly seq: number; readonly facts: readonly Fact[] }
   /** `blocked`: the sender's event loop was blocked a moment ago; left out otherwise. */
   | {
@@ -76,6 +91,7 @@ export type MembershipMessage =
       readonly seq: number
       readonly facts: readonly Fact[]
       readonly blocked?: boolean
+      readonly clock?: ClockReading
     }
   | { readonly kind: 'pingReq'; readonly seq: number; readonly target: PeerId }
   | { readonly kind: 'pingAck'; readonly seq: number; readonly target: PeerId; readonly ok: boolean }

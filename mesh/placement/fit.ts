@@ -17,6 +17,8 @@ export interface HostCandidate extends KeyIds {
   readonly live: boolean
   /** The link to it was bad a moment ago. */
   readonly shaky?: boolean
+  /** Methods that read the time would get a wrong one there. */
+  readonly hasWrongClock?: boolean
   readonly leaving: boolean
   readonly canHost: boolean
   readonly labels: Readonly<Record<string, string>>

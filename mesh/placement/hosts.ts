@@ -4,7 +4,7 @@
 //    kind if the type is spread, the oldest class that can read the state, a steady link, a peer with the actor's
 //    journal, the least busy peer, and the hash. rebalance.ts relies on the first two. The oldest class comes first
 //    because a migrated state cannot go back. So while only few peers are upgraded, few states are migrated, and the
-//    upgrade can be undone.
+//    upgrade can be undone. Before all of that, a peer with a wrong clock gets only what no other can run.
 
 import { versionAt } from '../abilities.ts'
 import type { ActorKey, BootId, PeerId } from '../ids.ts'
@@ -132,6 +132,7 @@ export class Places {
     may: (place: Place) => boolean = () => true,
   ): Place | undefined {
     let able = this.#suitableFor(actor).filter((place) => may(place) && this.#hasRoom(place, actor))
+    able = smallest(able, ({ candidate }) => (candidate.hasWrongClock ? 1 : 0)).slice()
     const { placement } = actor
     if (placement?.preferLabels || placement?.spread)
       able = smallest(able, ({ candidate }) => unmet(actor, candidate)).slice()

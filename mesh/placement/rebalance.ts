@@ -84,6 +84,7 @@ function misplaced({ places, actors, steady, pinnedOnly }: RebalanceQuestion): F
 
 function isBetter(actor: HostActor, from: Place, to: Place, places: Places): boolean {
   if (actor.placement?.home === 'head') return to.candidate.head
+  if (to.candidate.hasWrongClock) return false
   const fewer = unmet(actor, from.candidate) - unmet(actor, to.candidate)
   return fewer > 0 || (fewer === 0 && crowding(actor, from, to, places) >= 2)
 }
@@ -96,7 +97,7 @@ function crowding(actor: HostActor, from: Place, to: Place, places: Places): num
 
 /** Reason 4: from the busiest to the least busy, where anything can be moved between the two. */
 function overload({ places, actors, steady }: RebalanceQuestion): Found {
-  const open = places.open
+  const open = places.open.filter(({ candidate }) => !candidate.hasWrongClock)
   const total = open.reduce((sum, { occupancy }) => sum + occupancy.load, 0)
   const margin = Math.max(MARGIN_ACTORS, (MARGIN_SHARE * total) / Math.max(1, open.length))
   const busiest = busiestPreferred(open)

@@ -30,7 +30,6 @@ import type { Activity } from './activation/activity.ts'
 import { decodeInit } from './activation/system-calls.ts'
 import { DEAD_LETTERS } from './agenda/failed-work.ts'
 import type { HoldAlarm } from './agenda/services.ts'
-import { SettledClock } from './agenda/settled-clock.ts'
 import { Backups } from './backup.ts'
 import { CallNumbers } from './call/call-numbers.ts'
 import type { CallServices } from './call/call-services.ts'
@@ -141,7 +140,12 @@ export class Runtime {
 
   constructor(init: RuntimeInit) {
     const { mesh, store } = init
-    const clock = new SettledClock(init.clock)
+    const clock: Clock = {
+      now: () => init.clock.now(),
+      setTimer: (delayMs, callback) => init.clock.setTimer(delayMs, callback),
+      // The actors of a test mesh share a clock of their own, which is never wrong.
+      wall: () => (init.harness ? init.clock.wall() : mesh.settledWall()),
+    }
     this.#mesh = mesh
     this.#clock = clock
     this.#logger = init.logger ?? silent

@@ -208,6 +208,14 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   get settings(): DriverOptions['settings'] {
     return this.#options.settings
   }
+  settledWall(): number {
+    const wall = this.#options.clock.wall()
+    return this.#core?.clocks.settled(this.now, wall) ?? wall
+  }
+  /** The mesh's time in wall-clock milliseconds. */
+  get wall(): number {
+    return this.#core?.clocks.corrected(this.now) ?? this.#options.clock.wall()
+  }
   /** Monotonic milliseconds, as the protocol counts them. */
   get now(): number {
     return this.#options.clock.now()

@@ -71,6 +71,8 @@ export interface MeshHandle {
   /** True once this boot is admitted in the registry. */
   readonly admitted: boolean
   readonly settings: MeshSettings
+  /** The mesh's time in wall-clock milliseconds. It follows a jump only after a while (clocks W4). */
+  settledWall(): number
   members(): readonly Member[]
   /** As far as this peer knows; undefined for a peer that does not belong. */
   roleOf(peer: PeerId): Role | undefined

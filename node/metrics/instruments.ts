@@ -53,6 +53,12 @@ const OBSERVED: readonly Observed[] = [
     values: ({ warnings }) => [[warnings]],
   },
   {
+    name: 'actor_mesh.clocks.wrong',
+    unit: '{peer}',
+    description: 'Peers whose clock is far from those of the others. "mesh status" names them.',
+    values: ({ wrongClocks }) => [[wrongClocks]],
+  },
+  {
     name: 'actor_mesh.risks',
     unit: '{risk}',
     description: 'Reasons why one more lost peer would stop or lose something. "mesh status" shows them.',

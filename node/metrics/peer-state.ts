@@ -28,6 +28,8 @@ export interface PeerState {
   readonly risks: readonly Risk[]
   /** Peers that are not lost, including this one. */
   readonly members: number
+  /** Those of them whose clock is wrong. */
+  readonly wrongClocks: number
   readonly actorsHere: number
   /** All actors of the mesh, by what the registry says about them. */
   readonly registered: ReadonlyMap<string, number>
@@ -80,6 +82,7 @@ export async function peerState(parts: PeerStateParts): Promise<PeerState> {
     warnings: warnings.texts.length,
     risks: parts.risks(),
     members: living.length,
+    wrongClocks: living.filter(({ description }) => description.clockAheadMs !== undefined).length,
     actorsHere: livingIn(groups.filter(({ home }) => home === driver.boot)),
     registered: byStanding(groups),
     calls: callsByType(runtime),

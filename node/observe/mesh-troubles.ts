@@ -83,6 +83,7 @@ export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Tro
   return [
     ...troubles,
     ...busyPeers(driver),
+    ...wrongClocks(driver),
     ...damagedCopies(driver),
     ...waitingActors(driver),
     ...unintendedRisks(driver),
@@ -103,6 +104,18 @@ const busyPeers = (driver: MeshDriver): readonly Trouble[] =>
       over: `${name} is not busy any more`,
       afterMs: 0,
     }))
+
+const wrongClocks = (driver: MeshDriver): readonly Trouble[] =>
+  live(driver).flatMap(({ peer, description: { name, clockAheadMs } }) =>
+    clockAheadMs === undefined
+      ? []
+      : {
+          key: `clock ${peer}`,
+          code: 'WRONG_CLOCK',
+          text: `the clock of ${name} is ${roughly(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? 'ahead of' : 'behind'} the mesh's time, so it gets no actors that another peer can run. Check "date -u" on all machines, and turn on NTP where it is wrong`,
+          over: `the clock of ${name} agrees with the others again, or that peer is gone`,
+        },
+  )
 
 const damagedCopies = (driver: MeshDriver): readonly Trouble[] =>
   driver.damagedCopies().map((copy) => {

@@ -199,6 +199,7 @@ test("an app's SDK reads the metrics of its nodes, until they are not wanted any
   const state = async (): Promise<PeerState> => ({
     isHead: true,
     headChanges: 0,
+    wrongClocks: 0,
     warnings: 0,
     members: 3,
     actorsHere: runtime.load(),

@@ -26,7 +26,7 @@ import type { Ability } from '../../mesh/abilities.ts'
 import type { StoreId } from '../../mesh/ids.ts'
 import type { Ballot, Candidacy, Keeper, LogCopy, Pointer, Successor } from '../../mesh/log-types.ts'
 import { MAX_RELAYED, MAX_UNREACHED } from '../../mesh/membership/settings.ts'
-import type { Fact, PeerDescription, RelayedPeer } from '../../mesh/membership/types.ts'
+import type { ClockReading, Fact, PeerDescription, RelayedPeer } from '../../mesh/membership/types.ts'
 import type { JournalCopy, MeshMessage, RegistryCopy, RelayedMessage } from '../../mesh/messages.ts'
 import type {
   ActorWork,
@@ -104,7 +104,9 @@ const description = object<PeerDescription>({
   canKeep: flag,
   damaged: optional(flag),
   torn: optional(flag),
+  clockAheadMs: optional(number),
 })
+const clock = optional(object<ClockReading>({ wall: time, standing: oneOf('wrong', 'new', 'used') }))
 const anyFact = object<Fact>({
   peer,
   boot,
@@ -383,9 +385,9 @@ export const messages: Variants<MeshMessage, 'kind'> = {
   relay: { to: peer, message },
   relayed: { from: peer, boot, message },
   notRelayed: { to: peer },
-  view: { facts, reply: flag },
+  view: { facts, reply: flag, clock },
   ping: { seq: count, facts },
-  pong: { seq: count, facts, blocked: optional(flag) },
+  pong: { seq: count, facts, blocked: optional(flag), clock },
   pingReq: { seq: count, target: peer },
   pingAck: { seq: count, target: peer, ok: flag },
 }

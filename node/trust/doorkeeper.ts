@@ -227,7 +227,10 @@ export class Doorkeeper implements Trust, Door {
     const { secrets, invites } = state.access
     const isBetter = (key: string): boolean =>
       (key === meshKey && key === secrets[0]) ||
-      invites.some((each) => each.key === key && !allows(role, each.role) && isOpenInvite(each, Date.now()))
+      invites.some(
+        (each) =>
+          each.key === key && !allows(role, each.role) && isOpenInvite(each, this.#running!.driver.wall),
+      )
     const own = ownKeys.find(({ publicKey }) => isBetter(publicKey))
     return own && { kind: 'redeem', key: own.publicKey, proof: own.proofFor(peer), peer, name, at: 0 }
   }

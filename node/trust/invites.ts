@@ -34,7 +34,7 @@ export async function makeInvite(parts: TrustParts, options: InviteOptions = {})
   if (meshId === undefined)
     throw new MeshUnavailableError('this peer is not in a mesh yet. It is still looking for a member')
   await checkAdmin(driver, 'making an invite')
-  const [id, at] = [randomBytes(4).toString('hex'), Date.now()]
+  const [id, at] = [randomBytes(4).toString('hex'), driver.wall]
   const { secret, publicKey: key } = new SigningKey(createSecret())
   await commit(driver, { kind: 'invite', id, key, role, uses, at, endsAt: at + Math.ceil(expiresInMs) })
   const addresses = network.entrances((peer) => isHost(driver, peer)).slice(0, MAX_ADDRESSES)
@@ -58,7 +58,7 @@ export function inviteStatuses({ driver }: TrustParts): readonly InviteStatus[] 
   return (driver.registry?.access.invites ?? []).map((invite) => {
     const { id, role, by, uses, usedBy, endsAt } = invite
     const ending = usedBy.length >= uses ? 'used' : 'expired'
-    const status = isOpenInvite(invite, Date.now()) ? 'open' : ending
+    const status = isOpenInvite(invite, driver.wall) ? 'open' : ending
     return { id, role, status, by: refOf(by), uses, usedBy: usedBy.map(refOf), expiresAt: endsAt }
   })
 }

@@ -74,7 +74,7 @@ export async function expelPeer(
       peer,
       '. With --force it is expelled all the same, and "mesh status" then says how to continue with the copies that are left',
     )
-  const outcome = await carryOut(parts, { kind: 'expel', peer, at: Date.now(), ...secret })
+  const outcome = await carryOut(parts, { kind: 'expel', peer, at: driver.wall, ...secret })
   const refOf = refsOf(driver)
   const { access, keyId } = driver.registry!
   const invited = access.members.filter(({ invitedBy }) => invitedBy === peer).map((each) => refOf(each.peer))
@@ -113,7 +113,7 @@ function newSecretAgainst({ driver, doorkeeper }: TrustParts, peer: PeerId): { r
 }
 
 async function carryOut({ driver, doorkeeper }: TrustParts, command: Command): Promise<RotateOutcome> {
-  const open = driver.registry!.access.invites.filter((each) => isOpenInvite(each, Date.now()))
+  const open = driver.registry!.access.invites.filter((each) => isOpenInvite(each, driver.wall))
   await commit(driver, command)
   await doorkeeper.credentials.save()
   const { members, invites, secrets } = driver.registry!.access

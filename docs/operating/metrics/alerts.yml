@@ -26,6 +26,14 @@ groups:
           summary: One more lost peer would stop or lose something in {{ $labels.job }}.
           description: '"mesh status" on any peer says what, why, and what to do.'
 
+      - alert: ActorMeshWrongClock
+        expr: max by (job) (actor_mesh_clocks_wrong) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: A peer of {{ $labels.job }} has a wrong clock.
+          description: It hands its actors over. "mesh status" names it.
+
       - alert: ActorMeshActorDied
         expr: max by (job) (delta(actor_mesh_registry_actors{actor_mesh_actor_status="dead"}[15m])) > 0
         labels: { severity: warning }

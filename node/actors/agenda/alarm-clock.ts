@@ -4,8 +4,8 @@
 // M4). For the actors in an archive, there is one number for all of them (host/waker.ts).
 
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { STEP_MS } from '../../../mesh/membership/clocks.ts'
 import type { Clock } from '../../ports.ts'
-import { STEP_MS } from './settled-clock.ts'
 
 /** After the clock was set or the machine slept, alarms are late by at most this, plus the time until the clock has settled. */
 const LOOK_MS = 5000

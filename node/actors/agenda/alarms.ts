@@ -6,7 +6,7 @@
 //  M2 The record with the method's change also removes the alarm from the agenda, or sets its next time. So it takes
 //     effect once, whatever else happens.
 //  M3 An alarm that was cancelled or replaced does not run: its entry is checked again when it has its turn.
-//  M4 Alarms follow the host's wall clock once that has settled (settled-clock.ts). A clock that stays wrong makes them
+//  M4 Alarms follow the mesh's time once that has settled (clocks W2, W4). If that time is wrong, they are
 //     early or late. But an interval or a retry is never further away than its own length, whatever clock set it. And a
 //     run that has begun is due at once, here and at the next home.
 //  M5 A run that throws gives its number back. So its retry is a new call, and gets no answers of the failed one. When the
@@ -15,6 +15,7 @@
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { Agenda, AgendaChange, AlarmEntry } from '../../../checkpoint/records/agenda.ts'
 import type { ActorKey } from '../../../mesh/ids.ts'
+import { STEP_MS } from '../../../mesh/membership/clocks.ts'
 import type { Answer } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
@@ -23,7 +24,6 @@ import { MAX_SENDS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import { nextTime } from './rhythm.ts'
 import type { AgendaServices } from './services.ts'
-import { STEP_MS } from './settled-clock.ts'
 
 export interface AlarmsInit {
   readonly services: AgendaServices

@@ -1,21 +1,22 @@
 import { expect, test } from 'vitest'
-import { SettledClock } from './settled-clock.ts'
+import { Clocks } from './clocks.ts'
 
 const HOUR = 3_600_000
 
-/** A machine whose wall clock the test can set. For `ms`, the settled clock is read every second. */
+/** A lone machine whose wall clock the test can set. For `ms`, the settled clock is read every second. */
 function machine() {
   let now = 0
   let wrongBy = 0
-  const clock = new SettledClock({
-    now: () => now,
-    wall: () => 1e12 + now + wrongBy,
-    setTimer: () => ({ cancel: () => {} }),
-  })
+  const clocks = new Clocks({ get: () => undefined, asks: () => false }, () => {})
+  clocks.read(now, 1e12)
   /** The error of the clock at each reading. */
   const look = (ms: number): number[] => {
     const off: number[] = []
-    for (const end = now + ms; now < end; now += 1000) off.push(clock.wall() - 1e12 - now)
+    for (const end = now + ms; now < end; now += 1000) {
+      const wall = 1e12 + now + wrongBy
+      clocks.read(now, wall)
+      off.push(clocks.settled(now, wall) - 1e12 - now)
+    }
     return off
   }
   const set = (ms: number): void => {
