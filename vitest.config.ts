@@ -25,7 +25,7 @@ const LONG_SIDE_BY_SIDE = [
   'checkpoint/store/{damage,hypercore-store,hypercore-store.crash}.test.ts',
   'sim/{half-broken,overload,scenarios,slow-take-over,storms,swarm}.test.ts',
   'sim/swarm/rescue-seed.test.ts',
-  'sim/scale/*.test.ts',
+  'sim/{model,scale,sequences}/*.test.ts',
   'testnet/in-process/many-workflows.test.ts',
   'test/fuzz/*.test.ts',
   'test/{package,snippets}.test.ts',

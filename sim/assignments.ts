@@ -106,20 +106,27 @@ export class Assignments {
       this.#fail(`${peer}: ${key} was ${before.status.kind} and is ${actor.status.kind}`)
   }
 
-  #boot(peer: PeerId, { reports, actors }: RegistryState, { boot, status }: BootEntry, last: Last): void {
+  #boot(
+    peer: PeerId,
+    { reports, actors }: RegistryState,
+    { boot, status, planned }: BootEntry,
+    last: Last,
+  ): void {
     const before = last.boots.get(boot)?.status
     if (before === 'dead' && status !== 'dead')
       this.#fail(`${peer}: apply A3 ${boot} was dead and is ${status}`)
     if (before === undefined || before === 'dead' || status !== 'dead') return
     const report = reports.find((each) => each.boot === boot && each.kind === 'lost')
-    if (!report) return this.#fail(`${peer}: guarantees G6 there is no report of ${boot}`)
+    // A planned stop ends a boot without a recovery.
+    if (!report && !planned) return this.#fail(`${peer}: guarantees G6 there is no report of ${boot}`)
     for (const group of last.actors.values()) {
       const { key, home, epoch, restarts } = group
       // This process may have missed an earlier release. Only a recovery or a kill counts as a restart.
       const now = actors.get(key)
       const stayed = namesIn(group).filter((name) => now !== undefined && namesIn(now).includes(name))
       const isNamed =
-        report.more > 0 || stayed.every((name) => report.actors.some(({ actor }) => actor === name))
+        report &&
+        (report.more > 0 || stayed.every((name) => report.actors.some(({ actor }) => actor === name)))
       const isRecovered =
         now?.epoch === epoch + 1 && now.restarts === restarts + 1 && !this.#killed.has(`${key} ${epoch}`)
       if (home === boot && isRecovered && !isNamed)

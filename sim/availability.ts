@@ -18,6 +18,7 @@
 //     while two connected peers are further apart, as in a ring of six. A peer that can be head must also reach somebody
 //     who knows that term: the first keepers of a term learn of it once it is chosen, and cannot know it if they were
 //     cut off before. Nothing is promised either in the first half second of a mesh, when one peer keeps the registry.
+//     Whoever the keepers are, the same bound holds for callers among enough machines that all reach each other (machines M2).
 //     No actor moves to a peer that is leaving.
 //     For V3 and V4, a home is one boot of a peer. A boot that was fenced, or has ended, cannot write any more, even if
 //     the peer runs again and everybody reaches it: its actors move first, and only the head can decide that.
@@ -38,6 +39,7 @@ import type { ActorEntry } from '../mesh/registry/types.ts'
 import { ANSWERED_MS, SETTLED_MS, UNTOUCHED_MS } from '../testnet/bounds.ts'
 import { NEVER } from '../testnet/in-process/contact.ts'
 import type { SimMesh, SimPeer } from '../testnet/in-process/mesh.ts'
+import { between } from './cuts.ts'
 
 /** One for a lost head, one for lost keepers, and one for a returning peer with a lower ID. */
 const TERMS_PER_CHANGE = 3
@@ -47,6 +49,8 @@ const TERM_EVERY_MS = 10_000
 
 /** Interval of the checks of waiting callers. */
 const LOOK_EVERY_MS = 250
+
+type Groups = () => readonly (readonly PeerId[])[]
 
 interface Call {
   readonly from: SimPeer
@@ -62,12 +66,15 @@ interface Call {
 export class Availability {
   readonly broken: string[] = []
   readonly #mesh: SimMesh
+  readonly #groups: Groups
   readonly #calls = new Set<Call>()
   /** The newest term, now and at the last change of the network. */
   #terms = { changedAt: 0, before: 1, now: 1 }
   #hadFiveKeepers: boolean
 
-  constructor(mesh: SimMesh) {
+  /** `groups`: the sets of machines that are enough to serve at present. */
+  constructor(mesh: SimMesh, groups: Groups = () => []) {
+    this.#groups = groups
     this.#mesh = mesh
     this.#hadFiveKeepers = this.#newest()?.driver.pointer?.keepers.length === 5
     const look = (): void => {
@@ -181,7 +188,7 @@ export class Availability {
     const settled = call.epoch === entry.epoch ? untouched + SETTLED_MS : now
     call.epoch = entry.epoch
     call.untouched = Math.max(call.untouched, Math.min(settled, now))
-    call.served = Math.max(call.served, Math.min(served, now), contact.changedAt)
+    call.served = Math.max(call.served, Math.min(served, this.#amongEnough(from), now), contact.changedAt)
     if (home !== null && contact.frozenSince(home) < NEVER)
       call.served = Math.max(
         call.served,
@@ -193,6 +200,15 @@ export class Availability {
     this.#calls.delete(call)
     this.#fail(
       `${late} ${from} waits for ${call.actor} at ${home} since ${call.asked.toFixed(0)}, served since ${call.served.toFixed(0)}`,
+    )
+  }
+
+  /** Since when the peer is in a group that must serve, and all in that group reach each other. */
+  #amongEnough(id: PeerId): number {
+    const { contact } = this.#mesh.network
+    const own = this.#groups().filter((group) => group.includes(id))
+    return Math.min(
+      ...own.map((group) => Math.max(...between(group, group).map(([a, b]) => contact.direct(a, b)))),
     )
   }
 

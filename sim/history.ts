@@ -24,6 +24,8 @@ export class LedgerHistory {
   readonly #never = new Map<string, Set<string>>()
   readonly #owed: Owed[] = []
   #answered = 0
+  /** Called when a caller learns that its token is durable. */
+  onWrote: (actor: string, token: string) => void = () => {}
 
   /** Number of answered calls. */
   get operations(): number {
@@ -44,6 +46,7 @@ export class LedgerHistory {
   }
   wrote(actor: string, token: string, { life, size }: Seen, start: number, end: number): void {
     this.#answered++
+    this.onWrote(actor, token)
     this.begin(actor, token, start)
     this.#appends.get(actor)?.set(token, { kind: 'append', value: token, start, end, place: { life, size } })
   }

@@ -1,23 +1,25 @@
 // `npm run sim`: runs many seeds in several processes, and prints one report. docs/internals/simulator.md explains it.
 
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander'
+import { MODES } from './modes.ts'
+import { SEQUENCES } from './sequences/run.ts'
 import { SeedPool } from './swarm/pool.ts'
-import { withDamage } from './swarm/profile.ts'
 import { Report } from './swarm/report.ts'
-import { runSeed } from './swarm/run-seed.ts'
 
 /** A broken promise takes precedence over an exception, and an exception over a missed deadline. */
 const EXIT = { ok: 0, safety: 1, liveness: 2, crash: 3, usage: 64, interrupted: 130 } as const
 
+const SEEDS = 1000
 const PROGRESS_EVERY_MS = 60_000
 
 interface Options {
-  readonly seeds: number
+  readonly seeds?: number
   readonly first: number
   readonly seed?: number
   readonly trace?: true
   readonly stacks?: true
   readonly damage?: true
+  readonly sequences?: true
   readonly workers: number
   readonly json?: true
 }
@@ -35,7 +37,11 @@ function parse(argv: readonly string[]): Options {
     .description(
       'Simulates whole meshes under random faults. One seed decides everything that happens in its run.',
     )
-    .addOption(new Option('--seeds <n>', 'how many seeds to run').argParser(integer(1)).default(1000))
+    .addOption(
+      new Option('--seeds <n>', `how many seeds to run (default: ${SEEDS}, or all sequences)`).argParser(
+        integer(1),
+      ),
+    )
     .addOption(new Option('--first <seed>', 'the first of them').argParser(integer(0)).default(1))
     .addOption(
       new Option('--seed <seed>', 'run this one alone').argParser(integer(0)).conflicts(['seeds', 'first']),
@@ -45,6 +51,9 @@ function parse(argv: readonly string[]): Options {
       new Option('--stacks', 'with --seed: give errors their stack traces, which can change the run'),
     )
     .addOption(new Option('--damage', 'damage disks in every seed, not only in some'))
+    .addOption(
+      new Option('--sequences', 'each seed is one sequence of events on three peers').conflicts('damage'),
+    )
     .addOption(new Option('--workers <n>', 'processes to run in').argParser(integer(1)).default(2))
     .addOption(new Option('--json', 'one JSON object at the end, instead of text'))
     .exitOverride()
@@ -60,8 +69,9 @@ async function main(): Promise<number> {
   const options = parse(process.argv.slice(2))
   const { seed, json } = options
   const first = seed ?? options.first
-  const last = seed ?? options.first + options.seeds - 1
-  const report = new Report(options.damage ? ['--damage'] : [])
+  const last = seed ?? options.first + (options.seeds ?? (options.sequences ? SEQUENCES.length : SEEDS)) - 1
+  const mode = options.sequences ? 'sequences' : options.damage ? 'damage' : 'random'
+  const report = new Report(mode === 'random' ? [] : [`--${mode}`])
   const print = (text: string): void => void process.stdout.write(`${text}\n`)
   const say = (text: string): void => {
     if (!json && text !== '') print(text)
@@ -72,12 +82,12 @@ async function main(): Promise<number> {
     const pool = new SeedPool(Math.min(options.workers, last - first + 1))
     const progress = setInterval(() => console.error(report.progress(last - first + 1)), PROGRESS_EVERY_MS)
     process.once('SIGINT', () => pool.stop())
-    await pool.run(first, last, (result) => say(report.add(result)), options.damage)
+    await pool.run(first, last, (result) => say(report.add(result)), mode)
     clearInterval(progress)
     isWhole = !pool.isStopped
   } else {
     const shown = { ...(options.trace && { trace: say }), stacks: options.stacks === true }
-    say(report.add(await runSeed(seed, { ...shown, ...(options.damage && { bias: withDamage(seed) }) })))
+    say(report.add(await MODES[mode](seed, shown)))
   }
   print(json ? JSON.stringify(report.toJson(first, last)) : report.summary())
   return isWhole || report.outcome !== 'ok' ? EXIT[report.outcome] : EXIT.interrupted

@@ -1,7 +1,8 @@
 // Runs seeds of the simulator one after the other in this process, and prints a line of JSON for each failure:
 // node seeds.ts <first> <last> [--all]. Without --all, it ends at the first broken promise.
 
-import { runSeed, type SeedResult } from '../swarm/run-seed.ts'
+import type { SeedResult } from '../swarm/judge.ts'
+import { runSeed } from '../swarm/run-seed.ts'
 
 export interface FailedSeed extends Pick<SeedResult, 'seed' | 'outcome' | 'problems'> {
   /** Number of events of all seeds so far. */

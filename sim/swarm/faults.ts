@@ -4,11 +4,10 @@
 import type { PeerId } from '../../mesh/ids.ts'
 import { around, behindBridge, cutPairs, type Pairs, ring } from '../cuts.ts'
 import { slowLoop } from '../slow-loop.ts'
-import { believesInLostDisk } from './budget.ts'
-import { DESTRUCTIVE, type FaultKind } from './profile.ts'
-import type { World } from './world.ts'
+import type { FaultKind } from './profile.ts'
+import { COPIES, type World } from './world.ts'
 
-type Inject = (world: World) => boolean
+type Inject = (world: World) => boolean | Promise<boolean>
 
 /** Some faults last for a moment, others longer than every time-out. */
 const moment = (world: World): number => world.between(20, 800)
@@ -20,6 +19,9 @@ const anyTime = (world: World): number => {
 }
 
 const oneOf = (world: World): PeerId | undefined => world.pick(world.live)?.id
+
+const expendable = (world: World): PeerId | undefined =>
+  world.pick(world.members.filter((id) => world.mayLose(id)))
 
 function twoOf(world: World): readonly [PeerId, PeerId] | undefined {
   const a = oneOf(world)
@@ -165,8 +167,25 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
   ),
   join: (world) => joinAs(world, 'highest'),
   'join-lower': (world) => joinAs(world, 'lowest'),
-  leave: onOne(leave),
-  wipe: onExpendable((world, id) => world.replace(id)),
+  stop: onOne((world, id) => world.stop(id)),
+  'stop-all': async (world) => {
+    for (const { id } of world.live) {
+      world.stop(id)
+      await world.mesh.clock.run(world.random() < 0.5 ? 0 : moment(world))
+    }
+    return true
+  },
+  absence: async (world) => {
+    const id = world.pick(world.members)!
+    await world.without(id, () => world.mesh.clock.run(world.between(3000, 8000)))
+    return true
+  },
+  remove,
+  wipe: (world) => {
+    const id = expendable(world)
+    if (id) world.replace(id)
+    return id !== undefined
+  },
   'bit-flip': (world) => {
     const id = world.pick(world.ids)!
     const disk = world.mesh.disks.get(id)
@@ -176,7 +195,7 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     disk.rot(log, index)
     world.say(`${id} has a rotten block ${index} in ${log.slice(0, 6)}`)
     // The loss of a writer makes the others read what they only kept.
-    if (world.random() < 0.5) FAULTS.kill(world)
+    if (world.random() < 0.5) void FAULTS.kill(world)
     return true
   },
   'short-file': (world) => {
@@ -194,18 +213,7 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     }
     return true
   },
-  'old-disk': onExpendable((world, id) => {
-    const old = world.images.get(id)
-    const { boot, pointer } = world.mesh.peers.get(id)!.driver
-    // Nobody can distinguish the disk of the present run from an older one, or prevent a keeper of the registry from
-    // voting (limits).
-    const keepsRegistry = [pointer, old?.image.facts?.pointer].some((each) =>
-      each?.keepers.some(({ peer }) => peer === id),
-    )
-    if (!old || old.boot === boot || keepsRegistry) return false
-    world.goBack(id, old.image)
-    return true
-  }),
+  'old-disk': putOldDiskBack,
   'stop-actor': (world) => {
     const actor = world.pick(world.work.actors)!
     const at = oneOf(world)
@@ -269,42 +277,34 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
 
 /** Injects one fault of that kind, if possible, and counts it. */
 export async function inject(world: World, kind: FaultKind): Promise<void> {
-  if (DESTRUCTIVE.has(kind) && !(await isExpendable(world))) return
-  if (!FAULTS[kind](world)) return
+  if (!(await FAULTS[kind](world))) return
   world.say(`fault: ${kind}`)
   world.counts[kind] = (world.counts[kind] ?? 0) + 1
-  if (DESTRUCTIVE.has(kind)) await world.mesh.clock.run(NOTICED_MS, () => !believesInLostDisk(world.mesh))
-  // Until an old disk is refused, it answers with its old state. Nothing else may be lost meanwhile
-  // (docs/guarantees.md, limits).
-  if (kind === 'old-disk') await world.mesh.clock.run(REFUSED_MS, () => world.outdated.size === 0)
 }
 
-/** The network closes the streams of a dead process as soon as it can. A blocked event loop may delay that. */
-const NOTICED_MS = 2000
+/** The longest wait for a whole mesh. Liveness is checked later. */
+const WHOLE_MS = 5000
 
 /** An admission needs one round trip to the head and one commit. A cut link or a pause may delay it. */
 const REFUSED_MS = 30_000
 
-/** Heals the world, and waits until a disk may be lost. Gives up after a while, because liveness is checked later. */
-async function isExpendable(world: World): Promise<boolean> {
+/** Until an old disk is refused, it answers with its old state. So nothing else is wrong meanwhile (docs/guarantees.md, limits). */
+async function putOldDiskBack(world: World): Promise<boolean> {
+  const { mesh, machines } = world
   world.heal()
-  if (world.ids.length < 3) return false // Two peers can never spare a disk.
-  // The obstacle may stay. Then the clients would use up the events of the run if each fault waited
-  // as long as the first.
-  for (let tries = world.hasWaitedInVain ? 10 : 100; tries > 0; tries--) {
-    if (world.live.some(({ id }) => world.mayLose(id))) return true
-    await world.mesh.clock.run(200)
-  }
-  world.hasWaitedInVain = true
-  return false
-}
-
-/** Chooses a peer whose disk may be lost (guarantees G1). Returns false if there is none. */
-function onExpendable(act: (world: World, id: PeerId) => unknown): Inject {
-  return (world) => {
-    const id = world.pick(world.live.filter((peer) => world.mayLose(peer.id)))?.id
-    return id !== undefined && act(world, id) !== false
-  }
+  const isCalm = await mesh.clock.run(WHOLE_MS, () => world.leaving.size === 0 && machines.isWhole())
+  const id = expendable(world)
+  const [old, peer] = [id && world.images.get(id), id && mesh.peers.get(id)]
+  if (!isCalm || !old || !peer) return false
+  // Nobody can distinguish the disk of the present run from an older one, or prevent a keeper of the registry from
+  // voting (limits).
+  const keepsRegistry = [peer.driver.pointer, old.image.facts?.pointer].some((each) =>
+    each?.keepers.some((keeper) => keeper.peer === id),
+  )
+  if (old.boot === peer.driver.boot || keepsRegistry) return false
+  world.goBack(peer.id, old.image)
+  await mesh.clock.run(REFUSED_MS, () => world.outdated.size === 0)
+  return true
 }
 
 function pause(world: World, id: PeerId, ms: number): void {
@@ -349,17 +349,14 @@ function joinAs(world: World, place: 'lowest' | 'highest'): boolean {
   return true
 }
 
-/** The peer leaves when the mesh allows it. Some return; some stay away, as long as three peers remain. */
-function leave(world: World, id: PeerId): void {
-  const peer = world.mesh.peers.get(id)!
-  world.leaving.add(id)
-  const left = (clean: boolean): void => {
-    world.leaving.delete(id)
-    if (world.mesh.peers.get(id) !== peer) return
-    const staying = world.ids.length - world.departed.size - 1
-    if (clean && staying >= 3 && world.random() < 0.5) world.departed.add(id)
-    world.say(`${id} has left${clean ? '' : ', with something left behind'}`)
-    world.crash(id, { loseUnsynced: false })
+/** A person takes a peer out. Its machine works until that is done, or it has just died for good. */
+function remove(world: World): boolean {
+  if (world.members.length <= COPIES) return false
+  const id = world.pick(world.members)!
+  if (world.mayLose(id) && world.random() < 0.5) {
+    world.departed.add(id)
+    world.replace(id)
   }
-  peer.driver.leave().then(left)
+  world.remove(id)
+  return true
 }

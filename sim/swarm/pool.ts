@@ -3,7 +3,8 @@
 
 import { type ChildProcess, fork } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
-import type { SeedResult } from './run-seed.ts'
+import type { Mode } from '../modes.ts'
+import type { SeedResult } from './judge.ts'
 
 /** A seed takes a tenth of a second. If one takes this long, it is stuck, however slow the machine is. */
 const HUNG_AFTER_MS = 120_000
@@ -40,28 +41,28 @@ export class SeedPool {
     return this.#isStopped
   }
 
-  /** Runs every seed from `first` to `last`. The results come in the order in which they are ready. `damage`: of disks, in every seed. */
+  /** Runs every seed from `first` to `last`. The results come in the order in which they are ready. */
   async run(
     first: number,
     last: number,
     onResult: (result: SeedResult) => void,
-    damage = false,
+    mode: Mode = 'random',
   ): Promise<void> {
     let next = first
     const take = (): number | undefined => (next <= last && !this.#isStopped ? next++ : undefined)
-    await Promise.all(Array.from({ length: this.#workers }, () => this.#serve(take, onResult, damage)))
+    await Promise.all(Array.from({ length: this.#workers }, () => this.#serve(take, onResult, mode)))
   }
 
   async #serve(
     take: () => number | undefined,
     onResult: (result: SeedResult) => void,
-    damage: boolean,
+    mode: Mode,
   ): Promise<void> {
     let worker: ChildProcess | undefined
     let left = 0
     for (let seed = take(); seed !== undefined; seed = take()) {
       if (worker === undefined) {
-        worker = fork(WORKER, damage ? ['--damage'] : [], { execArgv: EXEC_ARGV, env: ENV })
+        worker = fork(WORKER, [mode], { execArgv: EXEC_ARGV, env: ENV })
         left = this.#seedsOfAProcess
       }
       const result = await runIn(worker, seed)

@@ -31,7 +31,7 @@ export const FAULT_KINDS = [
   'clock-jump',
   'join',
   'join-lower',
-  'leave',
+  'stop',
   'wipe',
   'bit-flip',
   'old-disk',
@@ -39,11 +39,18 @@ export const FAULT_KINDS = [
   'move-actor',
 ] as const
 /** Drawn after everything else, so that older seeds still draw the same. */
-const LATER_FAULT_KINDS = ['kill-actor', 'end-actor', 'delete-actor'] as const
+const LATER_FAULT_KINDS = [
+  'kill-actor',
+  'end-actor',
+  'delete-actor',
+  'stop-all',
+  'absence',
+  'remove',
+] as const
 /** Faults of partly broken networks, which nobody reports. They have their own seeds, see `halfBroken`. */
 const NETWORK_FAULT_KINDS = ['cut', 'isolate', 'bridge', 'ring', 'grey', 'flap'] as const
 /** Other faults that can happen in these seeds. */
-const BESIDE_KINDS = ['reset', 'kill', 'pause', 'slow-loop', 'join', 'join-lower', 'leave'] as const
+const BESIDE_KINDS = ['reset', 'kill', 'pause', 'slow-loop', 'join', 'join-lower', 'stop', 'remove'] as const
 /** For seeds in which actors run in their own threads. */
 const THREAD_FAULT = 'lose-thread'
 /** For seeds with flipped bits. */
@@ -58,10 +65,7 @@ export type FaultKind =
   | typeof SHORT_FILE
   | typeof BUSY
 
-/**
- * Faults that lose a disk, or its unsynced writes, for good. They happen only while every log keeps a majority of
- * complete copies (guarantees G1).
- */
+/** Faults that lose a disk for good. They hit one machine, and the next only once the mesh is whole again (machines M2). */
 export const DESTRUCTIVE: ReadonlySet<FaultKind> = new Set(['wipe', 'old-disk'])
 /** Faults that damage some copies on a disk. They happen at any moment, to a minority of each log's keepers. */
 const DAMAGE: readonly FaultKind[] = ['bit-flip', SHORT_FILE]
@@ -198,8 +202,8 @@ export function profileOf(seed: number): Profile {
   const faults = new Map(first.faults)
   for (const kind of LATER_FAULT_KINDS) if (chance(0.15)) faults.set(kind, 0.2 + random())
   if (first.isolated) faults.set(THREAD_FAULT, 1)
-  // A daemon waits for a peer that has left, and so does everybody who sends something to it.
-  if (first.daemons && faults.delete('leave') && faults.size === 0) faults.set('kill', 1)
+  // A daemon waits for a peer that was removed, and so does everybody who sends something to it.
+  if (first.daemons && faults.delete('remove') && faults.size === 0) faults.set('kill', 1)
   const loose = ledgers !== 'wide' && chance(0.25)
   const own = chance(0.2)
   const proven = chance(0.2) ? 0.3 : 0
@@ -215,7 +219,7 @@ export function profileOf(seed: number): Profile {
     ...whole,
     isPair: drawLater(seed, 0x2a12, 0.2) && !needsAllPeers,
     votes: drawLater(seed, 0x707e, 0.15) && !whole.encrypted,
-    forgets: drawLater(seed, 0xf049, 0.1),
+    forgets: drawLater(seed, 0xf049, 0.1) || faults.has('absence'),
   }
   return drawLater(seed, 0x5a4d, 0.4) ? crowded(seed, changing) : changing
 }

@@ -1,6 +1,6 @@
 // The report about many seeds: a block for each failed one, and at the end a summary with the faults that happened.
 
-import type { Outcome, SeedResult } from './run-seed.ts'
+import type { Outcome, SeedResult } from './judge.ts'
 
 /** By severity. The worst outcome of a seed is the outcome of the whole run. */
 const BY_WEIGHT: readonly Outcome[] = ['ok', 'liveness', 'crash', 'safety']

@@ -72,14 +72,15 @@ export async function runRescueSeed(seed: number): Promise<RescueSeedResult> {
     wrong.push(...world.mesh.failures, ...world.invariants.broken.filter((text) => STILL_RULES.test(text)))
     return { wrong, attempts, faults: world.counts }
   } finally {
-    await world.end()
+    world.end()
   }
 }
 
-/** Without other faults that lose disks, and without peers that leave. */
+/** Without other faults that lose disks, and without planned stops or removals. */
 function rescueProfile(seed: number): Profile {
   const profile = profileOf(seed)
-  const isLeftOut = (kind: FaultKind): boolean => DESTRUCTIVE.has(kind) || kind === 'leave'
+  const isLeftOut = (kind: FaultKind): boolean =>
+    DESTRUCTIVE.has(kind) || ['stop', 'stop-all', 'remove'].includes(kind)
   const faults = new Map([...profile.faults].filter(([kind]) => !isLeftOut(kind)))
   return {
     ...profile,

@@ -2,45 +2,20 @@
 // and come to rest. Safety and availability are checked all the time, and safety over the whole history at the end.
 
 import type { PeerId } from '../../mesh/ids.ts'
-import type { MeshMessage } from '../../mesh/messages.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import { MeshError } from '../../node/api/errors.ts'
-import type { ServiceFrame } from '../../node/ports.ts'
-import { TooManyEvents } from '../../testnet/in-process/clock.ts'
-import { NotInTime } from '../../testnet/in-process/mesh.ts'
+import { NotInTime, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import { ABSENT, type Listed, type Seen } from '../ledger.ts'
 import { inject } from './faults.ts'
+import { judge, type SeedResult, type Shown } from './judge.ts'
 import { lastCall } from './last-calls.ts'
 import type { Named } from './looking-back.ts'
 import { type FaultKind, type Profile, profileOf } from './profile.ts'
 import { World } from './world.ts'
 
-export type Outcome = 'ok' | 'crash' | 'safety' | 'liveness'
-
-export interface SeedResult {
-  readonly seed: number
-  readonly outcome: Outcome
-  /** The problems, each with its virtual time if it has one. */
-  readonly problems: readonly string[]
-  /** Number of events of the virtual clock. */
-  readonly steps: number
-  readonly virtualMs: number
-  /** Number of injected faults, by kind. */
-  readonly faults: Readonly<Record<string, number>>
-  /** Number of answered client calls. */
-  readonly acknowledged: number
-}
-
-export interface RunOptions {
+export interface RunOptions extends Shown {
   /** Replaces parts of the seed's profile, to make certain situations more frequent. */
   readonly bias?: Partial<Profile>
-  /** Gets a line for every message of the protocol, and for every event of a peer. */
-  readonly trace?: (line: string) => void
-  /**
-   * Gives errors their stack traces. Some errors are stored, so the path of the sources then decides when a journal is
-   * full, and the run may be another one.
-   */
-  readonly stacks?: boolean
 }
 
 /** Limits of the liveness phase in virtual milliseconds: several times the time limit of the slowest step. */
@@ -51,47 +26,11 @@ const AGENDAS_MS = 120_000
 const TIDY_MS = 90_000
 const QUIET_MS = 5000
 const QUIET_TRIES = 12
-/** Events in a whole run: about 200 times the usual number. */
-const EVENT_LIMIT = 1_000_000
 
-export async function runSeed(seed: number, options: RunOptions = {}): Promise<SeedResult> {
+export function runSeed(seed: number, options: RunOptions = {}): Promise<SeedResult> {
   const profile = { ...profileOf(seed), ...options.bias }
   const world = new World(seed, profile, options.trace ?? (() => {}))
-  world.mesh.clock.eventLimit = EVENT_LIMIT
-  if (options.trace) traceMessages(world, options.trace)
-  const thrown: { error: unknown }[] = []
-  const unhandled = (error: unknown): void => void thrown.push({ error })
-  process.on('unhandledRejection', unhandled)
-  const { stackTraceLimit } = Error
-  if (!options.stacks) Error.stackTraceLimit = 0
-  try {
-    await play(world)
-  } catch (error) {
-    thrown.push({ error })
-  } finally {
-    Error.stackTraceLimit = stackTraceLimit
-    await world.end()
-    process.off('unhandledRejection', unhandled)
-  }
-  const isLate = (error: unknown): error is Error =>
-    error instanceof NotInTime || error instanceof TooManyEvents
-  const late = [
-    ...(world.availability?.broken ?? []),
-    ...thrown.flatMap(({ error }) => (isLate(error) ? [error.message] : [])),
-  ]
-  const crashes = thrown.flatMap(({ error }) =>
-    isLate(error) ? [] : [error instanceof Error ? (error.stack ?? error.message) : String(error)],
-  )
-  const wrong = world.wrong()
-  return {
-    seed,
-    outcome: wrong.length > 0 ? 'safety' : crashes.length > 0 ? 'crash' : late.length > 0 ? 'liveness' : 'ok',
-    problems: [...wrong, ...crashes, ...late],
-    steps: world.mesh.clock.events,
-    virtualMs: world.now,
-    faults: world.counts,
-    acknowledged: world.work.history.operations,
-  }
+  return judge(seed, world, () => play(world), options)
 }
 
 async function play(world: World): Promise<void> {
@@ -102,6 +41,7 @@ async function play(world: World): Promise<void> {
     await inject(world, drawn(world, profile.faults))
     await mesh.clock.run(profile.gapMs * 2 * world.random())
   }
+  if (world.random() < 0.5) await serveWithoutOne(world)
   await world.recover(RECOVERED_MS)
   if (profile.isPair) await world.loseSecond(RECOVERED_MS)
   work.running = false
@@ -134,6 +74,35 @@ async function play(world: World): Promise<void> {
   if (!ended && !world.counts['clock-jump']) work.history.checkOwed(final, 'alarm', letters)
   await tidy(world)
   await quiet(world)
+}
+
+/** Switches any machine off, in the midst of the faults, and repairs all others. These must answer writes (machines M2). */
+async function serveWithoutOne(world: World): Promise<void> {
+  const { mesh, work, history, profile } = world
+  const missing = world.pick(world.members.filter((id) => world.mayLose(id)))
+  const needsAll = profile.daemons || profile.placing?.slots || profile.placing?.apart
+  if (!missing || needsAll) return
+  let tokens = 0
+  const write = async (peer: SimPeer, { type, name, key }: Named): Promise<void> => {
+    const [token, start] = [`${peer.id}#without-${tokens++}`, world.now]
+    history.begin(key, token, start)
+    const seen = await work.runtimes
+      .get(peer.id)!
+      .call(type, name, 'addAndSave', [token], { timeoutMs: ANSWERED_MS })
+    history.wrote(key, token, seen as Seen, start, world.now)
+  }
+  await world.without(missing, async () => {
+    await world.restart(RECOVERED_MS)
+    const peer = world.pick(world.live)!
+    const writes = work.actors.map((actor) =>
+      lastCall(mesh, peer, () => write(peer, actor)).catch((error: unknown) => {
+        if (!(error instanceof MeshError)) throw error
+        if (error.code !== 'ACTOR_DIED')
+          throw new NotInTime(`machines M2 without ${missing}: ${error.message}`, mesh.dump())
+      }),
+    )
+    await mesh.await(Promise.all(writes), ANSWERED_MS * 2)
+  })
 }
 
 /** Draws a kind of fault by weight. */
@@ -251,25 +220,3 @@ async function quiet(world: World): Promise<void> {
   }
   throw new NotInTime('the head and every home stay the same in a quiet mesh', world.mesh.dump())
 }
-
-/** Frequent messages of the membership, which say little. */
-const COMMON = new Set(['ping', 'pong', 'view'])
-
-function traceMessages(world: World, trace: (line: string) => void): void {
-  const { network } = world.mesh
-  const before = network.trace
-  network.trace = (from, to, message) => {
-    if (!COMMON.has(message.kind)) trace(`${world.now.toFixed(1)} ${from} > ${to} ${brief(message)}`)
-    before?.(from, to, message)
-  }
-  network.traceService = (from, to, frame) => trace(`${world.now.toFixed(1)} ${from} > ${to} ${brief(frame)}`)
-}
-
-const brief = (sent: MeshMessage | ServiceFrame): string =>
-  JSON.stringify(sent, (key, value) =>
-    key === 'proofs' || key === 'blocks' || key === 'addresses'
-      ? value?.length
-      : value instanceof Uint8Array
-        ? value.length
-        : value,
-  )

@@ -1,10 +1,9 @@
 // A process of the pool. It runs the seeds that it gets, one at a time.
 
-import { withDamage } from './profile.ts'
-import { runSeed } from './run-seed.ts'
+import { MODES, type Mode } from '../modes.ts'
 
 process.on('message', async (seed: number) => {
-  process.send?.(await runSeed(seed, process.argv.includes('--damage') ? { bias: withDamage(seed) } : {}))
+  process.send?.(await MODES[process.argv[2] as Mode](seed))
 })
 
 // Ctrl-C in a terminal interrupts all processes of the run, but the present seed should still be reported.

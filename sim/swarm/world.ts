@@ -7,6 +7,7 @@ import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/id
 import type { Keeper } from '../../mesh/log-types.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
 import { majority } from '../../mesh/quorum.ts'
+import { keepsAnything } from '../../mesh/registry/copies.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import { KV_TYPE } from '../../node/actors/kv/shard.ts'
 import { DEAD_LETTERS_TYPE } from '../../node/actors/type/reserved.ts'
@@ -14,10 +15,11 @@ import { nameOf, SimMesh, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import type { Fate } from '../../testnet/in-process/network.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { Availability } from '../availability.ts'
+import type { LedgerHistory } from '../history.ts'
 import { Invariants } from '../invariants.ts'
+import { Machines } from '../machines.ts'
 import { NESTED_TYPES } from '../nested.ts'
 import { Oracle } from '../oracle.ts'
-import { decidedSets, outlivesLossOf } from './budget.ts'
 import { KEYED_TYPE, KeyedWork } from './keyed-work.ts'
 import { KvWork } from './kv-work.ts'
 import type { Named } from './looking-back.ts'
@@ -32,6 +34,11 @@ const FIRST = 10
 
 /** Never the founder of the mesh, which decides on the key. */
 const KEYLESS = nameOf(FIRST + 1)
+
+/** What most classes ask for. At least so many peers stay. */
+export const COPIES = 3
+
+const REMOVE_AGAIN_MS = 500
 
 const FORGETFUL = { ...defaultMembershipSettings, forgetAfterMs: 2000 }
 
@@ -63,23 +70,25 @@ export class World {
   /** Undefined if the seed has no workflows. */
   readonly workflows: WorkflowWork | undefined
   readonly invariants: Invariants
+  readonly machines: Machines
   readonly oracle: Oracle
   /** Undefined if only safety is checked. */
   readonly availability: Availability | undefined
   readonly counts: Partial<Record<FaultKind, number>> = {}
   /** All peers that take part. */
   readonly ids: PeerId[] = []
-  /** Peers that have left in good order and stay away. */
+  /** Peers that are not started again. */
   readonly departed = new Set<PeerId>()
+  /** Peers in a planned stop. */
   readonly leaving = new Set<PeerId>()
+  /** Peers that a person is taking out of the mesh. */
+  readonly removing = new Set<PeerId>()
   /** The present shares of messages with each fate. */
   readonly share = { lost: 0, again: 0, late: 0 }
   /** Old states of disks, each with the boot under which it was saved. */
   readonly images = new Map<PeerId, { readonly image: DiskImage; readonly boot: BootId }>()
   /** Peers with an old state of their disk, which they have to notice. */
   readonly outdated = new Set<PeerId>()
-  /** A fault has waited its full time for a disk that may be lost, and there was none. */
-  hasWaitedInVain = false
   /** Called for each new process, after the world's own checkers. */
   onStarted: (peer: SimPeer) => void = () => {}
   readonly #trace: (line: string) => void
@@ -138,7 +147,12 @@ export class World {
       },
     })
     this.invariants = new Invariants(this.mesh)
-    this.availability = isServed ? new Availability(this.mesh) : undefined
+    this.machines = new Machines(this.mesh, this.invariants, COPIES)
+    // An ended actor takes its tokens along, and encrypted ones cannot be found.
+    this.history.onWrote = (actor, token) => {
+      if (!profile.encrypted && !this.history.lives.mayHaveEnded(actor)) this.machines.answered(token)
+    }
+    this.availability = isServed ? new Availability(this.mesh, () => this.#groupsThatServe()) : undefined
     if (profile.halfBroken)
       this.work.onCall = (from, actor) => this.availability?.asked(from, actor) ?? (() => {})
     this.oracle.onAcknowledged = (...block) => this.invariants.acknowledged(...block)
@@ -159,6 +173,10 @@ export class World {
   get live(): SimPeer[] {
     return [...this.mesh.peers.values()]
   }
+  /** The machines of the mesh, whether they run or not. */
+  get members(): PeerId[] {
+    return this.ids.filter((id) => !this.departed.has(id) && !this.removing.has(id))
+  }
   /** Actors that can change their home by moves and kills. */
   get movable(): readonly Named[] {
     return [
@@ -168,6 +186,9 @@ export class World {
       ...(this.keyed?.actors ?? []),
       ...(this.workflows?.actors ?? []),
     ]
+  }
+  get history(): LedgerHistory {
+    return this.work.history
   }
   get now(): number {
     return this.mesh.clock.now
@@ -241,10 +262,58 @@ export class World {
     if (draw < 0.7) this.mesh.clock.set(draw < 0.3 ? draw * 300 : draw * 6000, () => this.boot(id))
   }
 
+  /** A planned stop, if the peer runs. It returns like one that has crashed. */
+  stop(id: PeerId): void {
+    const peer = this.mesh.peers.get(id)
+    if (!peer || this.leaving.has(id)) return
+    this.leaving.add(id)
+    void peer.driver.leave().then(() => {
+      this.leaving.delete(id)
+      if (this.mesh.peers.get(id) !== peer) return
+      this.say(`${id} has stopped`)
+      this.crash(id, { loseUnsynced: false })
+    })
+  }
+
+  /** Repeats the command until the peer keeps nothing, as a person would. Then it stops for good. */
+  remove(id: PeerId): void {
+    const ask = async ({ driver }: SimPeer): Promise<void> => {
+      const result = await driver.command({ kind: 'remove', peer: id }, 5000).catch(() => undefined)
+      if (!result || this.mesh.isStarting(id)) return
+      const entry = driver.registry!.peers.get(id)
+      const isOut = entry
+        ? entry.removed && !keepsAnything(driver.registry!, entry.store)
+        : !this.mesh.peers.has(id)
+      if (!isOut || !this.removing.delete(id)) return
+      this.say(`${id} is removed`)
+      this.departed.add(id)
+      this.stop(id)
+    }
+    const again = (): void => {
+      if (!this.removing.has(id)) return
+      const at = this.pick(this.live.filter(({ driver, frozen }) => driver.admitted && !frozen))
+      if (at) void ask(at)
+      this.mesh.clock.set(REMOVE_AGAIN_MS, again)
+    }
+    this.removing.add(id)
+    again()
+  }
+
+  /** Switches the machine off, and does not start it before `meanwhile` has ended. */
+  async without(id: PeerId, meanwhile: () => Promise<unknown>): Promise<void> {
+    this.departed.add(id)
+    await this.mesh.until('its process can be ended', () => !this.mesh.isStarting(id))
+    this.crash(id, { loseUnsynced: true })
+    await meanwhile()
+    this.departed.delete(id)
+    this.boot(id)
+  }
+
   /** Replaces the disk by an empty one. */
   replace(id: PeerId): void {
     const disk = this.mesh.disks.get(id)
     if (disk) this.invariants.remember(disk)
+    this.machines.loses(id)
     this.mesh.wipe(id)
     this.images.delete(id)
     this.outdated.delete(id)
@@ -257,6 +326,7 @@ export class World {
     this.mesh.kill(id)
     const disk = this.mesh.disks.get(id)!
     this.invariants.remember(disk)
+    this.machines.loses(id)
     disk.restore(image)
     if (disk.storeId) this.invariants.wentBack(disk.storeId)
     this.outdated.add(id)
@@ -288,11 +358,21 @@ export class World {
     }
   }
 
-  /** Repairs everything, and waits until all peers are there and every lost boot is recovered. */
+  /** Repairs everything, and waits until all members run. */
+  async restart(ms: number): Promise<void> {
+    this.heal()
+    await this.mesh.until(
+      'whoever was leaving has left',
+      () => this.leaving.size + this.removing.size === 0,
+      ms,
+    )
+    this.heal()
+    await this.mesh.until('every process runs', () => this.#isComplete(), ms)
+  }
+
+  /** The same, and until they are admitted and every lost boot is recovered. */
   async recover(ms: number): Promise<void> {
-    this.heal()
-    await this.mesh.until('whoever was leaving has left', () => this.leaving.size === 0, ms)
-    this.heal()
+    await this.restart(ms)
     await this.mesh.until(
       'everybody is admitted, every lost boot recovered',
       () => this.#isComplete() && this.#areAdmitted() && this.#areRecovered(),
@@ -301,38 +381,29 @@ export class World {
   }
 
   /**
-   * Whether every log keeps a majority of complete copies without this disk, including logs that few peers know yet
-   * (budget.ts). Otherwise guarantees G1 promises nothing.
+   * Whether the mesh must survive the loss of this machine, at this very moment (machines M2). A damaged copy elsewhere
+   * would be a second loss, and a removal may lower the number of copies.
    */
   mayLose(id: PeerId): boolean {
-    const keys = new Set(this.live.map(({ driver }) => driver.pointer?.key))
-    const pointer = this.live[0]?.driver.pointer
-    const isCalm = this.#isComplete() && this.#areAdmitted() && this.#areRecovered() && keys.size === 1
-    if (!isCalm || !pointer || pointer.keepers.length < 3 || this.live.some(({ frozen }) => frozen))
-      return false
-    const head = this.live.find(({ driver }) => driver.isHead)
-    if (!head) return false
-    const keeps = (log: LogKey, keepers: readonly Keeper[]): boolean => this.#outlives(log, keepers, id)
+    const isSecondLoss = (log: LogKey): boolean => {
+      const keepers = this.#keepersOf(log)
+      return keepers !== undefined && !this.#outlives(log, keepers, id)
+    }
+    const damaged = [...this.mesh.disks.values()].flatMap((disk) =>
+      [...disk.writtenLogs.keys()].filter((log) => disk.isDamaged(log)),
+    )
     return (
-      keeps(pointer.key, pointer.keepers) &&
-      this.live.every(({ driver }) =>
-        [...driver.registry!.journals.values()].every(({ key, keepers }) => keeps(key, keepers)),
-      ) &&
-      decidedSets(this.mesh, pointer, this.invariants.committed(pointer.key)).every(({ key, keepers }) =>
-        keeps(key, keepers),
-      ) &&
-      outlivesLossOf(id, head, this.leaving)
+      this.machines.canSpare([id, ...this.outdated]) &&
+      this.removing.size === 0 &&
+      !this.mesh.isStarting(id) &&
+      !damaged.some(isSecondLoss)
     )
   }
 
   /** The logs on this disk that have a majority of sound copies without it, whether their peers run or not. */
   damageable(id: PeerId): readonly LogKey[] {
-    const chosen = [...this.mesh.disks.values()].flatMap((disk) => {
-      const pointer = disk.durablePointer
-      return pointer ? [pointer, disk.durableLog(pointer.key)?.accepted?.successor ?? pointer] : []
-    })
     return [...(this.mesh.disks.get(id)?.writtenLogs ?? [])].flatMap(([log, blocks]) => {
-      const keepers = this.#keepers.get(log) ?? chosen.find(({ key }) => key === log)?.keepers
+      const keepers = this.#keepersOf(log)
       return blocks.length > 0 && keepers && this.#outlives(log, keepers, id) ? [log] : []
     })
   }
@@ -344,6 +415,7 @@ export class World {
       ...this.mesh.failures,
       ...(meshes.size > 1 ? ['founding F2 there are several meshes'] : []),
       ...this.invariants.broken,
+      ...this.machines.broken,
       ...this.oracle.wrong,
       ...this.work.history.wrong,
       ...(this.kv?.wrong ?? []),
@@ -379,15 +451,30 @@ export class World {
   }
 
   /** Ends every process, so that nothing of this run happens later. */
-  async end(): Promise<void> {
+  end(): void {
     for (const id of this.ids) this.mesh.kill(id)
     for (const runtime of this.work.runtimes.values()) runtime.close()
-    await new Promise((resolve) => setImmediate(resolve))
   }
 
   /** All peers but one have the key. That one can still keep copies and be head. */
   #cipherOf(id: PeerId): Cipher | undefined {
     return id === KEYLESS ? undefined : this.#cipher
+  }
+
+  /** All members but one, in each way that leaves enough (machines M2). */
+  #groupsThatServe(): readonly (readonly PeerId[])[] {
+    const { members, leaving, removing } = this
+    return members
+      .filter((id) => this.machines.canSpare([id, ...leaving, ...removing]))
+      .map((id) => members.filter((other) => other !== id))
+  }
+
+  #keepersOf(log: LogKey): readonly Keeper[] | undefined {
+    const chosen = [...this.mesh.disks.values()].flatMap((disk) => {
+      const pointer = disk.durablePointer
+      return pointer ? [pointer, disk.durableLog(pointer.key)?.accepted?.successor ?? pointer] : []
+    })
+    return this.#keepers.get(log) ?? chosen.find(({ key }) => key === log)?.keepers
   }
 
   #misplaced(): readonly ActorEntry[] {
@@ -449,6 +536,10 @@ export class World {
     })
     peer.driver.onRegistry(({ journals }) => {
       for (const { key, keepers } of journals.values()) this.#keepers.set(key, keepers)
+    })
+    peer.driver.onRegistry(({ copies, peers }) => {
+      // Members that are not admitted yet, or were forgotten, do not count for a removal.
+      if (copies < COPIES && peers.values().some(({ removed }) => removed)) this.machines.shrunk()
     })
     this.onStarted(peer)
     this.oracle.watch(peer)

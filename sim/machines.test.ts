@@ -1,0 +1,46 @@
+// Tests of the checker itself.
+
+import { expect, test } from 'vitest'
+import { nameOf } from '../testnet/in-process/mesh.ts'
+import { meshOf } from './actor-stage.ts'
+import { Invariants } from './invariants.ts'
+import { Machines } from './machines.ts'
+
+const [A, B, C] = [nameOf(0), nameOf(1), nameOf(2)]
+
+async function counted(peers: number) {
+  const at = await meshOf(peers)
+  const machines = new Machines(at.mesh, new Invariants(at.mesh), 3)
+  await at.place('a', A, 'token 12')
+  await at.mesh.clock.run(1000)
+  return { mesh: at.mesh, machines }
+}
+
+test('M1 a change must be on two disks, and a longer text does not stand for it', async () => {
+  const { mesh, machines } = await counted(3)
+  mesh.wipe(C)
+  machines.answered('token 12')
+  expect(machines.broken).toEqual([])
+  machines.answered('token 1')
+  mesh.wipe(B)
+  machines.answered('token 12')
+  expect(machines.broken).toEqual([expect.stringContaining('[]'), expect.stringContaining(`[${A}]`)])
+})
+
+test('M2 a machine that has lost its disk is the one to spare, until the mesh is whole again', async () => {
+  const { mesh, machines } = await counted(3)
+  const spare = () => [A, B, C].filter((id) => machines.canSpare([id]))
+  expect([spare(), machines.canSpare([A, B])]).toEqual([[A, B, C], false])
+  machines.loses(C)
+  mesh.wipe(C)
+  await mesh.clock.run(10_000)
+  await mesh.start(C)
+  expect(spare()).toEqual([C])
+  await mesh.clock.run(10_000)
+  expect(spare()).toEqual([A, B, C])
+})
+
+test('a mesh of two is never whole', async () => {
+  const { machines } = await counted(2)
+  expect(machines.canSpare([])).toBe(false)
+})

@@ -1,0 +1,14 @@
+// The ways in which `npm run sim` makes a run of a seed.
+
+import { runNumbered } from './sequences/run.ts'
+import type { Shown } from './swarm/judge.ts'
+import { withDamage } from './swarm/profile.ts'
+import { runSeed } from './swarm/run-seed.ts'
+
+export const MODES = {
+  random: runSeed,
+  damage: (seed: number, shown: Shown = {}) => runSeed(seed, { ...shown, bias: withDamage(seed) }),
+  sequences: runNumbered,
+}
+
+export type Mode = keyof typeof MODES
