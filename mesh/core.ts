@@ -126,6 +126,8 @@ export class MeshCore {
     })
     this.#leadership = new Leadership(parts, {
       isLeaving: () => this.#leaving.active,
+      isContested: () => this.#apart.hasDoubts,
+      isListening: () => this.#apart.isListening,
       applied: () => this.#registryMoved(),
       fence: () => this.#fence(),
     })
@@ -135,7 +137,7 @@ export class MeshCore {
     this.#leaving = new Leaving({ ...parts, leadership: this.#leadership, journals: this.#journals })
     this.#addresses = new Addresses(parts, facts.peers)
     this.#clocks = new Clocks(membership, () => this.#describe())
-    this.#apart = new Apart(env, pointers)
+    this.#apart = new Apart(parts, () => this.#leadership.hearsHead)
     this.#admission = new Admission(
       {
         ...parts,
@@ -188,9 +190,13 @@ export class MeshCore {
   reach(): Reach {
     return this.#parts.membership.reach()
   }
-  /** Connected peers that are refused, because they belong to another mesh, or to another rescue of this one. */
+  /** Connected peers that are refused, because they belong to another mesh, or to another history of this one. */
   get apart(): ReadonlyMap<PeerId, string> {
     return this.#apart.peers
+  }
+  /** That peer follows another history, or may do so. */
+  ignores(peer: PeerId): boolean {
+    return this.#apart.ignores(peer)
   }
   /** Why the expected peers have founded no mesh yet. */
   get whyNotFounded(): string | undefined {
@@ -316,8 +322,9 @@ export class MeshCore {
     const isOwn = from === env.self && !(this.registry && isExpelled(this.registry, from))
     const message = isOwn ? said : believed(this.#parts, from, said)
     if (message === undefined) return
-    if (this.#apart.refuses(from, message)) {
-      if (env.connected.delete(from)) this.#member({ type: 'disconnected', peer: from, boot, refused: false })
+    if (this.#apart.refuses(from, boot, message)) {
+      if (this.#apart.has(from) && env.connected.delete(from))
+        this.#member({ type: 'disconnected', peer: from, boot, refused: false })
       return
     }
     switch (message.kind) {
@@ -403,6 +410,7 @@ export class MeshCore {
   #start(): void {
     if (this.#env.copied === 'torn') this.#describe()
     this.#admission.tryBoot()
+    this.#apart.start()
     this.#parts.logs.tidy()
     this.#parts.follower.progressed()
     if (!this.#parts.pointers.current && this.#found) this.#leadership.found()
@@ -503,6 +511,7 @@ export class MeshCore {
     this.#dismissExpelled()
     this.#followRole()
     this.#clocks.tick(this.admitted)
+    this.#apart.reconsider((from, boot, message) => this.#message(from, boot, message))
     this.#member({ type: 'tick' })
     this.#founding?.tick()
     this.#parts.follower.tick()

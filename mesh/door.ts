@@ -3,13 +3,14 @@
 
 import type { PeerId } from './ids.ts'
 import type { Successor } from './log-types.ts'
-import { roleIn } from './registry/access.ts'
+import { isExpelled, roleIn } from './registry/access.ts'
 import type { Role } from './registry/roles.ts'
 import type { RegistryState } from './registry/types.ts'
 
 export interface Door {
   /** As far as this peer knows; undefined for a stranger and for an expelled peer. */
   roleOf(peer: PeerId): Role | undefined
+  isExpelled(peer: PeerId): boolean
   /** Whether the holder of the secret or invite with that public key has made the proof for that peer. */
   isProof(proof: string, key: string, peer: PeerId): boolean
   /** Adds this peer's signature to a log that it writes. */
@@ -22,6 +23,10 @@ export const doorWithoutKeys = (registry: () => RegistryState | undefined): Door
   roleOf: (peer) => {
     const state = registry()
     return state ? roleIn(state, peer) : 'admin'
+  },
+  isExpelled: (peer) => {
+    const state = registry()
+    return state !== undefined && isExpelled(state, peer)
   },
   isProof: () => false,
   signed: (successor) => successor,

@@ -8,6 +8,7 @@
 
 import type { Env } from './env.ts'
 import { compareIds, type PeerId, type StoreId } from './ids.ts'
+import { NO_ANCESTORS } from './lineage.ts'
 import type { Candidacy, ChosenLog, Vote } from './log-types.ts'
 import type { KeptLogs } from './logs/kept-logs.ts'
 import type { Parts } from './parts.ts'
@@ -25,6 +26,7 @@ export function foundMesh(env: Env, logs: KeptLogs, then: (log: ChosenLog, lengt
       key,
       keepers,
       parent: null,
+      lineage: NO_ANCESTORS,
       meshId: key,
       rescues: [],
     }

@@ -16,6 +16,16 @@ export interface Ballot {
   readonly boot: BootId
 }
 
+/** What a registry log descends from, also across rescues (lineage.ts). */
+export interface Lineage {
+  /** The number of logs before it. */
+  readonly depth: number
+  /** The last of them, newest first: the beginning of each key, and the number of its blocks that were continued. */
+  readonly ancestors: readonly (readonly [mark: string, length: number])[]
+  /** The last peers that wrote them, newest first, each with its last term. */
+  readonly authors: readonly (readonly [peer: PeerId, term: number])[]
+}
+
 /** The registry's next log. Chosen once per registry log (guarantees R3). */
 export interface Successor {
   /** Grows with each registry log; each generation begins at a number of its own (generation.ts). */
@@ -25,6 +35,7 @@ export interface Successor {
   readonly keepers: readonly Keeper[]
   /** The log it follows, cut at `length` blocks with tree hash `hash` (hex). Null only for log 0 and the first one after a rescue. */
   readonly parent: { readonly key: LogKey; readonly length: number; readonly hash: string } | null
+  readonly lineage: Lineage
   /** Its writer's, over the fields above (senders Q3). Log 0 has none. */
   readonly signature?: string
 }

@@ -228,3 +228,6 @@ export type RelayMessage =
 export type SealedMessage = LogMessage & { readonly kind: 'sealed' }
 
 export type MeshMessage = LogMessage | RegistryMessage | MembershipMessage | RelayMessage
+
+export const pointerIn = (message: MeshMessage): Pointer | undefined =>
+  message.kind === 'pointer' || message.kind === 'append' ? message.pointer : undefined

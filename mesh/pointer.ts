@@ -1,22 +1,16 @@
 // The pointer: the newest chosen registry term that this store knows. It only moves forward (protocol I12), only to
 // chosen successors, and is on disk before any answer that relies on it (guarantees R2).
 //
-// P1 it moves only within one line of descent: the same mesh, with every rescue that this store knows. Two rescues that
-//    did not know of each other make two meshes, which are never merged (ADR 0009).
+// P1 it moves only to a descendant. Two histories that have forked make two meshes, which are never merged (ADR 0048).
 
 import type { Env } from './env.ts'
 import type { PeerId } from './ids.ts'
+import { continued } from './lineage.ts'
 import type { Pointer } from './log-types.ts'
 
 /** Positive if `a` is newer than `b`. Both must belong to one line. */
 export function comparePointers(a: Pointer, b: Pointer | undefined): number {
   return b === undefined ? 1 : a.term - b.term
-}
-
-/** True if one of them descends from the other (P1). */
-function ofOneLine(a: Pointer, b: Pointer): boolean {
-  const [shorter, longer] = a.rescues.length < b.rescues.length ? [a, b] : [b, a]
-  return a.meshId === b.meshId && shorter.rescues.every((key, index) => longer.rescues[index] === key)
 }
 
 export class PointerStore {
@@ -51,10 +45,9 @@ export class PointerStore {
     if (this.#current) this.#env.send(peer, { kind: 'pointer', pointer: this.#current })
   }
 
-  /** False if this store can never follow the pointer (P1). */
-  accepts(pointer: Pointer): boolean {
-    const known = this.#writing?.pointer ?? this.#current
-    return known === undefined || ofOneLine(pointer, known)
+  /** The newest pointer, on disk or on its way there. */
+  get newest(): Pointer | undefined {
+    return this.#writing?.pointer ?? this.#current
   }
 
   /** The first pointer has arrived, and is not on disk yet. */
@@ -64,7 +57,7 @@ export class PointerStore {
 
   /** Stores a chosen pointer if it is newer; `then` runs when this or a newer one is on disk. */
   adopt(pointer: Pointer, then: () => void = () => {}): void {
-    if (!this.accepts(pointer)) return
+    if (this.newest && continued(pointer, this.newest) === 'forked') return // P1
     if (comparePointers(pointer, this.#current) <= 0) return then()
     if (this.#writing && comparePointers(pointer, this.#writing.pointer) <= 0) {
       this.#writing.waiting.push(then)

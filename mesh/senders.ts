@@ -2,8 +2,8 @@
 //
 // Q1 A message needs the role that the table names.
 // Q2 A keeper answers only for its own store, and fetches only logs that it keeps.
-// Q3 A newer registry log counts from a caller or keeper only with the signature of the host that writes it. After a cold
-//    start, keepers may be the only ones who know it.
+// Q3 A newer registry log counts only with the signature of its writer, whoever tells of it. From a caller or keeper, that
+//    has to be a known host: after a cold start, keepers may be the only ones who know the log.
 // Q4 A caller or keeper tells facts only about itself, and its doubts about the receiver, who can refute them.
 // Q5 A relay can make up what it passes on. So it has to be a host, and commands about members need an admin.
 
@@ -12,7 +12,7 @@ import { type PeerId, peerOfBoot, type StoreId } from './ids.ts'
 import type { Pointer, Successor } from './log-types.ts'
 import { compareFacts } from './membership/facts.ts'
 import type { Fact } from './membership/types.ts'
-import type { MeshMessage } from './messages.ts'
+import { type MeshMessage, pointerIn } from './messages.ts'
 import type { Parts } from './parts.ts'
 import { COMMAND_ROLES } from './registry/permissions.ts'
 import { allows, type Role, withinRole } from './registry/roles.ts'
@@ -62,8 +62,9 @@ export const MESSAGE_ROLES: Readonly<Record<MeshMessage['kind'], Role>> = {
 /** The message as far as it counts; undefined if it does not. */
 export function believed(parts: Parts, from: PeerId, message: MeshMessage): MeshMessage | undefined {
   const role = parts.env.door.roleOf(from)
-  if (role === 'admin') return message
   if (!allows(role, MESSAGE_ROLES[message.kind])) return undefined // Q1
+  if (isForged(parts, message)) return undefined // Q3
+  if (role === 'admin') return message
   if (role === 'host')
     return message.kind === 'relayed' && isAboveHosts(message.message) ? undefined : message // Q5
   if ('facts' in message) return { ...message, facts: believedFacts(parts, from, message.facts) }
@@ -87,6 +88,19 @@ export function believedFacts(
     const links = role === 'keep' && unreached && { unreached }
     return { ...fact, ...links, description: withinRole(fact.description, role) }
   })
+}
+
+/** Q3. A keeper that was away may have accepted the proposal of an expelled peer, which no candidate may complete. */
+function isForged({ env: { door }, pointers: { newest } }: Parts, message: MeshMessage): boolean {
+  if (message.kind === 'accept') return !door.isSignedByWriter(message.successor)
+  if (message.kind === 'sealed' && message.accepted) {
+    const { successor } = message.accepted
+    return door.isExpelled(peerOfBoot(successor.writer)) || !door.isSignedByWriter(successor)
+  }
+  const pointer = pointerIn(message)
+  if (!pointer || (newest && pointer.term <= newest.term)) return false
+  const isFirst = pointer.key === pointer.meshId && pointer.meshId !== newest?.meshId
+  return pointer.rescues.length !== generationOf(pointer.term) || !(isFirst || door.isSignedByWriter(pointer))
 }
 
 function isAboveHosts(message: MeshMessage): boolean {
@@ -135,8 +149,7 @@ function isHarmless(parts: Parts, from: PeerId, pointer: Pointer): boolean {
   const known = parts.pointers.current
   // The only host may have lost its store.
   if (known === undefined) return parts.env.door.roleOf(from) === 'keep' && isOfHost(parts, pointer)
-  const isRescued =
-    pointer.rescues.length !== known.rescues.length || generationOf(pointer.term) !== generationOf(known.term)
+  const isRescued = generationOf(pointer.term) !== generationOf(known.term)
   return pointer.term <= known.term || (!isRescued && isOfHost(parts, pointer))
 }
 

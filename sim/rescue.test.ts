@@ -164,7 +164,7 @@ describe('mesh rescue', () => {
     expect(on.mesh.failures).toEqual([])
   })
 
-  test('the lost majority was alive elsewhere: its boots end when the halves meet, and none serves in both', async () => {
+  test('the lost majority was alive elsewhere: it keeps what it has answered, and both halves warn', async () => {
     const on = await ActorMesh.of(7, { seed: 5 })
     const majority = keepersOfRegistry(on).slice(0, 3)
     const rest = on.ids.filter((id) => !majority.includes(id))
@@ -175,22 +175,15 @@ describe('mesh rescue', () => {
     expect(generationOf(driver(on, majority[0]!).pointer!.term)).toBe(0)
     // They have continued, in journals that the rescued registry does not know.
     await on.call(majority[0]!, 'before', 'add', 'one')
-    const unheard = [...driver(on, majority[0]!).registry!.journals.keys()].filter(
-      (key) => !driver(on, rest[0]!).registry!.journals.has(key),
-    )
-    expect(unheard.length).toBeGreaterThan(0)
-    const boots = majority.map((id) => driver(on, id).boot)
     on.mesh.network.heal()
-    await settled(on, 1)
     await on.mesh.clock.run(20_000)
-    for (const id of majority)
-      for (const key of unheard) {
-        const { logs } = on.mesh.disks.get(id)!.durableFacts!
-        expect(logs[key]?.retired, `${key} at ${id}`).toBeUndefined()
-      }
-    for (const [index, id] of majority.entries()) expect(driver(on, id).boot).not.toBe(boots[index])
-    await on.call(majority[0]!, 'after', 'add', 'one')
-    expect(await on.tokens(rest[0]!, 'after')).toEqual(['one'])
+    for (const id of on.ids) expect(driver(on, id).apart().size).toBeGreaterThan(0)
+    expect(await on.tokens(majority[1]!, 'before')).toEqual(['one'])
+    // The advice of the warning.
+    for (const id of rest) on.mesh.wipe(id)
+    for (const id of rest) await on.mesh.start(id)
+    await on.mesh.until('they have joined again', () => rest.every((id) => driver(on, id).admitted))
+    expect(await on.tokens(rest[0]!, 'before')).toEqual(['one'])
     expect(on.mesh.failures).toEqual([])
   })
 
@@ -210,7 +203,7 @@ describe('mesh rescue', () => {
     await on.mesh.clock.run(30_000)
     for (const { id, events } of on.live) {
       expect(driver(on, id).pointer!.rescues).toEqual(keys.get(id))
-      expect(events.some((event) => event.kind === 'warning' && event.code === 'RESCUED_APART')).toBe(true)
+      expect(events.some((event) => event.kind === 'warning' && event.code === 'FORKED')).toBe(true)
       expect([...driver(on, id).apart().keys()].sort()).toEqual([...(one.includes(id) ? two : one)].sort())
     }
     for (const [half, name] of [

@@ -26,6 +26,7 @@
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'
+import { lineageAfter } from '../lineage.ts'
 import type { Ballot, ChosenLog, Keeper, Pointer, Successor } from '../log-types.ts'
 import { compareBallots } from '../logs/ballot.ts'
 import { LogReading } from '../logs/log-reading.ts'
@@ -33,6 +34,7 @@ import type { Force, LogMessage, SealedMessage } from '../messages.ts'
 import { areSameKeepers } from '../placement/candidates.ts'
 import type { PointerStore } from '../pointer.ts'
 import { coversAcknowledged, decides, majority } from '../quorum.ts'
+import { isExpelled } from '../registry/access.ts'
 import type { Follower } from '../registry/follower.ts'
 import type { RegistryTable } from '../registry/state.ts'
 import type { RegistryState } from '../registry/types.ts'
@@ -330,11 +332,14 @@ export class Candidate {
   #write(ballot: Ballot, best: SealedMessage, pointer: Pointer, table: RegistryTable | undefined): void {
     const keepers = table ? this.#owner.chooseKeepers(table, this.#slow) : []
     if (!table || keepers.length === 0) return this.#backOff()
+    // Those who know of the expulsion would refuse the term (apart A2).
+    if (isExpelled(table, this.#env.self)) return this.#backOff()
     const next = new NextLog(this.#env, {
       table,
       term: pointer.term + 1,
       keepers,
       parent: { key: pointer.key, length: best.length, hash: best.hash },
+      lineage: lineageAfter(pointer, best.length),
       holds: (log, term, then) => this.#owner.holds(log, term, then),
       ready: (successor, length) => {
         this.#written.set(successor.key, length)

@@ -18,6 +18,10 @@ import { Steward } from './steward.ts'
 export interface LeadershipOwner {
   /** A peer that leaves does not become head. */
   isLeaving(): boolean
+  /** Another history claims to have replaced this term (apart A3). */
+  isContested(): boolean
+  /** This peer has just started, and listens for a head before it follows such a claim. */
+  isListening(): boolean
   /** This peer, as head, has applied committed commands. */
   applied(): void
   /** A rescue began another generation, so this boot has ended. */
@@ -50,12 +54,7 @@ export class Leadership {
       isWellLinked: (state) => plan.isWellLinked(state, pointers.current?.keepers ?? []),
       // Its stream may be open still: that of a frozen process, or of a cable that was pulled.
       isGone: (peer) => membership.isGone(peer) || !plan.canUseLink(peer),
-      hearsHead: () => {
-        const { writer, hearsHead } = follower
-        // Its last messages may be read, or passed on, after its end.
-        const hasEnded = writer && membership.isGone(peerOfBoot(writer)) && membership.hasEnded(writer)
-        return hearsHead && !hasEnded
-      },
+      hearsHead: () => this.hearsHead,
       holds: (log, term, then) => logs.hold(log, 'registry', term, then),
       chosen: (log, length) => this.#chosen(log, length),
       fence: () => owner.fence(),
@@ -81,6 +80,14 @@ export class Leadership {
   get isWriting(): boolean {
     return this.#head.writing
   }
+  /** The head had its majority a moment ago, and its process has not ended since. */
+  get hearsHead(): boolean {
+    const { follower, membership } = this.#parts
+    const { writer, hearsHead } = follower
+    // Its last messages may be read, or passed on, after its end.
+    const hasEnded = writer && membership.isGone(peerOfBoot(writer)) && membership.hasEnded(writer)
+    return hearsHead && !hasEnded
+  }
   /** The copies of the registry that are behind. Only the head knows. */
   get behind(): Head['behind'] {
     return this.#head.behind
@@ -99,7 +106,7 @@ export class Leadership {
     const { env, logs } = this.#parts
     foundMesh(env, logs, (log, length) => this.#chosen(log, length))
   }
-  /** This head's own copy of its log is damaged, so it begins a new term. */
+  /** This head begins a new term, for example because its own copy of its log is damaged. */
   renew(): void {
     this.#candidate.campaign('consent')
   }
@@ -225,6 +232,10 @@ export class Leadership {
     this.#rescue.tick()
     this.#head.tick()
     if (stalled) this.#election.reset()
+    const isContested = this.#owner.isContested()
+    if (isContested && this.isHead) this.renew()
+    // An election among peers that return would fork a mesh that was rightly rescued.
+    if (isContested && this.#owner.isListening()) return
     if (!this.#owner.isLeaving()) this.#election.tick()
   }
 

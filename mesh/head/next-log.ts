@@ -18,6 +18,7 @@ export interface NextLogInit {
   readonly term: number
   readonly keepers: readonly Keeper[]
   readonly parent: Successor['parent']
+  readonly lineage: Successor['lineage']
   /** Blocks of that log are about to come into this store, whether it is a keeper or not. Calls `then` once that is on disk. */
   readonly holds: (log: LogKey, term: number, then: () => void) => void
   /** A majority has the snapshot, of `length` blocks. */
@@ -59,9 +60,9 @@ export class NextLog {
       this.#fastestMs = Math.min(this.#fastestMs, this.#env.now - this.#startedAt)
     if (this.#stopped || writer.committed < this.#blocks) return
     this.stop()
-    const { term, keepers, parent, ready } = this.#init
+    const { term, keepers, parent, lineage, ready } = this.#init
     const { door, boot } = this.#env
-    ready(door.signed({ term, writer: boot, key: this.#key, keepers, parent }), this.#blocks)
+    ready(door.signed({ term, writer: boot, key: this.#key, keepers, parent, lineage }), this.#blocks)
   }
 
   tick(): void {

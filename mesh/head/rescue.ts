@@ -7,7 +7,7 @@
 // X1 never while a majority of the registry's keepers may be there. One that answers, or one peer that hears a head, is
 //    enough for a refusal.
 // X2 one rescue at a time among connected peers: of two, the one on the peer with the higher ID gives up.
-// X3 nothing is sealed or voted on: peers that return later follow, or are refused as another mesh (pointer P1).
+// X3 nothing is sealed or voted on: peers that return later follow, unless they have more, or a head (apart A1, A3).
 // X4 (guarantees R2) it is done, and reported as done, once its pointer is on this disk. Until then, the end of this
 //    process undoes it.
 // X5 a copy counts only if it may have everything that was committed. For the term of the pointer, only the log that
@@ -17,6 +17,7 @@
 import type { Env } from '../env.ts'
 import { firstOf } from '../generation.ts'
 import { compareIds, type LogKey, type PeerId, type StoreId } from '../ids.ts'
+import { lineageAfter } from '../lineage.ts'
 import type { ChosenLog, Keeper, Pointer, Successor } from '../log-types.ts'
 import { formerLength, type KeptLogs, soundLength } from '../logs/kept-logs.ts'
 import { LogReading } from '../logs/log-reading.ts'
@@ -85,6 +86,8 @@ export class Rescue {
   #since = 0
   #askedAt = 0
   #id = 0
+  /** The most blocks of the pointer's log that anybody has offered. Who has more, was not asked (apart A1). */
+  #longest = 0
   readonly #slow = new Set<StoreId>()
   /** Copies that turned out to be incomplete, by holder and log (X5). */
   readonly #parts = new Set<string>()
@@ -229,6 +232,8 @@ export class Rescue {
         'nothing-found',
         'no connected peer has a readable copy of the registry. Start the peers that kept it, or make a new mesh from a backup with "mesh restore"',
       )
+    const offered = [found, ...this.#stored(), ...[...answers.values()].flatMap(({ copies }) => copies)]
+    this.#longest = Math.max(0, ...offered.map(({ log, length }) => (log === pointer.key ? length : 0)))
     const present = this.#present(answers, pointer)
     const account: RescueAccount = {
       term: found.term,
@@ -401,6 +406,7 @@ export class Rescue {
       term: firstOf(this.#generation(pointer)),
       keepers: this.#owner.chooseKeepers(table, this.#slow),
       parent: null,
+      lineage: lineageAfter(pointer, this.#longest),
       holds: (log, term, then) => this.#owner.holds(log, term, then),
       ready: (successor, length) => this.#done(order, account, successor, length),
       failed: again,

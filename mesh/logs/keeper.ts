@@ -62,7 +62,9 @@ export class LogKeeper {
   handle(from: PeerId, message: LogMessage): void {
     if (this.#early && this.#isTooEarly(message)) {
       const kept = message.kind === 'append' ? { ...message, proofs: [] } : message
-      if (this.#early.length < MAX_EARLY) this.#early.push(() => this.handle(from, kept))
+      // By then this peer may have read that the sender was expelled.
+      if (this.#early.length < MAX_EARLY)
+        this.#early.push(() => this.#env.isHost(from) && this.handle(from, kept))
       return
     }
     switch (message.kind) {

@@ -96,6 +96,9 @@ export class Follower {
   get snapshotBytes(): number {
     return this.#snapshotBytes
   }
+  get heardAt(): number {
+    return this.#heardAt
+  }
   get progressAt(): number {
     return this.#progressAt
   }

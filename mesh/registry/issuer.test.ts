@@ -1,7 +1,6 @@
 import { expect, test } from 'vitest'
-import { logKey } from '../ids.ts'
 import { PointerStore } from '../pointer.ts'
-import { Bench, pointerOf } from '../test-support/role.ts'
+import { Bench, pointerAfter, pointerOf } from '../test-support/role.ts'
 import { applyIssued } from './apply.ts'
 import { snapshotBlocks } from './blocks.ts'
 import { Follower } from './follower.ts'
@@ -21,7 +20,7 @@ test('a command is repeated as soon as another log follows, also one of the same
   }
   issuer.issue({ kind: 'noop' }, () => {})
   expect([sent(), sent()]).toEqual([1, 0])
-  pointers.adopt({ ...pointer, term: pointer.term + 1, key: logKey('log-4') })
+  pointers.adopt(pointerAfter(pointer))
   bench.settle()
   expect([sent(), sent()]).toEqual([1, 0])
 })

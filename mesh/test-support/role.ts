@@ -5,6 +5,7 @@ import { doorWithoutKeys } from '../door.ts'
 import type { StoreEffect, StoreResults } from '../effect.ts'
 import { type Codec, Env } from '../env.ts'
 import { bootId, type LogKey, logKey, type PeerId, peerId, type StoreId, storeId } from '../ids.ts'
+import { lineageAfter } from '../lineage.ts'
 import type { LogFacts, Pointer } from '../log-types.ts'
 import type { MeshMessage } from '../messages.ts'
 import type { PeerOpinions } from '../relays.ts'
@@ -109,8 +110,15 @@ export function pointerOf(head: string, keepers: readonly string[]): Pointer {
     key: logKey('log-3'),
     keepers: keepers.map((name) => ({ peer: peer(name), store: store(name) })),
     parent: { key: logKey('log-2'), length: 1, hash: '' },
+    lineage: { depth: 3, ancestors: [['log-2', 1]], authors: [] },
     meshId: logKey('log-0'),
     rescues: [],
     addresses: {},
   }
+}
+
+/** The pointer of the next term, with the same head. */
+export function pointerAfter(before: Pointer, key = `log-${before.term + 1}`): Pointer {
+  const parent = { key: before.key, length: 1, hash: '' }
+  return { ...before, term: before.term + 1, key: logKey(key), parent, lineage: lineageAfter(before, 1) }
 }

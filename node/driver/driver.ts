@@ -386,7 +386,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   }
   service(from: PeerId, boot: BootId, frame: ServiceFrame): void {
     this.#received++
-    if (this.#stopped || this.roleOf(from) === undefined) return
+    if (this.#stopped || this.roleOf(from) === undefined || this.#core?.ignores(from)) return
     // A relay can make up what it passes on (senders Q5).
     if (frame.from === undefined || (isHost(this, from) && this.roleOf(peerOfBoot(frame.from)) !== undefined))
       this.#frames.received(from, boot, frame)

@@ -17,6 +17,7 @@ import { openHypercoreStore } from '../../checkpoint/store/hypercore-store.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import { firstOf } from '../../mesh/generation.ts'
 import { bootId, type LogKey, type PeerId } from '../../mesh/ids.ts'
+import { NO_ANCESTORS } from '../../mesh/lineage.ts'
 import type { LogFacts, Pointer } from '../../mesh/log-types.ts'
 import { livingIn } from '../../mesh/registry/actor-table.ts'
 import { snapshotBlocks } from '../../mesh/registry/blocks.ts'
@@ -142,6 +143,7 @@ async function found(store: LogStore, self: PeerId, head: BackupHead): Promise<R
     key,
     keepers: [keeper],
     parent: null,
+    lineage: NO_ANCESTORS,
     meshId: key,
     rescues: table.lostOrders.map(() => key),
     addresses: {},

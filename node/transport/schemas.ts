@@ -24,6 +24,7 @@ import {
 } from '../../checkpoint/shapes.ts'
 import type { Ability } from '../../mesh/abilities.ts'
 import type { StoreId } from '../../mesh/ids.ts'
+import { MAX_ANCESTORS, MAX_AUTHORS } from '../../mesh/lineage.ts'
 import type { Ballot, Candidacy, Keeper, LogCopy, Pointer, Successor } from '../../mesh/log-types.ts'
 import { MAX_RELAYED, MAX_UNREACHED } from '../../mesh/membership/settings.ts'
 import type { ClockReading, Fact, PeerDescription, RelayedPeer } from '../../mesh/membership/types.ts'
@@ -81,6 +82,11 @@ const succession = {
   key: log,
   keepers,
   parent: nullable(object<NonNullable<Successor['parent']>>({ key: log, length: count, hash })),
+  lineage: object<Successor['lineage']>({
+    depth: count,
+    ancestors: list(tuple(id, count), MAX_ANCESTORS),
+    authors: list(tuple(peer, count), MAX_AUTHORS),
+  }),
   signature: optional(id),
 }
 const successor = object<Successor>(succession)

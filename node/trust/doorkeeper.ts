@@ -91,6 +91,10 @@ export class Doorkeeper implements Trust, Door {
     return version === 0 ? 'host' : role // Without a list it may try. The others know what it is.
   }
 
+  isExpelled(peer: PeerId): boolean {
+    return this.credentials.isExpelled(peer)
+  }
+
   signed(successor: Successor): Successor {
     return { ...successor, signature: `${this.#ownKey.publicKey}.${this.#ownKey.sign(textOf(successor))}` }
   }
@@ -250,5 +254,5 @@ function proofOf({ proofs, peer }: Applicant, key: string): { key: string; proof
   return proof === undefined ? undefined : { key, proof }
 }
 
-const textOf = ({ term, writer, key, keepers, parent }: Successor): string =>
-  `writes ${JSON.stringify([term, writer, key, keepers.map(({ peer, store }) => [peer, store]), parent?.key, parent?.length, parent?.hash])}`
+const textOf = ({ term, writer, key, keepers, parent, lineage }: Successor): string =>
+  `writes ${JSON.stringify([term, writer, key, keepers.map(({ peer, store }) => [peer, store]), parent?.key, parent?.length, parent?.hash, lineage.depth, lineage.ancestors, lineage.authors])}`

@@ -32,6 +32,7 @@ const successor = {
   key: log,
   keepers: [{ peer, store: 's' }],
   parent: null,
+  lineage: { depth: 2, ancestors: [['abababababab', 3]], authors: [[peer, 1]] },
 }
 export const pointer = {
   ...successor,
