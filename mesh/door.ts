@@ -1,7 +1,7 @@
 // What the core has to know about who belongs, and cannot find out by itself: it has no keys, and after a start it has
 // no registry. node/trust/ provides it.
 
-import type { PeerId } from './ids.ts'
+import { type PeerId, peerOfBoot } from './ids.ts'
 import type { Successor } from './log-types.ts'
 import { isExpelled, roleIn } from './registry/access.ts'
 import type { Role } from './registry/roles.ts'
@@ -13,9 +13,11 @@ export interface Door {
   isExpelled(peer: PeerId): boolean
   /** Whether the holder of the secret or invite with that public key has made the proof for that peer. */
   isProof(proof: string, key: string, peer: PeerId): boolean
-  /** Adds this peer's signature to a log that it writes. */
-  signed(successor: Successor): Successor
-  isSignedByWriter(successor: Successor): boolean
+  /** This peer's signature. */
+  sign(text: string): string
+  isSignedBy(peer: PeerId, text: string, signature: string): boolean
+  /** The next link in a chain of hashes. */
+  digest(before: string, block: Uint8Array): string
 }
 
 /** For peers in one process, which have no keys. The registry alone gives the roles. */
@@ -29,6 +31,20 @@ export const doorWithoutKeys = (registry: () => RegistryState | undefined): Door
     return state !== undefined && isExpelled(state, peer)
   },
   isProof: () => false,
-  signed: (successor) => successor,
-  isSignedByWriter: () => true,
+  sign: () => '',
+  isSignedBy: () => true,
+  digest: () => '',
 })
+
+/** Adds this peer's signature to a log that it writes. */
+export const signed = (door: Door, successor: Successor): Successor => ({
+  ...successor,
+  signature: door.sign(textOf(successor)),
+})
+
+/** By its writer. */
+export const isSigned = (door: Door, successor: Successor): boolean =>
+  door.isSignedBy(peerOfBoot(successor.writer), textOf(successor), successor.signature ?? '')
+
+const textOf = ({ term, writer, key, keepers, parent, lineage }: Successor): string =>
+  `writes ${JSON.stringify([term, writer, key, keepers.map(({ peer, store }) => [peer, store]), parent?.key, parent?.length, parent?.hash, lineage.depth, lineage.ancestors, lineage.authors])}`

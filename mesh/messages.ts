@@ -141,6 +141,8 @@ export type RegistryMessage =
       readonly log: LogKey
       readonly from: number
       readonly blocks: readonly Uint8Array[]
+      /** The writer's, over the log up to the last of these blocks (follower F5). */
+      readonly signature?: string
       readonly commit: number
       /** The writer's last confirmation round that a majority of the keepers answered, as far as the sender knows. */
       readonly round?: number

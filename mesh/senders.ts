@@ -6,7 +6,9 @@
 //    has to be a known host: after a cold start, keepers may be the only ones who know the log.
 // Q4 A caller or keeper tells facts only about itself, and its doubts about the receiver, who can refute them.
 // Q5 A relay can make up what it passes on. So it has to be a host, and commands about members need an admin.
+// Q6 A proposal counts only if a host has signed it. A keeper that was away may have accepted that of an expelled peer.
 
+import { isSigned } from './door.ts'
 import { generationOf } from './generation.ts'
 import { type PeerId, peerOfBoot, type StoreId } from './ids.ts'
 import type { Pointer, Successor } from './log-types.ts'
@@ -63,7 +65,7 @@ export const MESSAGE_ROLES: Readonly<Record<MeshMessage['kind'], Role>> = {
 export function believed(parts: Parts, from: PeerId, message: MeshMessage): MeshMessage | undefined {
   const role = parts.env.door.roleOf(from)
   if (!allows(role, MESSAGE_ROLES[message.kind])) return undefined // Q1
-  if (isForged(parts, message)) return undefined // Q3
+  if (isForged(parts, message)) return undefined
   if (role === 'admin') return message
   if (role === 'host')
     return message.kind === 'relayed' && isAboveHosts(message.message) ? undefined : message // Q5
@@ -90,17 +92,24 @@ export function believedFacts(
   })
 }
 
-/** Q3. A keeper that was away may have accepted the proposal of an expelled peer, which no candidate may complete. */
-function isForged({ env: { door }, pointers: { newest } }: Parts, message: MeshMessage): boolean {
-  if (message.kind === 'accept') return !door.isSignedByWriter(message.successor)
-  if (message.kind === 'sealed' && message.accepted) {
-    const { successor } = message.accepted
-    return door.isExpelled(peerOfBoot(successor.writer)) || !door.isSignedByWriter(successor)
-  }
+/** Q6. Without the registry of this term, a peer may not know every host. */
+function mayBeChosen(parts: Parts, successor: Successor): boolean {
+  const { env, follower } = parts
+  if (follower.stateTerm === follower.term) return isOfHost(parts, successor)
+  return !env.door.isExpelled(peerOfBoot(successor.writer)) && isSigned(env.door, successor)
+}
+
+/** Q3, Q6 */
+function isForged(parts: Parts, message: MeshMessage): boolean {
+  if (message.kind === 'accept') return !mayBeChosen(parts, message.successor)
+  if (message.kind === 'sealed' && message.accepted) return !mayBeChosen(parts, message.accepted.successor)
+  const { newest } = parts.pointers
   const pointer = pointerIn(message)
   if (!pointer || (newest && pointer.term <= newest.term)) return false
   const isFirst = pointer.key === pointer.meshId && pointer.meshId !== newest?.meshId
-  return pointer.rescues.length !== generationOf(pointer.term) || !(isFirst || door.isSignedByWriter(pointer))
+  return (
+    pointer.rescues.length !== generationOf(pointer.term) || !(isFirst || isSigned(parts.env.door, pointer))
+  )
 }
 
 function isAboveHosts(message: MeshMessage): boolean {
@@ -154,4 +163,4 @@ function isHarmless(parts: Parts, from: PeerId, pointer: Pointer): boolean {
 }
 
 const isOfHost = ({ env }: Parts, successor: Successor): boolean =>
-  env.isHost(peerOfBoot(successor.writer)) && env.door.isSignedByWriter(successor)
+  env.isHost(peerOfBoot(successor.writer)) && isSigned(env.door, successor)

@@ -308,7 +308,16 @@ export class Head {
     const term = this.#term
     if (!term) return
     const { key: log } = term.pointer
+    const signature = blocks.length > 0 && this.#follower.signatureAt(from + blocks.length)
     for (const peer of this.#env.connected.keys())
-      this.#env.send(peer, { kind: 'records', log, from, blocks, commit: term.applied, round: term.round })
+      this.#env.send(peer, {
+        kind: 'records',
+        log,
+        from,
+        blocks,
+        ...signature,
+        commit: term.applied,
+        round: term.round,
+      })
   }
 }

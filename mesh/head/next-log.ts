@@ -3,6 +3,7 @@
 // C3 (protocol I5) the snapshot is on a majority of the listed keepers before the log is proposed or named to anybody.
 //    So every majority that seals it later has a copy.
 
+import { signed } from '../door.ts'
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId, StoreId } from '../ids.ts'
 import type { Keeper, Successor } from '../log-types.ts'
@@ -62,7 +63,7 @@ export class NextLog {
     this.stop()
     const { term, keepers, parent, lineage, ready } = this.#init
     const { door, boot } = this.#env
-    ready(door.signed({ term, writer: boot, key: this.#key, keepers, parent, lineage }), this.#blocks)
+    ready(signed(door, { term, writer: boot, key: this.#key, keepers, parent, lineage }), this.#blocks)
   }
 
   tick(): void {

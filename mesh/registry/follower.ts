@@ -10,6 +10,8 @@
 // F4 the number of the head's last round proves that the head has its majority, whichever peer reports it. Only a
 //    higher number than before counts. So a peer without a link to the head knows that it works, and old news cannot
 //    keep a lost head alive.
+// F5 blocks count only from the log's writer, or with its signature. A peer that was away takes an expelled host for a
+//    member, and would pass its blocks on, or begin a term with them.
 
 import type { Env } from '../env.ts'
 import type { BootId, LogKey, PeerId } from '../ids.ts'
@@ -33,6 +35,8 @@ const UNNOTICED: ReadonlySet<Command['kind']> = new Set(['trying', 'tried', 'cou
 
 const ENDINGS: ReadonlySet<Command['kind']> = new Set(['delete', 'stop', 'kill', 'acceptLoss', 'remove'])
 
+const commitText = (digest: string): string => `commits ${digest}`
+
 export class Follower {
   readonly #env: Env
   #pointer: Pointer | undefined
@@ -40,6 +44,9 @@ export class Follower {
   /** Reads a new snapshot, while the table of the former term is still in use. */
   #reader: BlockReader
   #blocks: Uint8Array[] = []
+  /** For each length of the log, a hash of its key and its blocks. The writer has signed some of them (F5). */
+  #digests: string[] = []
+  readonly #signatures = new Map<number, string>()
   #bytes = 0
   /** 0 until the snapshot of the present log is applied. */
   #snapshotBytes = 0
@@ -131,6 +138,8 @@ export class Follower {
   moveTo(pointer: Pointer): void {
     this.#pointer = pointer
     this.#blocks = []
+    this.#digests = [pointer.key]
+    this.#signatures.clear()
     this.#bytes = 0
     this.#snapshotBytes = 0
     this.#knownCommit = 0
@@ -146,21 +155,40 @@ export class Follower {
     const pointer = this.#pointer
     if (!pointer) this.#askForPointer(from, message.log)
     if (message.log !== pointer?.key) return []
+    const { length } = this.#blocks
+    const { signature = '' } = message
+    const fresh = length < message.from ? [] : message.blocks.slice(length - message.from)
+    const writer = peerOfBoot(pointer.writer)
+    if (fresh.length > 0 && from !== writer && !this.#areSignedBy(writer, fresh, signature)) return [] // F5
     this.#knownCommit = Math.max(this.#knownCommit, message.commit)
     if (message.round !== undefined && message.round > this.#round) this.confirmed(message.round) // F4
-    const applied: Applied[] = []
-    const { length } = this.#blocks
-    const first = length - message.from
-    if (first >= 0) for (const block of message.blocks.slice(first)) applied.push(...this.apply(block))
+    const applied = fresh.flatMap((block) => this.apply(block))
+    if (fresh.length > 0) this.#signatures.set(this.applied, signature)
     const missing = this.#blocks.length < this.#knownCommit
     if (missing && (this.#blocks.length > length || this.#overdue)) this.#askFrom(from) // F3
     return applied
+  }
+
+  #areSignedBy(writer: PeerId, next: readonly Uint8Array[], signature: string): boolean {
+    const { door } = this.#env
+    const digest = next.reduce((before, block) => door.digest(before, block), this.#digests.at(-1)!)
+    return door.isSignedBy(writer, commitText(digest), signature)
+  }
+
+  /** For `records` that end at this length. A follower has one wherever a message to it has ended. */
+  signatureAt(length: number): { readonly signature: string } | undefined {
+    const signature =
+      this.head === this.#env.self
+        ? this.#env.door.sign(commitText(this.#digests[length]!))
+        : this.#signatures.get(length)
+    return signature === undefined ? undefined : { signature }
   }
 
   /** Applies the next committed block. */
   apply(block: Uint8Array): Applied[] {
     const read = this.#reader.next(block)
     this.#blocks.push(new Uint8Array(block)) // A copy: it stays, and may be a small part of a frame.
+    this.#digests.push(this.#env.door.digest(this.#digests.at(-1)!, block))
     this.#bytes += block.byteLength
     this.#knownCommit = Math.max(this.#knownCommit, this.#blocks.length)
     if (!read) return []
@@ -219,7 +247,8 @@ export class Follower {
     const blocks: Uint8Array[] = []
     let bytes = 0
     for (const block of this.#blocks.slice(message.from)) {
-      if (blocks.length > 0 && bytes + block.byteLength > this.#env.settings.catchUpBytes) break
+      const isFull = blocks.length > 0 && bytes + block.byteLength > this.#env.settings.catchUpBytes
+      if (isFull && this.signatureAt(message.from + blocks.length)) break
       blocks.push(block)
       bytes += block.byteLength
     }
@@ -229,6 +258,7 @@ export class Follower {
       log: message.log,
       from: message.from,
       blocks,
+      ...(blocks.length > 0 && this.signatureAt(message.from + blocks.length)),
       commit: this.#blocks.length,
       ...(this.#round >= 0 && { round: this.#round }),
     })

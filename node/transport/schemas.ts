@@ -76,6 +76,7 @@ const addresses = list(name, MAX_ADDRESSES)
 const keepers = list(object<Keeper>({ peer, store }), 1_000)
 const ballot = object<Ballot>({ n: count, boot })
 
+const signature = optional(text(MAX_ID))
 const succession = {
   term: count,
   writer: boot,
@@ -87,7 +88,7 @@ const succession = {
     ancestors: list(tuple(id, count), MAX_ANCESTORS),
     authors: list(tuple(peer, count), MAX_AUTHORS),
   }),
-  signature: optional(id),
+  signature,
 }
 const successor = object<Successor>(succession)
 const pointer = object<Pointer>({
@@ -371,7 +372,7 @@ export const messages: Variants<MeshMessage, 'kind'> = {
   busy: { log, store, ballot },
   confirm: { log, store, round: count },
   confirmed: { log, store, round: count, copied: yes },
-  records: { log, from: count, blocks, commit: count, round: optional(count) },
+  records: { log, from: count, blocks, signature, commit: count, round: optional(count) },
   follow: { log, from: count },
   campaigning: { log, ballot },
   offer: { log },

@@ -9,10 +9,10 @@
 // D5 A peer ends when its registry says that it was expelled. Without a link to any host, the word of two hosts is
 //    enough, or that of an admin who is the only other one.
 
+import { createHash } from 'node:crypto'
 import { publicKeyFromRaw } from '@libp2p/crypto/keys'
 import type { Door } from '../../mesh/door.ts'
-import { type PeerId, peerOfBoot } from '../../mesh/ids.ts'
-import type { Successor } from '../../mesh/log-types.ts'
+import type { PeerId } from '../../mesh/ids.ts'
 import { hasSecret, isOpenInvite, memberOf } from '../../mesh/registry/access.ts'
 import { allows, type Role } from '../../mesh/registry/roles.ts'
 import type { Access, Command, RegistryState, RejectReason } from '../../mesh/registry/types.ts'
@@ -95,14 +95,19 @@ export class Doorkeeper implements Trust, Door {
     return this.credentials.isExpelled(peer)
   }
 
-  signed(successor: Successor): Successor {
-    return { ...successor, signature: `${this.#ownKey.publicKey}.${this.#ownKey.sign(textOf(successor))}` }
+  sign(text: string): string {
+    return `${this.#ownKey.publicKey}.${this.#ownKey.sign(text)}`
   }
 
-  isSignedByWriter(successor: Successor): boolean {
-    const [key = '', signature = ''] = successor.signature?.split('.') ?? []
-    if (!isSigned(signature, key, textOf(successor))) return false
-    return publicKeyFromRaw(Buffer.from(key, 'base64url')).toString() === peerOfBoot(successor.writer)
+  isSignedBy(peer: PeerId, text: string, signed: string): boolean {
+    const [key = '', signature = ''] = signed.split('.')
+    return (
+      isSigned(signature, key, text) && publicKeyFromRaw(Buffer.from(key, 'base64url')).toString() === peer
+    )
+  }
+
+  digest(before: string, block: Uint8Array): string {
+    return createHash('sha256').update(before).update(block).digest('hex')
   }
 
   papersFor(self: PeerId, other: PeerId): Papers {
@@ -253,6 +258,3 @@ function proofOf({ proofs, peer }: Applicant, key: string): { key: string; proof
   const proof = proofs.find((each) => isProof(each, key, peer))
   return proof === undefined ? undefined : { key, proof }
 }
-
-const textOf = ({ term, writer, key, keepers, parent, lineage }: Successor): string =>
-  `writes ${JSON.stringify([term, writer, key, keepers.map(({ peer, store }) => [peer, store]), parent?.key, parent?.length, parent?.hash, lineage.depth, lineage.ancestors, lineage.authors])}`

@@ -6,7 +6,9 @@ import { join } from 'node:path'
 import { describe, expect, test, vi } from 'vitest'
 import { encode } from '../../checkpoint/records/codec.ts'
 import { anything } from '../../checkpoint/shapes.ts'
+import { signed } from '../../mesh/door.ts'
 import { actorKey, logKey, peerId } from '../../mesh/ids.ts'
+import { lineageAfter } from '../../mesh/lineage.ts'
 import type { MeshMessage } from '../../mesh/messages.ts'
 import type { Command } from '../../mesh/registry/types.ts'
 import { DEAD_LETTERS } from '../actors/agenda/failed-work.ts'
@@ -18,6 +20,7 @@ import { decodeInvite } from '../transport/invite.ts'
 import { commands as kinds } from '../transport/schemas.ts'
 import { SigningKey } from '../transport/secret.ts'
 import { commands } from '../transport/test-support/samples.ts'
+import { Doorkeeper } from './doorkeeper.ts'
 import {
   addressesOf,
   Counter,
@@ -220,6 +223,37 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
     expect(victims.map(({ boot }) => boot)).toEqual(boots)
     await isWhole([a, b, c, x])
   })
+})
+
+test('a host that was misled passes on nothing that its author may not write', async () => {
+  const nodes = await meshWith('host', 'host')
+  const [node, carrier] = nodes.filter((each) => !each.status().isHead) as [MeshNode, MeshNode]
+  const [victim, own] = [insideOf(node).driver, insideOf(carrier).driver]
+  const signing = vi.spyOn(Doorkeeper.prototype, 'sign')
+  const stranger = insideOf(await start()).driver
+  const door = signing.mock.contexts.find((each) => (each as Doorkeeper).roleOf(stranger.self)) as Doorkeeper
+  const known = victim.pointer!
+  const log = known.key
+  const next = {
+    ...known,
+    term: known.term + 1,
+    key: logKey('ab'.repeat(32)),
+    lineage: lineageAfter(known, 1000),
+  }
+  const successor = signed(door, { ...next, writer: stranger.boot })
+  const command = { kind: 'role', peer: peerId(nodes[1].peerId), role: 'call' } as const
+  const issued = { boot: insideOf(nodes[0]).driver.boot, n: 1000, floor: 0, command }
+  const blocks = Array(200).fill(encode({ kind: 'commands', commands: [issued] }))
+  const { store } = victim.registry!.peers.get(victim.self)!
+  const answers = await answersTo(carrier, node, [
+    { kind: 'accept', log, store, ballot: { n: 1000, boot: own.boot }, successor }, // senders Q6
+    { kind: 'records', log, from: 0, blocks, commit: 200 }, // follower F5
+    { kind: 'pointer', pointer: next }, // senders Q3
+  ])
+  expect(answers).not.toContainEqual(
+    expect.objectContaining({ kind: 'accepted', ballot: { n: 1000, boot: own.boot } }),
+  )
+  expect([victim.pointer!.key === next.key, victim.roleOf(command.peer)]).toEqual([false, 'host'])
 })
 
 test('a caller cannot hide the dead letters with one that is unreadable', async () => {

@@ -208,7 +208,7 @@ export const samples = [
   { kind: 'fetch', log, from: 0, upTo: 3, id: 1 },
   { kind: 'fetched', log, from: 0, id: 1, proofs: [bytes, bytes] },
   { kind: 'pointer', pointer },
-  { kind: 'records', log, from: 0, blocks: [bytes], commit: 1, round: 4 },
+  { kind: 'records', log, from: 0, blocks: [bytes], signature: 'k.s', commit: 1, round: 4 },
   { kind: 'follow', log, from: 0 },
   ...commands.map((command) => ({ kind: 'cmd', issued: { boot, n: 1, floor: 1, command } })),
   { kind: 'done', n: 1, boot, result: { ok: true }, log, term: 3, position: 4 },
