@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest'
 import { firstOf } from '../mesh/generation.ts'
-import { logKey, type PeerId } from '../mesh/ids.ts'
+import { bootId, logKey, type PeerId } from '../mesh/ids.ts'
 import { lineageAfter } from '../mesh/lineage.ts'
 import { ActorMesh } from './actor-mesh.ts'
 
@@ -125,15 +125,15 @@ describe('an expelled host rescues its copy', () => {
 
 test('apart A3: a mesh with a head follows no rescue that has its whole registry, and none later', async () => {
   const on = await ActorMesh.of(3)
-  const [a, b, c] = on.ids as Five
-  await on.place('synced', a, 'answered')
+  const [a, b] = on.ids as Five
+  const c = on.mesh.name(9)
   const known = driver(on, a).pointer!
   const key = logKey('ab'.repeat(32))
   const lineage = lineageAfter(known, 1000)
   const pointer = {
     ...known,
     term: firstOf(1),
-    writer: on.boot(c),
+    writer: bootId(c, '0'.repeat(32)),
     key,
     parent: null,
     lineage,

@@ -147,6 +147,9 @@ export class Invariants {
 
   #pointer(from: PeerId, pointer: Pointer, stored: Pointer | undefined): void {
     this.#assignments.pointer(from, pointer)
+    // A peer sends its pointer to whom it refuses. Without a rescue or a forgotten promise, nothing forks.
+    for (const why of this.#mesh.peers.get(from)!.driver.apart().values())
+      this.#fail(`${from}: apart A1 ${why}`)
     if (comparePointers(pointer, stored) > 0)
       this.#fail(`${from}: guarantees R2 it told a pointer it has not stored`)
     if (!pointer.parent) return

@@ -60,7 +60,7 @@ describe('decodeMeshMessage', () => {
   })
 
   it('refuses messages with one field missing or of another type', () => {
-    const optional = new Set(['pointer', 'accepted', 'filled', 'round', 'lostAt', 'for'])
+    const optional = new Set(['signature', 'pointer', 'accepted', 'filled', 'round', 'lostAt', 'for'])
     for (const sample of samples) {
       for (const key of Object.keys(sample)) {
         const { [key]: _, ...rest } = sample as Record<string, unknown>
