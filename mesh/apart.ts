@@ -26,6 +26,8 @@ interface Doubt {
 
 const JOIN_AGAIN = 'stop the node, move its data directory away, and join again'
 const CHOOSE = `The two can't be merged, so decide which one to keep. On each peer of the other, ${JOIN_AGAIN}`
+const REFUSED =
+  'refuses the history of the mesh that this peer follows. "mesh status" there says why, and what to do'
 
 export class Apart {
   readonly #parts: Parts
@@ -80,17 +82,18 @@ export class Apart {
   /** True if the message must be ignored, because of its pointer or an earlier one of its sender. */
   refuses(from: PeerId, boot: BootId, message: MeshMessage): boolean {
     const pointer = pointerIn(message)
-    if (pointer && !this.#peers.has(from)) this.#judge({ from, boot, pointer })
+    if (pointer && !this.#peers.has(from))
+      this.#judge({ from, boot, pointer }, message.kind === 'pointer' && message.apart)
     // Probes go on during a doubt. A rescue would otherwise give up the copies of this peer.
     return 'facts' in message ? this.has(from) : this.ignores(from)
   }
 
-  #judge(told: Doubt): void {
+  #judge(told: Doubt, isRefused = false): void {
     const { env, pointers } = this.#parts
     const { from, pointer } = told
     const known = pointers.newest
     if (!known) return
-    const objection = this.#objection(pointer, known)
+    const objection = this.#objection(pointer, known) ?? (isRefused ? REFUSED : undefined)
     this.#doubts.set(from, told) // Its sender does not count for this side.
     if (objection !== undefined || !this.#isDoubtful(pointer, known)) this.#doubts.delete(from)
     if (objection === undefined) return
@@ -98,7 +101,7 @@ export class Apart {
     this.#peers.set(from, text)
     env.event({ kind: 'warning', code: pointer.meshId === known.meshId ? 'FORKED' : 'OTHER_MESH', text })
     // So the other side refuses this peer too, whichever of them found out first.
-    pointers.sendTo(from)
+    if (pointers.current) env.send(from, { kind: 'pointer', pointer: pointers.current, apart: true })
   }
 
   #objection(pointer: Pointer, known: Pointer): string | undefined {

@@ -134,7 +134,8 @@ export interface JournalCopy {
 export type RegistryMessage =
   /** The sender is in no mesh yet, and helps to found one. */
   | ({ readonly kind: 'vote'; readonly store: StoreId } & Vote)
-  | { readonly kind: 'pointer'; readonly pointer: Pointer }
+  /** `apart`: the sender refuses the receiver's history, which the two pointers alone may not show. */
+  | { readonly kind: 'pointer'; readonly pointer: Pointer; readonly apart?: true }
   /** Committed blocks of the registry log from its writer or any follower; empty as a heartbeat. */
   | {
       readonly kind: 'records'

@@ -346,7 +346,7 @@ const relayed: Variants<RelayedMessage, 'kind'> = {
   held: { log, store, length: count },
   fetch: { log, from: count, upTo: count, id: count },
   fetched: { log, from: count, id: count, proofs: blocks },
-  pointer: { pointer },
+  pointer: { pointer, apart: yes },
   cmd: { issued },
   done: { n: count, boot, result, log, term: count, position: count },
   roll: { journal: log },
