@@ -116,5 +116,5 @@ export type Effect =
   /** Its name, labels or classes are beyond what the registry stores. */
   | { readonly type: 'entryRefused'; readonly detail: string }
   | { readonly type: 'stopAnnounced' }
-  /** This peer may stop. `clean`: nothing is left behind. `isFinished`: or nobody stays who could take it. */
-  | { readonly type: 'leaveDone'; readonly clean: boolean; readonly isFinished: boolean }
+  /** This peer may stop. `isFinished`: its actors are handed over, or nobody stays who could take them. */
+  | { readonly type: 'leaveDone'; readonly isFinished: boolean }

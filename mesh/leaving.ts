@@ -57,8 +57,7 @@ export class Leaving {
     this.#headAt = this.#parts.env.now
     this.#state = 'handing-over'
     // A peer that is alone has nobody to hand over to, so everything stays here: even the whole mesh, if all others have left.
-    if (this.#alone() && !this.#isCutOff(this.#parts.follower.state))
-      return this.#done(this.#parts.pointers.current === undefined)
+    if (this.#alone() && !this.#isCutOff(this.#parts.follower.state)) return this.#done()
     this.tick()
   }
 
@@ -80,8 +79,8 @@ export class Leaving {
     const { env, follower, journals, issuer, leadership, plan } = this.#parts
     const state = follower.state
     if (this.#alone())
-      return this.#isCutOff(state) ? this.#giveUp('it cannot reach any other peer') : this.#done(false)
-    if (this.#hasMeshStopped()) return this.#done(false)
+      return this.#isCutOff(state) ? this.#giveUp('it cannot reach any other peer') : this.#done()
+    if (this.#hasMeshStopped()) return this.#done()
     if (follower.hearsHead) this.#headAt = env.now
     if (env.now - this.#headAt >= 2 * env.settings.headTimeoutMs)
       return this.#giveUp('it reaches too few peers for the mesh to have a head') // L3
@@ -90,11 +89,11 @@ export class Leaving {
     const own = state?.peers.get(env.self)
     // Its admission may still be running. A peer that never took part has nothing to hand over, and waits only briefly.
     if (!state || own?.boot !== env.boot)
-      return !own && this.#waited(env.settings.headTimeoutMs) ? this.#done(false) : undefined
+      return !own && this.#waited(env.settings.headTimeoutMs) ? this.#done() : undefined
     if (!own.leaving) return this.#announce() // L1
     if (this.#hosts(state)) return
     journals.closeAll()
-    if (this.#isEnd(state)) return this.#isWaitedFor(state) ? undefined : this.#done(false) // L2
+    if (this.#isEnd(state)) return this.#isWaitedFor(state) ? undefined : this.#done() // L2
     if (this.#writes(state) || leadership.isWriting || plan.awaitsSuccessor(state)) return
     this.#state = 'departing'
     issuer.issue({ kind: 'left', peer: env.self, boot: env.boot }, (result) => {
@@ -105,8 +104,7 @@ export class Leaving {
 
   /** The registry has ended this boot. If everything was handed over, that is what it was waiting for. */
   bootEnded(): void {
-    const { env, follower } = this.#parts
-    if (this.#state === 'departing') this.#done(follower.state?.peers.has(env.self) === false)
+    if (this.#state === 'departing') this.#done()
   }
 
   /** Once for each boot, unless it is refused. */
@@ -123,14 +121,14 @@ export class Leaving {
   #giveUp(why: string): void {
     const text = `this peer leaves without handing its actors over: ${why}. The others recover them from their copies, and its data directory stays as it is`
     this.#parts.env.event({ kind: 'warning', code: 'NOT_HANDED_OVER', text })
-    this.#done(false, false)
+    this.#done(false)
   }
 
   #waited(ms: number): boolean {
     return this.#parts.env.now - this.#began >= ms
   }
 
-  #done(clean: boolean, isFinished = true): void {
+  #done(isFinished = true): void {
     const { env, membership } = this.#parts
     if (this.#state === 'gone') return
     this.#state = 'gone'
@@ -138,7 +136,7 @@ export class Leaving {
       if (effect.type === 'publish') env.emit(effect)
       else if (effect.type === 'send') env.send(effect.to, effect.message)
     }
-    env.emit({ type: 'leaveDone', clean, isFinished })
+    env.emit({ type: 'leaveDone', isFinished })
   }
 
   /** There is no other peer to hand anything to. */

@@ -43,3 +43,6 @@ export function majorityLength(lengths: readonly number[]): number {
 export function tolerance(size: number, present = size): number {
   return present - majority(size)
 }
+
+/** The copies for so many peers. Never 2 or 4: one more than 1 or 3 does not survive another failure, and can fail itself. */
+export const copiesFor = (peers: number): number => (peers >= 5 ? 5 : peers >= 3 ? 3 : 1)

@@ -398,7 +398,7 @@ describe('the head', () => {
     expect(at.head).toBe(first)
   })
 
-  test('ends while two of the other three have no link: the one that reaches both takes over, and nobody else tries', async () => {
+  test('ends while two of the other three have no link: the first that reaches a majority takes over, and nobody else tries', async () => {
     const at = await meshOf(4)
     const { head } = at
     const keepers = at.mesh.peers.get(head)!.driver.pointer!.keepers.map(({ peer }) => peer)
@@ -411,22 +411,21 @@ describe('the head', () => {
       void (message.kind === 'seal' && message.registry && sealing.add(from))
     at.mesh.kill(head)
     await at.mesh.until('there is a head', () => at.live.some(({ driver }) => driver.isHead))
-    expect([...sealing]).toEqual([middle])
+    expect([...sealing]).toEqual([first])
   })
 
-  test('changes its keepers only once if peers return one after the other', async () => {
+  test('keeps its keepers if peers go, and return one after the other', async () => {
     const at = await meshOf(5)
     const [one, other] = at.others(at.head) as [PeerId, PeerId]
     const mend = [one, other].map((id) => cutPairs(at.mesh.network, around(id, at.ids)))
     const { driver } = at.mesh.peers.get(at.head)!
-    await at.mesh.until('the registry has three keepers', () => driver.pointer!.keepers.length === 3)
-    await at.mesh.clock.run(ANSWERED_MS)
     const before = driver.pointer!.term
+    await at.mesh.clock.run(2 * ANSWERED_MS)
     mend[0]!()
     await at.mesh.clock.run(600)
     mend[1]!()
-    await at.mesh.until('the registry has five keepers', () => driver.pointer!.keepers.length === 5)
-    expect(driver.pointer!.term).toBe(before + 1)
+    await at.mesh.clock.run(ANSWERED_MS)
+    expect(driver.pointer!.term).toBe(before)
   })
 })
 

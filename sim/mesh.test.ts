@@ -118,8 +118,7 @@ test('a leave in good order passes the registry on', async () => {
   const journal = await mesh.await(mesh.peers.get(ids[0]!)!.driver.journal(three))
   await mesh.await(journal.append(new Uint8Array([1])))
   const { driver } = mesh.peers.get(ids[0]!)!
-  await mesh.await(driver.leave())
-  expect(driver.handedOver).toBe(true)
+  expect(await mesh.await(driver.leave())).toBe(true)
   mesh.kill(ids[0]!)
   await mesh.until('a new head', () => heads(mesh).length === 1 && heads(mesh)[0] === ids[1])
   expect(mesh.peers.get(ids[1]!)!.driver.pointer?.keepers).toHaveLength(5)
@@ -135,8 +134,7 @@ test('peers leave one after the other, each within a second, the head as well', 
     for (const id of ids) {
       const since = mesh.clock.now
       const { driver } = mesh.peers.get(id)!
-      await mesh.await(driver.leave())
-      expect(driver.handedOver).toBe(true)
+      expect(await mesh.await(driver.leave())).toBe(true)
       // The fourth has to find out that there is no head any more.
       expect(mesh.clock.now - since).toBeLessThan(id === ids[3] ? 2000 : 1000)
       mesh.kill(id)
@@ -176,12 +174,12 @@ test.each([2, 3, 5])(
   },
 )
 
-test('aloneIsClean: the last peer that leaves keeps the mesh on its disk, and the others wait for it', async () => {
+test('the last peer that leaves keeps the mesh on its disk, and the others wait for it', async () => {
   const { mesh, ids } = await started(2, 9)
   const leave = async (id: PeerId): Promise<boolean> => {
-    const clean = await mesh.await(mesh.peers.get(id)!.driver.leave())
+    const isFinished = await mesh.await(mesh.peers.get(id)!.driver.leave())
     mesh.kill(id)
-    return clean
+    return isFinished
   }
   const [first, last] = ids
   expect(await leave(first!)).toBe(true)
@@ -190,7 +188,7 @@ test('aloneIsClean: the last peer that leaves keeps the mesh on its disk, and th
     'the other one is gone',
     () => driver.members().filter(({ liveness }) => liveness === 'alive').length === 1,
   )
-  expect(await leave(last!)).toBe(false)
+  expect(await leave(last!)).toBe(true)
   await mesh.start(first!)
   await mesh.clock.run(10_000)
   expect(mesh.peers.get(first!)!.driver.admitted).toBe(false)

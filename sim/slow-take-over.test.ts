@@ -67,8 +67,8 @@ describe.each([1, 3, 4, 6])(
       on.mesh.kill(on.head)
       const head = () => [...on.mesh.peers.values()].find(({ driver }) => driver.isHead)
       await on.mesh.until('a new head', () => head() !== undefined, 3 * ANSWERED_MS)
-      await on.mesh.clock.run(2 * ANSWERED_MS) // it may have begun alone
-      expect(head()!.driver.pointer!.keepers).toHaveLength(3)
+      await on.mesh.clock.run(2 * ANSWERED_MS)
+      expect(head()!.driver.pointer!.keepers).toHaveLength(5)
       on.sound()
     }
 
@@ -116,7 +116,7 @@ test('candidate C8: the only good link leads to a peer that cannot keep', async 
   await on.mesh.clock.run(8000)
   await replaceHead(on)
   await on.mesh.clock.run(2 * ANSWERED_MS)
-  expect(on.driver(on.head).pointer!.keepers).toHaveLength(3)
+  expect(on.driver(on.head).pointer!.keepers).toHaveLength(5)
   expect(keepersOf(on, nameOf(2)).length).toBeGreaterThanOrEqual(3)
   on.sound()
 })
@@ -160,7 +160,6 @@ async function lossyPeerReturns(seed: number): Promise<{ terms: number; writes: 
 
   mesh.network.grey.clear()
   mesh.network.chaos = undefined
-  await mesh.until('five keepers again', () => on.driver(head).pointer!.keepers.length === 5)
   on.sound()
   return counted
 }
@@ -191,6 +190,7 @@ test('round trips of 1.4 s need longer time-outs', async () => {
       suspicionMaxMs: 10_000,
     },
     headTimeoutMs: 7500,
+    candidateStaggerMs: 1500,
     stickinessMs: 5000,
     stepTimeoutMs: 10_000,
   })

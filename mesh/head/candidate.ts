@@ -17,8 +17,8 @@
 // C8 if nobody has enough good links to become head, slow ones count: on distant or overloaded machines, all links are slow.
 //    Only links between possible keepers decide that, and slow ones count only for the registry.
 // C9 a term that needs slow links is not given up for a link that looks better for a moment, as a lossy one does. Its keepers
-//    protect the head (promises K11), and three of them are enough.
-// C10 a head that has failed to make a boot a keeper begins no other term for that boot's sake for a while.
+//    protect the head (promises K11).
+// C10 a head begins no term for the sake of a peer that does not answer it at present.
 // C11 once it has sealed a majority, the head can commit nothing more. It then counts the head as gone, even if the head
 //    answers pings or an old confirmation arrives late. So an attempt that fails after its seals is soon followed by another.
 // C12 (guarantees R7) it continues the longest copy only if no longer one can have been committed. A damaged copy is no
@@ -106,6 +106,7 @@ export class Candidate {
   #highest = 0
   #waitUntil = 0
   #announcedAt = 0
+  #cutOffAt = Number.NEGATIVE_INFINITY
   readonly #rivals: Rivals
   /** Keepers that have answered this attempt without a vote. */
   readonly #refusing = new Set<StoreId>()
@@ -145,7 +146,12 @@ export class Candidate {
     if (!pointer || this.active || this.#env.now < this.#waitUntil || this.#isRivalled()) return
     // A seal stops the head for good, so this peer seals nothing unless it can reach a majority.
     const reached = pointer.keepers.filter(({ peer }) => this.#env.reaches(peer)).length
-    if (reached < majority(pointer.keepers.length)) return
+    if (reached < majority(pointer.keepers.length)) {
+      this.#cutOffAt = this.#env.now
+      return
+    }
+    // After a cut, the head's silence means nothing until it has had time for a heartbeat.
+    if (force === 'none' && this.#env.now - this.#cutOffAt < this.#env.settings.heartbeatMs) return
     const { state, progressAt } = this.#follower
     const isOverdue = this.#env.now - progressAt >= OVERDUE_TIMEOUTS * this.#env.settings.headTimeoutMs
     if (state && !isOverdue && !this.#owner.isWellLinked(state)) return // C6

@@ -247,15 +247,11 @@ export class Plan {
   }
 
   /** A keeper that is away counts as present for a while, because it may return before a new copy is made. */
-  registryNeedsChange(
-    state: RegistryState,
-    current: readonly Keeper[],
-    isIgnored = (_keeper: Keeper): boolean => false,
-  ): boolean {
+  registryNeedsChange(state: RegistryState, current: readonly Keeper[]): boolean {
     const all = this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
-    // A peer that would not be chosen for the new term is no reason to begin one.
-    const candidates = this.#usable(all).filter((each) => !isIgnored(each))
-    return this.#needsChange(state, candidates, current)
+    if (!this.#needsChange(state, this.#usable(all), current)) return false
+    // A peer that would not be chosen for the new term is no reason to begin one (candidate C10).
+    return !areSameKeepers(this.registryKeepers(state, current, new Set(this.silentStores(state))), current)
   }
 
   /**
@@ -276,11 +272,12 @@ export class Plan {
     return state.boots.get(boot)?.status === 'live' && !isGone && !leaving
   }
 
-  #needsChange(state: RegistryState, all: readonly KeeperCandidate[], current: readonly Keeper[]): boolean {
-    // Three keepers get no more over slow links: a lossy peer looks slow now and then (candidate C9).
-    const kept = all.filter((each) => isAmong(each, current))
-    const areEnough = this.#membership.lacksLinks && kept.filter(({ live }) => live).length >= 3
-    const next = chooseRegistryKeepers({ ...this.#sizes(state), candidates: areEnough ? kept : all, current })
+  #needsChange(
+    state: RegistryState,
+    candidates: readonly KeeperCandidate[],
+    current: readonly Keeper[],
+  ): boolean {
+    const next = chooseRegistryKeepers({ ...this.#sizes(state), candidates, current })
     return next.length > 0 && !areSameKeepers(next, current)
   }
 

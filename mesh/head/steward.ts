@@ -4,7 +4,6 @@
 // that stay away, and passes the head to a stable peer with a lower ID.
 
 import { type ActorKey, type BootId, compareIds, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
-import type { Keeper } from '../log-types.ts'
 import type { Force, LogMessage } from '../messages.ts'
 import type { Parts } from '../parts.ts'
 import { isExpelled } from '../registry/access.ts'
@@ -32,9 +31,6 @@ export interface StewardParts extends Parts {
 
 /** A registry log is compacted when at least half of it is history. */
 const REGISTRY_GROWTH = 2
-
-/** A term stops all commands until its keepers have the snapshot, which takes seconds with a lossy one. */
-const TRY_AGAIN_MS = 10_000
 
 const CUT_OFF = 'its peer has no working link to most of its keepers'
 const STARTED_AGAIN = 'its peer started again'
@@ -64,8 +60,6 @@ export class Steward {
   readonly #readers = new Map<string, number>()
   /** The change of the key whose data this peer found all written again, and the term in which it did. */
   #rewritten: (KeyChange & { readonly term: number }) | undefined
-  /** When a term was last begun with each boot as a keeper, unless it has become one. */
-  readonly #tried = new Map<BootId | undefined, number>()
   #dirty = true
   #checkedAt = Number.NEGATIVE_INFINITY
 
@@ -489,18 +483,9 @@ export class Steward {
     // the new head within a heartbeat. A head that is never idle still begins a new term in the end.
     const age = env.now - head.startedAt
     if (age < (head.idle ? env.settings.heartbeatMs : env.settings.headTimeoutMs)) return
-    const bootOf = ({ peer }: Keeper): BootId | undefined => state.peers.get(peer)?.boot
-    const keeping = head.keepers.map(bootOf)
-    for (const [boot, at] of this.#tried)
-      if (keeping.includes(boot) || env.now - at >= TRY_AGAIN_MS) this.#tried.delete(boot)
-    // Each attempt stops all commands for a while (candidate C10).
-    const hasFailed = (keeper: Keeper): boolean => this.#tried.has(bootOf(keeper))
-    const needsKeepers = plan.registryNeedsChange(state, head.keepers, hasFailed)
+    const needsKeepers = plan.registryNeedsChange(state, head.keepers)
     const isDue = this.#hasGrown() || this.#keepsOldKey() || needsKeepers
-    if (!(isDue && plan.isTermPossible(state, head.keepers))) return
-    for (const keeper of plan.registryKeepers(state, head.keepers, new Set()))
-      this.#tried.set(bootOf(keeper), env.now)
-    candidate.campaign('consent')
+    if (isDue && plan.isTermPossible(state, head.keepers)) candidate.campaign('consent')
   }
 
   #isLeaving(state: RegistryState): boolean {

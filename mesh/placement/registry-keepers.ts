@@ -4,8 +4,7 @@
 
 import type { PeerId } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
-import { majority } from '../quorum.ts'
-import { copiesFor } from '../registry/copies.ts'
+import { copiesFor, majority } from '../quorum.ts'
 import {
   asKeeper,
   byScore,

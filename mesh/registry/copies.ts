@@ -3,11 +3,9 @@
 
 import type { StoreId } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
+import { copiesFor } from '../quorum.ts'
 import type { RegistryTable } from './state.ts'
 import type { RegistryState } from './types.ts'
-
-/** Never 2 or 4: one keeper more than 1 or 3 does not survive another failure, and can fail itself. */
-export const copiesFor = (peers: number): number => (peers >= 5 ? 5 : peers >= 3 ? 3 : 1)
 
 /** The table with which a term of these keepers begins. Only growth counts, because a removal may still be under way. */
 export function withKeepers(table: RegistryTable, keepers: readonly Keeper[]): RegistryTable {

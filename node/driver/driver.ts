@@ -111,7 +111,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
   readonly #rolledListeners: ((from: LogKey, to: LogKey) => void)[] = []
   #mayMove: (actor: ActorKey) => boolean = () => true
   #sealed: (journal: LogKey) => void = () => {}
-  #left: ((clean: boolean) => void) | undefined
+  #left: ((isFinished: boolean) => void) | undefined
   readonly #stopAnnounced = Promise.withResolvers<void>()
   #handedOver = false
   #sent = 0
@@ -171,7 +171,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
     this.#failAll(new MeshUnavailableError('this node was closed'))
   }
 
-  /** Hands over what it can. Resolves with whether nothing was left behind. `spentMs`: see input.ts. */
+  /** Hands over what it can. Resolves with whether it got to its end. `spentMs`: see input.ts. */
   leave(spentMs = 0): Promise<boolean> {
     return new Promise((resolve) => {
       if (this.#stopped || !this.#core) return resolve(false)
@@ -521,7 +521,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         return this.#stopAnnounced.resolve()
       case 'leaveDone':
         this.#handedOver = effect.isFinished
-        return this.#left?.(effect.clean)
+        return this.#left?.(effect.isFinished)
       default:
         return runInStore(
           this.#options.store,

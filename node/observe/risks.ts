@@ -228,8 +228,9 @@ function flawOf(
   { registry, here, lacks }: Seen,
 ): Flaw | undefined {
   const member = here.get(peer)
+  const entry = registry.peers.get(peer)
+  if (entry?.leaving && registry.boots.get(entry.boot)?.planned) return 'left'
   if (member === undefined) return 'lost'
-  if (registry.peers.get(peer)?.leaving) return 'left'
   if (member.description.store !== store) return 'new disk'
   if (member.description.damaged) return 'damaged'
   const isIt = (keeper: Keeper): boolean => keeper.store === store
@@ -277,7 +278,9 @@ function whyTooFew(
     return names.length === 0 ? [] : `${listed(names)} ${names.length === 1 ? one : several}`
   })
   const apart = missingLinks(sound, seen)
-  const readable = log.keepers.filter(({ peer }) => [undefined, 'behind', 'left'].includes(flaws.get(peer)))
+  const readable = log.keepers.filter(
+    ({ peer }) => here.has(peer) && [undefined, 'behind', 'left'].includes(flaws.get(peer)),
+  )
   const isCopied =
     (log.isRenewed || log.what[0] === BEING_COPIED) && readable.length >= majority(log.keepers.length)
   const said = (remedy: string, otherwise = '') => ({

@@ -56,14 +56,13 @@ test('it gets no quieter when the majority is lost', async () => {
   ])
 })
 
-test('five peers are at risk only after the third loss', async () => {
+test('five peers are at risk only after the second loss', async () => {
   const mesh = await start({ peers: 5 })
   await mesh.crash(4)
+  expect(risksAt(mesh, [0, 1, 2, 3])).toEqual([])
   await mesh.crash(3)
-  expect(risksAt(mesh, [0, 1, 2])).toEqual([])
-  await mesh.crash(2)
-  expect(risksAt(mesh, [0, 1])).toEqual([
-    expect.stringMatching(/peer-0 or peer-1.*: peer-2, peer-3 and peer-4 are lost/),
+  expect(risksAt(mesh, [0, 1, 2])).toEqual([
+    expect.stringMatching(/would stop the registry: peer-3 and peer-4 are lost.*"mesh remove"/),
   ])
 })
 
@@ -88,7 +87,9 @@ test('the last peer of three that have left is no single peer', async () => {
   await mesh.peer(1).leave()
   await mesh.advance('1s')
   expect(risksAt(mesh, [0])).toEqual([
-    expect.stringMatching(/^one more loss .* last copy .*: peer-1 and peer-2 have left.*"mesh expel"/),
+    expect.stringMatching(
+      /^one more loss .* last copy .*: peer-1 and peer-2 have stopped. Start peer-1 and peer-2/,
+    ),
     NO_OTHER_HOST,
   ])
 })
@@ -115,12 +116,11 @@ test('the only peer with a class', async () => {
   expect(risksAt(mesh)).toEqual([])
 })
 
-test('nobody makes new copies for actors that wait for a home', async () => {
+test('actors that wait for a home get new copies, too', async () => {
   const mesh = await start({ peers: [{ actors: {} }, { actors: {} }, { actors: {} }, {}] })
   await mesh.crash(3)
-  expect(risksAt(mesh, [0, 1, 2])).toEqual([
-    expect.stringMatching(/would stop Counter actors: peer-3 is lost. If that lasts, start peer-3 again$/),
-  ])
+  await mesh.advance('5s')
+  expect(risksAt(mesh, [0, 1, 2])).toEqual([])
 })
 
 test('the only peer that can read migrated states', async () => {
