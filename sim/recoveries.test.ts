@@ -153,3 +153,20 @@ test('a host that starts again before anybody misses it is reported as started a
   expect(report()?.cause).toBe('its peer started again')
   await on.whole()
 })
+
+test('a head that often compacts the registry still recovers a peer that it has never heard of', async () => {
+  const on = await stage(1, 3, undefined, { registryMaxBlocks: 10 })
+  const journal = openJournal(on, on.ids[2]!)
+  for (const id of on.ids) on.mesh.kill(id)
+  for (const id of on.ids.slice(0, 2)) await on.start(id)
+  const driver = on.driver(on.ids[0]!)
+  const { term } = driver.pointer!
+  const end = on.mesh.clock.now + 3 * on.mesh.settings.absentPeerGraceMs
+  while (!isDead(on, journal) && on.mesh.clock.now < end) {
+    await on.mesh.await(driver.command({ kind: 'noop' }))
+    await on.mesh.clock.run(100)
+  }
+  expect(driver.pointer!.term).toBeGreaterThan(term + 2)
+  expect(isDead(on, journal)).toBe(true)
+  on.sound()
+})

@@ -60,6 +60,8 @@ export class Steward {
   readonly #readers = new Map<string, number>()
   /** The change of the key whose data this peer found all written again, and the term in which it did. */
   #rewritten: (KeyChange & { readonly term: number }) | undefined
+  /** Since when this peer has worked as head without a break. A compaction begins a new term, but is no break. */
+  #workingSince = 0
   #dirty = true
   #checkedAt = Number.NEGATIVE_INFINITY
 
@@ -221,8 +223,10 @@ export class Steward {
   }
 
   #check(state: RegistryState): void {
+    const { env, head } = this.#parts
+    if (env.now - this.#checkedAt >= env.settings.headTimeoutMs) this.#workingSince = head.startedAt
     this.#dirty = false
-    this.#checkedAt = this.#parts.env.now
+    this.#checkedAt = env.now
     this.#recoverLostBoots(state)
     this.#assignHomeless(state)
     this.#moveMisplaced(state)
@@ -285,14 +289,14 @@ export class Steward {
     state: RegistryState,
     { boot, status, lossAccepted }: BootEntry,
   ): { cause: string; force: Force } | undefined {
-    const { env, membership, head } = this.#parts
+    const { env, membership } = this.#parts
     const peer = peerOfBoot(boot)
     if (lossAccepted) return { cause: LOSS_ACCEPTED, force: 'newer-boot' }
     if (status === 'superseded') return { cause: this.#cause(boot), force: 'newer-boot' }
     if (boot === env.boot) return undefined
     const member = membership.get(peer)
     if (!member) {
-      const waited = env.now - head.startedAt >= env.settings.absentPeerGraceMs
+      const waited = env.now - this.#workingSince >= env.settings.absentPeerGraceMs
       return waited
         ? { cause: 'the head has not heard from its peer since it took over', force: 'none' }
         : undefined
@@ -443,7 +447,7 @@ export class Steward {
   /** A new head first gives the keepers time to be heard of. */
   #rekeepArchives(state: RegistryState): void {
     const { env, head, plan, membership } = this.#parts
-    const isEarly = env.now - head.startedAt < env.settings.keeperLostAfterMs
+    const isEarly = env.now - this.#workingSince < env.settings.keeperLostAfterMs
     if (isEarly && [...state.peers.keys()].some((peer) => !membership.get(peer))) return
     // The size is unknown here. Without one, the next host of these actors copies them out.
     for (const journal of plan.stranded(state))
