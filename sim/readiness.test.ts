@@ -69,6 +69,29 @@ test('readiness D3: two peers of three are not ready, but go on serving, or begi
   expect(await whyNotServing(ids[1])).toBeUndefined()
 })
 
+test.each([0, 1])('readiness D4: the last peer of three serves only when another is back (%i)', async (n) => {
+  const { at, ids, whyNotServing, ready } = await readyMesh(3)
+  await ready(ids[n])
+  for (const id of at.others(ids[n]!)) at.mesh.kill(id)
+  expect(await whyNotServing(ids[n])).toEqual(expect.stringMatching(/no head answers/))
+  await at.mesh.start(ids[2])
+  expect(await at.tokens(ids[n]!, 'a')).toEqual(['first'])
+  expect(await whyNotServing(ids[n])).toBeUndefined()
+})
+
+test('readiness D4: a head is not enough while most actors wait for lost keepers', async () => {
+  const { at, ids, whyNotServing, ready } = await readyMesh(7)
+  await at.place('a', ids[3], 'second')
+  const lost = [ids[3], at.keepers('a').find((id) => id !== ids[3])!]
+  const asked = at.others(...lost)[0]!
+  await ready(asked)
+  for (const id of lost) at.mesh.kill(id)
+  await at.mesh.clock.run(10_000)
+  expect(await whyNotServing(asked)).toEqual(expect.stringMatching(/^1 of 1 actors wait/))
+  for (const name of ['wide-b', 'wide-c']) await at.place(name, asked, 'first')
+  expect(await whyNotServing(asked)).toBeUndefined()
+})
+
 test('peer after peer is killed at the signal, and the actor goes on', async () => {
   const { at, ids, ready } = await readyMesh(7)
   const last = ids.at(-1)!

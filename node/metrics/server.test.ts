@@ -138,9 +138,9 @@ test('after a loss, the others are not ready but go on serving, and the last one
     (await fetch(`${a.url}/servingz`)).status,
   ]
   await expect.poll(statuses, { timeout: 20_000 }).toEqual([200, 200])
-  const closing = [b.node.close(), c.node.close()]
-  await Promise.race(closing)
+  await c.node.close()
   expect(await statuses()).toEqual([503, 200])
+  await b.node.close()
   expect(await a.node.leave()).toEqual({ handedOver: false })
   expect(await (await start()).node.leave()).toEqual({ handedOver: true })
 })

@@ -4,7 +4,8 @@
 //  D1 An answer rests only on what was heard after the question: the head has confirmed the registry, and each peer that
 //     hosts or keeps has answered. So a loss counts before the mesh has noticed it.
 //  D2 A copy counts only if its keeper says that it has all that was acknowledged before the question.
-//  D3 A peer that has begun to serve goes on until it leaves. Before that, it waits only for what the mesh mends by itself.
+//  D3 A peer that has begun to serve does not stop for a mere risk. Before that, it waits for what the mesh mends by itself.
+//  D4 A peer serves only while a head with a majority answers it, and most actors have the copies that they need.
 
 import { anything, count, list, object, text, tuple } from '../../checkpoint/shapes.ts'
 import { SharedRun } from '../../checkpoint/store/shared-run.ts'
@@ -17,7 +18,7 @@ import type { MeshDriver } from '../driver/driver.ts'
 import { question } from '../driver/mesh-handle.ts'
 import type { Clock } from '../ports.ts'
 import { sleep } from '../timing.ts'
-import { type Obstacle, obstaclesOf } from './risks.ts'
+import { type Obstacle, obstaclesOf, outageOf } from './risks.ts'
 
 /** For all steps of a check together, so that it ends within the five seconds of a usual probe. */
 const CHECK_MS = 4000
@@ -77,8 +78,17 @@ export class Readiness {
 
   /** Why this peer should get no requests. A rolling deployment that knows only this answer waits for the copies, too. */
   async whyNotServing(): Promise<string | undefined> {
-    if (this.#hasServed) return this.whyAbsent // D3
-    return (await this.#checks.request()).find(({ isPassing }) => isPassing)?.text
+    const why = this.#hasServed // D3
+      ? (this.whyAbsent ?? (await this.#whyNoHead()))
+      : (await this.#checks.request()).find(({ isPassing }) => isPassing)?.text
+    return why ?? outageOf(this.#driver) // D4
+  }
+
+  #whyNoHead(): Promise<string | undefined> {
+    return this.#driver.catchUp(CHECK_MS).then(
+      () => undefined,
+      () => 'no head answers. If that lasts, "mesh status" says what to do',
+    )
   }
 
   async #check(): Promise<readonly Obstacle[]> {
@@ -90,11 +100,8 @@ export class Readiness {
 
   async #obstacles(): Promise<readonly Obstacle[]> {
     const deadline = this.#clock.now() + CHECK_MS
-    try {
-      await this.#driver.catchUp(CHECK_MS) // D1
-    } catch {
-      return [passing('no head answers. If that lasts, "mesh status" says what to do')]
-    }
+    const noHead = await this.#whyNoHead() // D1
+    if (noHead !== undefined) return [passing(noHead)]
     const first = await this.#survey(deadline)
     const found = this.#judge(first, first)
     if (!found.some(({ isPassing }) => isPassing) || this.#clock.now() + LAG_MS >= deadline) return found

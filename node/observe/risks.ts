@@ -3,17 +3,18 @@
 //
 // There are two kinds: a log that would lack a majority of its keepers, and actors that would find no other home.
 
-import { compareIds, type LogKey, type PeerId, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
+import { type BootId, compareIds, type LogKey, type PeerId, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
 import type { JournalClass, Keeper } from '../../mesh/log-types.ts'
 import { Reach } from '../../mesh/membership/reach.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import { knownNames } from '../../mesh/peer-names.ts'
 import { type HostCandidate, hasRoom, isOpen, suits } from '../../mesh/placement/fit.ts'
 import { goesOnAlone, mayKeep } from '../../mesh/placement/keepers.ts'
-import { majority } from '../../mesh/quorum.ts'
+import { majority, meetsEveryMajority } from '../../mesh/quorum.ts'
+import { livingIn } from '../../mesh/registry/actor-table.ts'
 import { isOnDisks, wholeKeepers } from '../../mesh/registry/archived.ts'
 import { sameClass } from '../../mesh/registry/class.ts'
-import type { JournalEntry, RegistryState } from '../../mesh/registry/types.ts'
+import type { ActorEntry, JournalEntry, RegistryState } from '../../mesh/registry/types.ts'
 import { KV_TYPE } from '../actors/kv/shard.ts'
 import { isReserved } from '../actors/type/reserved.ts'
 import type { Risk } from '../api/status.ts'
@@ -153,6 +154,41 @@ export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly Obstacle[]
   return [...Map.groupBy(findings, ({ isPassing = false }) => isPassing)].flatMap(([isPassing, alike]) =>
     inSentences(alike, seen).map(({ text }) => ({ text, isPassing })),
   )
+}
+
+/**
+ * Says that half of the actors, or more, wait for peers that are away. Fewer are no reason to turn away the requests for
+ * all others.
+ */
+export function outageOf(mesh: MeshHandle): string | undefined {
+  const { seen, logs } = look(mesh)!
+  const { registry, here } = seen
+  const unreadable = new Set<LogKey>()
+  const unrecoverable = new Set<BootId>()
+  for (const log of logs) {
+    const journal = registry.journals.get(log.key)
+    if (journal === undefined) continue
+    const flaws = (log.whole ?? log.keepers).map((keeper) => flawOf(keeper, log, seen))
+    const present = flaws.filter((flaw) => flaw !== 'lost' && flaw !== 'new disk')
+    if (here.get(log.writer)?.boot === journal.boot) continue // It has a copy, and replaces lost keepers.
+    if (present.length === 0) unreadable.add(log.key)
+    const witnesses = present.filter((flaw) => flaw !== 'damaged').length
+    if (
+      journal.status.kind === 'open'
+        ? witnesses < meetsEveryMajority(flaws.length)
+        : present.length === 0 && !journal.archive
+    )
+      unrecoverable.add(journal.boot)
+  }
+  const hasHost = [...here.keys()].some((peer) => registry.peers.get(peer)?.canHost)
+  const waits = ({ home, sources }: ActorEntry): boolean =>
+    !hasHost ||
+    (home !== null && unrecoverable.has(home)) ||
+    sources.some(({ journal }) => unreadable.has(journal))
+  const groups = [...registry.actors.values()]
+  const [waiting, all] = [livingIn(groups.filter(waits)), livingIn(groups)]
+  if (waiting === 0 || 2 * waiting < all) return undefined
+  return `${waiting} of ${all} actors wait for peers that are away. "mesh status" says what to do`
 }
 
 function inSentences(findings: readonly Finding[], { nameOf }: Seen): readonly Risk[] {
