@@ -130,7 +130,8 @@ test('it declares the packages that it imports, and no others, each with an exac
     .map(([, name]) => name!)
   const { dependencies = {} } = manifestOf(installed)
   // Two are peer dependencies. Of two others we use only types; libp2p's also decides the version that its parts share.
-  expect(new Set([...imported, '@libp2p/interface', '@standard-schema/spec'])).toEqual(
+  // hypercore-storage is listed only to pin it.
+  expect(new Set([...imported, '@libp2p/interface', '@standard-schema/spec', 'hypercore-storage'])).toEqual(
     new Set([...Object.keys(dependencies), '@opentelemetry/api', 'react']),
   )
   expect(Object.values(dependencies).filter((version) => !/^\d+\.\d+\.\d+$/.test(version))).toEqual([])

@@ -2,7 +2,8 @@
 
 import { existsSync } from 'node:fs'
 import { UnsupportedPlatformError } from '../api/errors.ts'
-import { entryUrl } from '../entries.ts'
+import { entryUrl, PACKAGE_ROOT } from '../entries.ts'
+import { checkStorageVersion } from './storage-version.ts'
 import { IN_A_BUNDLE, thisSystem, whyNotLoaded } from './system.ts'
 
 /** Resolves with what `load` imports. Rejects with UnsupportedPlatformError. */
@@ -13,6 +14,7 @@ export async function importNative<Module>(load: () => Promise<Module>): Promise
       'actor-mesh does not run on Bun, which lacks functions that its storage engine needs. Start your app with node',
     )
   if (!existsSync(new URL(entryUrl('worker')))) throw new UnsupportedPlatformError(IN_A_BUNDLE)
+  checkStorageVersion(PACKAGE_ROOT)
   try {
     return await load()
   } catch (cause) {
