@@ -61,6 +61,8 @@ export interface CoreInit {
   readonly codec: Codec
   readonly random: Random
   readonly door: Door
+  /** For tests: see registry/validate.ts. */
+  readonly validatesRegistry?: boolean | undefined
 }
 
 export class MeshCore {
@@ -94,7 +96,7 @@ export class MeshCore {
       random: random.number,
     })
     const env = new Env({ ...init, store: facts.storeId, copied: facts.copied, opinions: membership })
-    const follower = new Follower(env)
+    const follower = new Follower(env, init.validatesRegistry)
     const pointers = new PointerStore(env, facts.pointer, (pointer, before) =>
       this.#leadership.moved(pointer, before),
     )

@@ -13,6 +13,7 @@
 
 import type { Env } from './env.ts'
 import type { LogKey, PeerId } from './ids.ts'
+import { invariant } from './invariant.ts'
 import { added, isMostlyHistory, NOTHING, type Size } from './journal-size.ts'
 import type { JournalClass, LogCopy } from './log-types.ts'
 import { LogWriter } from './logs/writer.ts'
@@ -190,6 +191,7 @@ export class Journals {
     const entry = this.#parts.follower.state?.journals.get(key)
     if (entry?.status.kind !== 'open') return
     this.#parts.logs.hold(key, 'journal', entry.order)
+    invariant(!this.#written.has(key), 'a journal gets one writer')
     const old = this.#current(opening.class)
     const lost = new Set<string>()
     const writer: LogWriter = new LogWriter(
@@ -252,6 +254,7 @@ export class Journals {
 
   /** Once the length is named, nothing more of this journal is acknowledged (J3). */
   #close(key: LogKey, journal: Written): void {
+    invariant(journal.state !== 'closing', 'a journal is closed once')
     journal.state = 'closing'
     journal.writer.stop()
     for (const { token } of journal.waiting.splice(0)) this.#env.emit({ type: 'abandoned', token })

@@ -5,6 +5,7 @@
 
 import type { Env } from './env.ts'
 import type { PeerId } from './ids.ts'
+import { invariant } from './invariant.ts'
 import { continued } from './lineage.ts'
 import type { Pointer } from './log-types.ts'
 
@@ -71,6 +72,8 @@ export class PointerStore {
         this.#current = pointer
         this.#changed(pointer, before)
       }
+      invariant(!before || comparePointers(before, this.#current) <= 0, 'the pointer only moves forward')
+      invariant(comparePointers(pointer, this.#current) <= 0, 'a pointer is stored before it is relied on')
       if (this.#writing === write) this.#writing = undefined
       for (const waiting of write.waiting) waiting()
     })

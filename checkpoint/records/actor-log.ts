@@ -19,6 +19,7 @@
 //  A9 Nobody waits for a rolled journal, whose keepers may be gone. If records there are not acknowledged yet, everything
 //     is written into the next one at once. The first acknowledgement counts.
 
+import { invariant, type Stoppable } from '../../mesh/invariant.ts'
 import type { CallerId, LogKey } from '../mesh-types.ts'
 import { Agenda, type AgendaChange } from './agenda.ts'
 import type { RecordSource } from './batcher.ts'
@@ -115,6 +116,8 @@ interface Waiter {
 
 export interface ActorLogOptions {
   readonly life: ActorLife
+  /** Is stopped if a rule of the log is broken. */
+  readonly peer?: Stoppable
   readonly state: object
   /** Version of the class that the state belongs to. Default 0. */
   readonly version?: number
@@ -174,7 +177,7 @@ export class ActorLog implements RecordSource {
   #wakeAtWritten: number | undefined
   readonly #options: Pick<
     ActorLogOptions,
-    'life' | 'isGone' | 'makeRef' | 'cipher' | 'mark' | 'slicing' | 'onChange'
+    'life' | 'peer' | 'isGone' | 'makeRef' | 'cipher' | 'mark' | 'slicing' | 'onChange'
   >
   readonly #copies: StateCopies
   #version: number
@@ -548,6 +551,7 @@ export class ActorLog implements RecordSource {
 
   acknowledged(sequence: number, journal: LogKey, index: number, blockBytes = 0): void {
     if (this.#failure !== undefined || sequence <= this.#durable) return
+    invariant(sequence <= this.#sequence, 'only records that were made are acknowledged', this.#options.peer)
     this.#chain.addBlock(blockBytes)
     this.#durable = sequence
     this.#position = { journal, index }
@@ -573,6 +577,7 @@ export class ActorLog implements RecordSource {
 
   #push(item: Pending, putOff = false): void {
     if (this.#failure !== undefined) throw this.#failure.error
+    invariant(!this.#released || item.kind === 'release', 'no commit after a release', this.#options.peer)
     if (item.kind === 'release') this.#released = true
     this.#sequence = item.sequence
     if (item.sequence === 1 && item.change === undefined)

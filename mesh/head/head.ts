@@ -10,6 +10,7 @@
 
 import type { Env } from '../env.ts'
 import { type BootId, type LogKey, type PeerId, peerOfBoot } from '../ids.ts'
+import { invariant } from '../invariant.ts'
 import type { Keeper, Pointer } from '../log-types.ts'
 import { LogWriter } from '../logs/writer.ts'
 import type { LogMessage } from '../messages.ts'
@@ -210,6 +211,7 @@ export class Head {
     const term = this.#term
     if (!term?.established || term.sealed || this.#queue.length === 0 || term.blocks.size > 0) return
     if (term.writer.appending > 0) return
+    invariant(term.applied <= term.writer.committed, 'the head applies only committed blocks')
     const batch = this.#queue
       .splice(0, this.#env.settings.commandsPerBlock)
       .filter((each) => this.#isAllowed(each))

@@ -22,6 +22,7 @@
 
 import type { Env } from '../env.ts'
 import type { PeerId } from '../ids.ts'
+import { invariant } from '../invariant.ts'
 import { areLarge } from '../large-messages.ts'
 import type { LogMessage } from '../messages.ts'
 import type { PointerStore } from '../pointer.ts'
@@ -152,7 +153,7 @@ export class LogKeeper {
     log.writesInFlight++
     this.#env.sync(() => {
       log.writesInFlight--
-      log.synced = Math.max(log.synced, length)
+      log.synced = Math.max(log.synced, Math.min(length, log.length)) // A repair may have dropped the copy.
       if (log.sealing) this.#answerSealed(from, log)
       else this.#acknowledge(from, log, length)
       drain(log)
@@ -162,6 +163,8 @@ export class LogKeeper {
   /** Only as far as the copy can be read: a block is worth little without those before it. */
   #acknowledge(to: PeerId, log: KeptLog, synced: number): void {
     const length = Math.min(synced, soundLength(log))
+    invariant(!log.sealing && log.facts.seal === undefined, 'no acknowledgement after a seal')
+    invariant(length <= log.synced, 'only synced blocks are acknowledged')
     const { store, hearsay } = this.#env
     this.#env.send(to, { kind: 'ack', log: log.facts.key, store, length, ...hearsay })
   }

@@ -9,6 +9,7 @@
 import type { Env } from '../env.ts'
 import { generationOf } from '../generation.ts'
 import type { LogKey, PeerId } from '../ids.ts'
+import { invariant } from '../invariant.ts'
 import type { LogClass, LogFacts, Pointer, StoreFacts } from '../log-types.ts'
 
 export interface KeptLog {
@@ -182,6 +183,7 @@ export class KeptLogs {
   }
 
   #dropBlocks(facts: LogFacts): void {
+    invariant(facts.retired === true, 'a log is retired before its blocks are deleted')
     this.#env.drop(facts.key, () => {
       const dropped = { ...facts, dropped: true }
       const log = this.#logs.get(facts.key)
@@ -206,6 +208,7 @@ export function whenDrained(log: KeptLog, then: () => void): void {
 
 /** Ends a write. After the last one, runs everything that waits for it. */
 export function drain(log: KeptLog): void {
+  invariant(log.writesInFlight >= 0, 'a write ends once')
   if (log.writesInFlight > 0 || log.drained.length === 0) return
   const waiting = log.drained
   log.drained = []

@@ -14,6 +14,7 @@
 
 import type { Env } from '../env.ts'
 import type { LogKey, PeerId } from '../ids.ts'
+import { invariant } from '../invariant.ts'
 import type { Ballot, LogFacts, Successor } from '../log-types.ts'
 import type { LogMessage, SealedMessage } from '../messages.ts'
 import type { PointerStore } from '../pointer.ts'
@@ -174,6 +175,7 @@ export class Promises {
           promised: ballot,
           ...(successor ? { accepted: { ballot, successor } } : {}),
         }
+        invariant(log.sealing && log.writesInFlight === 0, 'a seal follows the last write')
         log.facts = facts
         log.promising = facts
         log.stored = true

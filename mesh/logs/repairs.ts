@@ -80,7 +80,7 @@ export class Repairs {
     this.#env.send(source, { kind: 'fetch', log: log.facts.key, from, upTo, id: 0 })
   }
 
-  /** Always after a sync: the class of a log is unknown if its seal was the first message about it. */
+  /** Only synced blocks count. */
   #report(log: KeptLog, to: PeerId): void {
     const env = this.#env
     const synced = soundLength(log)

@@ -13,6 +13,7 @@
 
 import type { Env } from '../env.ts'
 import type { LogKey, StoreId } from '../ids.ts'
+import { invariant } from '../invariant.ts'
 import { areLarge } from '../large-messages.ts'
 import type { Keeper, LogClass, LogCopy, Pointer } from '../log-types.ts'
 import type { LogMessage } from '../messages.ts'
@@ -137,6 +138,7 @@ export class LogWriter {
     this.#env.append(this.key, block, ({ length, proof }) => {
       this.#appending--
       if (this.#done) return
+      invariant(length === this.#length + 1, 'a log has one writer, whose blocks are written in order')
       this.#length = length
       then(length - 1)
       for (const replica of this.#replicas) {
@@ -300,6 +302,9 @@ export class LogWriter {
     const sure = counted.map((length, i) => (this.#replicas[i]?.copied ? -1 : length))
     const committed = Math.max(majorityLength(sure), Math.min(...counted))
     if (committed > this.#committed) {
+      invariant(!this.#done, 'no commit after the end of a writer')
+      invariant(committed <= this.#length, 'only written blocks are committed')
+      invariant(2 * this.holders(committed).length > this.#replicas.length, 'a commit has a majority')
       this.#committed = committed
       this.#owner.committed(committed)
     }

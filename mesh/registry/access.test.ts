@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest'
 import { logKey } from '../ids.ts'
+import { applyValidated } from '../test-support/apply-validated.ts'
 import { boot, peer, store } from '../test-support/role.ts'
 import { roleIn } from './access.ts'
-import { applyIssued } from './apply.ts'
 import { rescueRegistry } from './rescued.ts'
 import type { Role } from './roles.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
@@ -13,7 +13,7 @@ function meshWith(roles: Record<string, Role> = {}) {
   const table = emptyRegistry(logKey('log-0'))
   let n = 0
   const apply = (by: string, command: Command): string => {
-    const result = applyIssued(table, { boot: boot(by), n: ++n, floor: n, command })
+    const result = applyValidated(table, { boot: boot(by), n: ++n, floor: n, command })
     return result.ok ? 'ok' : result.why
   }
   const admit = (name: string, by = name, more = {}): string => {

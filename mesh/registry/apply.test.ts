@@ -3,7 +3,8 @@ import { type ActorKey, actorKey, bootId, logKey, peerId, storeId } from '../ids
 import type { JournalClass } from '../log-types.ts'
 import type { Placement } from '../placement/occupancy.ts'
 import type { Resources } from '../resources.ts'
-import { applyIssued, neededJournals } from './apply.ts'
+import { applyValidated } from '../test-support/apply-validated.ts'
+import { neededJournals } from './apply.ts'
 import { isHalted } from './endings.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry, type RegistryTable } from './state.ts'
 import type { Command, CommandResult, GroupOptions } from './types.ts'
@@ -20,7 +21,7 @@ class Table {
 
   apply(boot: string, command: Command): CommandResult {
     const n = this.#n++
-    return applyIssued(this.table, { boot: this.boot(boot), n, floor: n, command })
+    return applyValidated(this.table, { boot: this.boot(boot), n, floor: n, command })
   }
   boot = (text: string) => bootId(peerId(text.slice(0, 1)), text.slice(1) || '1')
   admit(
@@ -383,7 +384,7 @@ describe('commands are applied once (A5)', () => {
     const table = mesh()
     const boot = table.boot('a')
     const create = (n: number, floor: number) =>
-      applyIssued(table.table, {
+      applyValidated(table.table, {
         boot,
         n,
         floor,
@@ -398,7 +399,7 @@ describe('commands are applied once (A5)', () => {
   test('what a dead boot asks for again is not done again, although its numbers are forgotten', () => {
     const table = mesh()
     const command: Command = { kind: 'create', again: true, actor: key, options, init: none, home: null }
-    const create = () => applyIssued(table.table, { boot: table.boot('b'), n: 100, floor: 100, command })
+    const create = () => applyValidated(table.table, { boot: table.boot('b'), n: 100, floor: 100, command })
     expect(create()).toEqual({ ok: true })
     table.recover('b', {})
     table.apply('a', { kind: 'stop', actor: key, incarnation: 1 })
@@ -422,7 +423,7 @@ describe('commands are applied once (A5)', () => {
       expect(table.leaving(boot)).toEqual({ ok: true })
       const command: Command = { kind: 'left', peer: peerId('d'), boot: table.boot(boot) }
       const left = () =>
-        applyIssued(table.table, { boot: table.boot(boot), n: 10_000, floor: 10_000, command })
+        applyValidated(table.table, { boot: table.boot(boot), n: 10_000, floor: 10_000, command })
       expect(left()).toEqual({ ok: true })
       expect(left()).toMatchObject({ why: 'boot-dead' })
     }

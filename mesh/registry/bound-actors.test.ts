@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { actorKey, type BootId, bootId, logKey, peerId, storeId } from '../ids.ts'
-import { applyIssued } from './apply.ts'
+import { applyValidated } from '../test-support/apply-validated.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
 import type { Command, CommandResult, GroupOptions } from './types.ts'
 
@@ -16,7 +16,7 @@ class Table {
   boot = (peer: string): BootId => bootId(peerId(peer), '1')
   apply(command: Command): CommandResult {
     const n = this.#n++
-    return applyIssued(this.table, { boot: this.boot('a'), n, floor: n, command })
+    return applyValidated(this.table, { boot: this.boot('a'), n, floor: n, command })
   }
   admit(name: string, keyId?: string): CommandResult {
     const peer = peerId(name)

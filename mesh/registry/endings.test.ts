@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
-import { applyIssued } from './apply.ts'
+import { applyValidated } from '../test-support/apply-validated.ts'
 import { isHalted, whyHalted } from './endings.ts'
 import { MAX_FORGOTTEN_NAMES } from './life-numbers.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
@@ -15,7 +15,8 @@ const kept = { keepers: 1 } as const
 function tableWith(maxRestarts = -1) {
   const table = emptyRegistry(logKey('log-0'))
   let n = 0
-  const apply = (command: Command): CommandResult => applyIssued(table, { boot, n: ++n, floor: n, command })
+  const apply = (command: Command): CommandResult =>
+    applyValidated(table, { boot, n: ++n, floor: n, command })
   const keepers = [{ peer: peerId('a'), store: storeId('a') }]
   const entry = {
     peer: peerId('a'),
@@ -165,7 +166,7 @@ test('apply A7: no life of a name has the incarnation or an epoch of another one
         const apply = (command: Command): CommandResult => {
           const boots = [...table.boots.keys()]
           const n = (table.issued.get(boots[0]!)?.floor ?? 0) + 1
-          return applyIssued(table, { boot, n, floor: n + 1, command })
+          return applyValidated(table, { boot, n, floor: n + 1, command })
         }
         const highest = new Map<string, { incarnation: number; epoch: number }>()
         const live = (name: string, moves: number): void => {

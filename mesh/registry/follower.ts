@@ -24,6 +24,7 @@ import { applyIssued } from './apply.ts'
 import { BlockReader } from './blocks.ts'
 import { decodeRegistry, encodeRegistry, type RegistryTable } from './state.ts'
 import type { Command, CommandResult, IssuedCommand, RegistryState } from './types.ts'
+import { validateRegistry } from './validate.ts'
 
 export interface Applied {
   readonly issued: IssuedCommand
@@ -39,6 +40,7 @@ const commitText = (digest: string): string => `commits ${digest}`
 
 export class Follower {
   readonly #env: Env
+  readonly #validates: boolean
   #pointer: Pointer | undefined
   #table: RegistryTable | undefined
   /** Reads a new snapshot, while the table of the former term is still in use. */
@@ -62,7 +64,8 @@ export class Follower {
   /** The peer that ended a cut, and when. Older links may only look open. */
   #met: { readonly peer: PeerId; readonly at: number } | undefined
 
-  constructor(env: Env) {
+  constructor(env: Env, validates = false) {
+    this.#validates = validates
     this.#env = env
     this.#reader = new BlockReader(env.codec)
     this.#progressAt = env.now
@@ -212,6 +215,8 @@ export class Follower {
     const { access } = table
     const isNews = table.boots.has(this.#env.boot) && hasSecret(table)
     const result = applyIssued(table, issued)
+    // All peers compute the same table, so one check is enough.
+    if (this.#validates && this.writer === this.#env.boot) validateRegistry(table)
     const isDeed = ENDINGS.has(command.kind) || table.access !== access
     if (isNews && result.ok && isDeed) this.#env.event({ kind: 'deed', by: peerOfBoot(boot), command })
     return result

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
-import { applyIssued } from './apply.ts'
+import { applyValidated } from '../test-support/apply-validated.ts'
 import { keysInUse } from './keys.ts'
 import { decodeRegistry, emptyRegistry, encodeRegistry } from './state.ts'
 import type { Command } from './types.ts'
@@ -12,7 +12,7 @@ function mesh() {
   const table = emptyRegistry(logKey('log-0'))
   let n = 0
   const apply = (command: Command) =>
-    applyIssued(table, { boot: bootId(peerId('a'), '1'), n: ++n, floor: n, command })
+    applyValidated(table, { boot: bootId(peerId('a'), '1'), n: ++n, floor: n, command })
   const admit = (name: string, [keyId, ...previousKeyIds]: [string, ...string[]]) => {
     const peer = peerId(name)
     const fixed = { addresses: [], labels: {}, types: [], canHost: true, canKeep: true }

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { type ActorKey, actorKey, type BootId, bootId, logKey, peerId, peerOfBoot, storeId } from '../ids.ts'
+import { applyValidated } from '../test-support/apply-validated.ts'
 import { namesIn, sizeOf } from './actor-table.ts'
-import { applyIssued } from './apply.ts'
 import { isOnDisks, wholeKeepers } from './archived.ts'
 import {
   calledEpoch,
@@ -27,7 +27,7 @@ const journal = journalOf(a)
 function stage(home: BootId | null = a) {
   const table = emptyRegistry(logKey('mesh'), 1)
   let n = 0
-  const apply = (command: Command, boot = a) => applyIssued(table, { boot, n: ++n, floor: n, command })
+  const apply = (command: Command, boot = a) => applyValidated(table, { boot, n: ++n, floor: n, command })
   for (const boot of [a, b]) {
     const peer = peerOfBoot(boot)
     const able = { addresses: [], labels: {}, types: ['T'], canHost: true, canKeep: true }

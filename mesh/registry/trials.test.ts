@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { actorKey, bootId, logKey, peerId, storeId } from '../ids.ts'
-import { applyIssued } from './apply.ts'
+import { applyValidated } from '../test-support/apply-validated.ts'
 import { emptyRegistry } from './state.ts'
 import { isSetAside } from './trials.ts'
 import type { ActorEntry, Command, Work } from './types.ts'
@@ -16,7 +16,7 @@ function lostAgainAndAgain() {
   let boots = 0
   let boot = bootId(peerId('a'), '0')
   const apply = (command: Command): void => {
-    expect(applyIssued(table, { boot, n: ++n, floor: n, command })).toEqual({ ok: true })
+    expect(applyValidated(table, { boot, n: ++n, floor: n, command })).toEqual({ ok: true })
   }
   const admit = (): void => {
     const previous = boots === 0 ? [] : [boot]

@@ -12,6 +12,7 @@ import type { WaitingRecovery } from '../../mesh/head/recovery.ts'
 import type { RescueResult } from '../../mesh/head/rescue-result.ts'
 import { type ActorKey, type BootId, bootId, type LogKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import type { Input } from '../../mesh/input.ts'
+import { InvariantError } from '../../mesh/invariant.ts'
 import type { DamagedCopy, JournalClass, Pointer } from '../../mesh/log-types.ts'
 import { Reach } from '../../mesh/membership/reach.ts'
 import type { Fact, Member, PeerDescription } from '../../mesh/membership/types.ts'
@@ -44,8 +45,10 @@ export interface DriverOptions
   readonly clock: Clock
   /** Left out for peers in one process. */
   readonly door?: Door
+  /** For tests: see validate.ts in mesh/registry. */
+  readonly validatesRegistry?: boolean
   readonly onEvent: (event: MeshEvent) => void
-  /** The store failed, or turned out to be a copy. This peer must stop, and its messages do not count any more. */
+  /** The store failed or is a copy, or an invariant is broken. This peer must stop, and its messages do not count any more. */
   readonly onFatal: (error: Error) => void
 }
 
@@ -150,6 +153,7 @@ export class MeshDriver implements MeshHandle, NetworkListener {
       moved,
       settings,
       door: this.#door,
+      validatesRegistry: this.#options.validatesRegistry,
       codec: this.#options.codec,
       random,
     })
@@ -447,6 +451,9 @@ export class MeshDriver implements MeshHandle, NetworkListener {
         const effects = this.#core.step(next, this.#options.clock.now(), this.#options.clock.wall())
         for (const effect of effects) this.#perform(effect)
       }
+    } catch (error) {
+      if (!(error instanceof InvariantError)) throw error
+      this.fail(error)
     } finally {
       this.#stepping = false
     }

@@ -3,6 +3,7 @@
 
 import type { Reader } from '../../checkpoint/shapes.ts'
 import type { ActorKey, BootId, LogKey, PeerId } from '../../mesh/ids.ts'
+import type { Stoppable } from '../../mesh/invariant.ts'
 import type { JournalClass, Pointer } from '../../mesh/log-types.ts'
 import type { Member } from '../../mesh/membership/types.ts'
 import type { Role } from '../../mesh/registry/roles.ts'
@@ -57,7 +58,7 @@ export interface OpenJournal {
   readonly rolled: boolean
 }
 
-export interface MeshHandle {
+export interface MeshHandle extends Stoppable {
   readonly self: PeerId
   /** The present boot; changes when this peer is fenced. */
   readonly boot: BootId

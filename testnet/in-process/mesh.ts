@@ -6,6 +6,7 @@ import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { Abilities } from '../../mesh/abilities.ts'
 import type { MeshEvent } from '../../mesh/effect.ts'
 import { type PeerId, peerId } from '../../mesh/ids.ts'
+import { InvariantError } from '../../mesh/invariant.ts'
 import type { PeerDescription } from '../../mesh/membership/types.ts'
 import { hash53 } from '../../mesh/placement/hash.ts'
 import { defaultMeshSettings, type MeshSettings } from '../../mesh/settings.ts'
@@ -185,7 +186,10 @@ export class SimMesh {
         this.#options.onEvent?.(id, event)
         if (event.kind === 'fenced') this.network.reboot(id)
       },
+      validatesRegistry: true,
       onFatal: (error) => {
+        // Unhandled, so that it also fails a test in which the other peers recover.
+        if (error instanceof InvariantError) void Promise.reject(error)
         if (this.onFatal) this.onFatal(id, error)
         else this.failures.push(`${id} failed: ${error.message}`)
         this.kill(id)

@@ -9,6 +9,7 @@ import { ActorLog, type Position } from '../../../checkpoint/records/actor-log.t
 import { Agenda } from '../../../checkpoint/records/agenda.ts'
 import { CallTable } from '../../../checkpoint/records/call-table.ts'
 import type { Replayed, StoredState } from '../../../checkpoint/records/replay.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import type { ActorEntry, ShardMember } from '../../../mesh/registry/types.ts'
 import { Backoff, sleep } from '../../timing.ts'
 import { SourceUnreachable } from '../journal/journal-reader.ts'
@@ -130,6 +131,8 @@ export class ActivationLog {
 
   /** Writes the first record. From then on, every start continues from it. */
   begin(log: ActorLog): void {
+    const isNew = this.#log === undefined && this.position === undefined
+    invariant(isNew, 'an actor with a record never begins anew', this.#init.services.mesh)
     this.#log = log
     this.#restoring = undefined
     void log.writeSnapshot().catch(() => {})
@@ -173,6 +176,7 @@ export class ActivationLog {
       ...(unrecorded === undefined ? {} : { unrecorded }),
       sequence,
       bytes,
+      peer: services.mesh,
       slicing: services.slicing,
       ...(passive === undefined ? {} : { snapshot: passive }),
       isGone,

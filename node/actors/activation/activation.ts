@@ -20,6 +20,7 @@
 
 import type { ActorLog, Position } from '../../../checkpoint/records/actor-log.ts'
 import { NEVER } from '../../../checkpoint/records/records.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import type { DeactivateReason } from '../../api/actor.ts'
 import { MeshUnavailableError } from '../../api/errors.ts'
@@ -215,6 +216,7 @@ export class Activation implements ActivatorOwner {
   }
 
   #start(make: () => Promise<LiveActor>): void {
+    invariant(this.isStaying, 'no start after an actor has begun to leave', this.#init.services.mesh)
     const started = Promise.resolve(this.#lastWords?.over).then(() => this.#init.services.turns.take(make))
     this.#phase = { kind: 'starting', started: handled(started) }
   }
@@ -227,6 +229,8 @@ export class Activation implements ActivatorOwner {
     const recovered = this.log.takeRecovered()
     if (recovered !== undefined) services.reportRecovered(this.entry, recovered)
     this.checkStaying()
+    invariant(this.#phase.kind === 'starting', 'an activation has one object at a time', services.mesh)
+    invariant(!live.log.isReleased, 'no object in a released epoch', services.mesh)
     this.#phase = { kind: 'serving', live }
     live.log.wakeAt = undefined
     this.hasServed = true
@@ -325,6 +329,12 @@ export class Activation implements ActivatorOwner {
   #rest(): void {
     const log = this.log.now
     if (this.#users > 0 || this.#phase.kind !== 'idle' || log?.whole === undefined) return
+    // A passive actor is activated again by its next call.
+    invariant(
+      this.#released === undefined,
+      'no second activation in a released epoch',
+      this.#init.services.mesh,
+    )
     this.#phase = { kind: 'ended', error: new MeshUnavailableError(`${this.entry.key} is passive`) }
     this.#init.rested(this, passiveOf(this.entry, log.sequence, log.whole))
   }

@@ -9,6 +9,7 @@
 import { NEVER } from '../../../checkpoint/records/records.ts'
 import { reasonOf } from '../../../checkpoint/store/errors.ts'
 import { type ActorKey, type BootId, isShard, type LogKey, typeOfActor } from '../../../mesh/ids.ts'
+import { invariant } from '../../../mesh/invariant.ts'
 import { isOver } from '../../../mesh/registry/actor-table.ts'
 import { isReplaced, nextLife } from '../../../mesh/registry/life-numbers.ts'
 import { groupAt, livingMember, memberEntry } from '../../../mesh/registry/shards.ts'
@@ -202,6 +203,7 @@ export class Residents {
 
   /** Makes a member of a shard under a name that is free. `init` is encrypted as in the registry. */
   bear({ key, group, newest, passive }: Resident, init: Uint8Array): Activation {
+    invariant(!this.#awake.has(key), 'an actor is born only under a free name', this.#init.mesh)
     // Higher numbers than any deleted actor of this name had (apply A7).
     const next = nextLife(this.#init.mesh.registry!, key)
     // A rescued registry may not have heard of the last deletion.

@@ -1,0 +1,28 @@
+// Assertions of our own rules. A peer that has broken one stops, as after a failed disk, and the others recover its
+// actors. Never assert what a peer's message or an app's code can make false: that would let them stop this peer.
+
+export class InvariantError extends Error {
+  override readonly name = 'InvariantError'
+
+  constructor(rule: string) {
+    super(
+      `an invariant is broken: ${rule}. That is a bug in actor-mesh. Start this peer again, and please report the error with its stack`,
+    )
+  }
+}
+
+export interface Stoppable {
+  /** Stops this peer at once: nothing more is sent, stored or acknowledged. */
+  fail(error: Error): void
+}
+
+/**
+ * Throws {@link InvariantError} unless the rule holds. In mesh/, that ends the step, and the driver stops the peer
+ * without the step's effects. Elsewhere a `catch` could swallow the error, so pass `peer`, which is stopped first.
+ */
+export function invariant(holds: boolean, rule: string, peer?: Stoppable): asserts holds {
+  if (holds) return
+  const error = new InvariantError(rule)
+  peer?.fail(error)
+  throw error
+}

@@ -1,0 +1,46 @@
+// A peer that breaks one of its own rules stops, and the others go on without a loss.
+
+import { expect, onTestFinished, test, vi } from 'vitest'
+import { ActorLog } from '../checkpoint/records/actor-log.ts'
+import type { RegistryTable } from '../mesh/registry/state.ts'
+import { meshOf } from './actor-stage.ts'
+
+/** With an actor on the head. Its failure is expected, and so kept from the mesh, which would fail the test. */
+async function stage() {
+  const at = await meshOf(3)
+  const host = at.mesh.peers.get(at.head)!
+  await at.place('a', host.id, 'first')
+  const fail = vi.spyOn(host.driver, 'fail').mockImplementation(() => at.mesh.kill(host.id))
+  const expectStop = async (rule: string): Promise<void> => {
+    await at.mesh.until('the peer stops', () => fail.mock.calls.length > 0)
+    expect(fail.mock.calls[0]![0].message).toContain(rule)
+    expect(await at.tokens(at.others(host.id)[0]!, 'a')).toContain('first')
+  }
+  return { at, host, expectStop }
+}
+
+test('a broken rule of the protocol stops the peer', async () => {
+  const { at, host, expectStop } = await stage()
+  await at.mesh.await(host.store.append(at.journals('a').at(-1)!.key, new Uint8Array(1)))
+  at.send(host.id, 'a', 'add', ['second']).catch(() => {})
+  await expectStop('a log has one writer')
+})
+
+test('a broken rule of the runtime stops the peer, even if the error is caught', async () => {
+  const { at, host, expectStop } = await stage()
+  const commit = vi.spyOn(ActorLog.prototype, 'commit')
+  onTestFinished(() => commit.mockRestore())
+  await at.call(host.id, 'a', 'add', 'second')
+  const log = commit.mock.contexts[0] as ActorLog
+  log.release().catch(() => {})
+  expect(() => log.commit(undefined, undefined)).toThrow()
+  await expectStop('no commit after a release')
+})
+
+test('a simulated mesh validates its registry after a command', async () => {
+  const { at, host, expectStop } = await stage()
+  const { actors } = host.driver.registry as RegistryTable
+  actors.set(at.key('a'), { ...at.entry('a')!, status: { kind: 'stopped' } })
+  host.driver.command({ kind: 'noop' }).catch(() => {})
+  await expectStop('an ended actor has no home')
+})
