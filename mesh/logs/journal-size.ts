@@ -2,7 +2,7 @@
 // dropped. The limit depends on the live size, so disk use follows the live state, and copying costs no more than the
 // writes since then.
 
-import type { MeshSettings } from './settings.ts'
+import type { MeshSettings } from '../settings.ts'
 
 export interface Size {
   readonly blocks: number
