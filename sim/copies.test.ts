@@ -4,6 +4,7 @@ import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { defaultMembershipSettings } from '../mesh/membership/settings.ts'
 import { keepsAnything } from '../mesh/registry/copies.ts'
+import type { ActorOptions } from '../node/api/actor-options.ts'
 import { risksOf } from '../node/observe/risks.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
@@ -34,7 +35,7 @@ async function remove(at: ActorMesh, peer: PeerId): Promise<void> {
   await at.mesh.until('it keeps nothing', () => !keepsAnything(driver.registry!, store))
 }
 
-const keptBy = (keepers: number) => [
+const keptBy = (keepers: NonNullable<ActorOptions['keepers']>) => [
   class extends Ledger {
     static readonly actorName = 'Ledger'
     static override readonly options = { ...Ledger.options, keepers }
@@ -133,4 +134,38 @@ test('an actor that no peer can run keeps its state while all its keepers are re
   }
   await at.mesh.start(host)
   expect(await at.tokens(host, 'a')).toEqual(['first'])
+})
+
+test('a peer that joins during a removal brings the third copy back for good', async () => {
+  const at = await withData(3)
+  at.mesh.kill(A)
+  await at.mesh.until('there is a head', () => at.live.some(({ driver }) => driver.isHead))
+  await at.mesh.await(at.live[0]!.driver.command({ kind: 'remove', peer: A }))
+  await at.mesh.start(D)
+  await at.mesh.clock.run(5000)
+  await stop(at, D)
+  expect([at.registry().copies, at.registry().keepers.length]).toEqual([3, 3])
+})
+
+test('a running peer is not removed if only an absent one could take its place in a majority', async () => {
+  const at = await withData(5, { types: keptBy({ peers: [A, B, C] }) })
+  await stop(at, C)
+  const refused = await at.mesh.await(at.live[0]!.driver.command({ kind: 'remove', peer: B }))
+  expect(refused).toMatchObject({ detail: expect.stringContaining('Start or remove') })
+  for (const id of [C, B]) await remove(at, id)
+  await at.call(A, 'a', 'add', 'second')
+})
+
+test('a removal does not wait for an absent keeper that has never had an archive', async () => {
+  const settings = { shards: 1, journalMaxBytes: 32 * 1024 }
+  const at = await withData(5, { types: keptBy(5), idleMs: 400, settings })
+  for (const id of [D, E]) at.mesh.kill(id)
+  for (let n = 0; n < 60; n++) {
+    await at.call(A, `s${n}`, 'add', 'x'.repeat(600))
+    await at.mesh.clock.run(80)
+  }
+  expect([...at.registry().journals.values()].some(({ archive }) => archive)).toBe(true)
+  await remove(at, D)
+  at.mesh.kill(A)
+  expect(await at.tokens(B, 'a')).toEqual(['first'])
 })

@@ -155,13 +155,19 @@ export class Plan {
     ofRegistry: readonly Keeper[],
   ): Iterable<readonly [LogKey, readonly Keeper[]]> {
     let candidates: KeeperCandidate[] | undefined
-    for (const { key, class: spec, archive } of state.journals.values()) {
+    for (const { key, class: spec, keepers, archive } of state.journals.values()) {
       if (archive === undefined) continue
       candidates ??= this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
       // A second peer that has no whole copy yet keeps its place only while it is here.
       const alone = goesOnAlone(archive.wanted, ofRegistry)
       const isOnlyCopy = alone !== undefined && archive.whole.length === 1 && archive.whole[0] === alone.store
-      const next = archiveKeepers(candidates, spec, isOnlyCopy ? [alone] : archive.wanted, key)
+      const chosen = archiveKeepers(candidates, spec, isOnlyCopy ? [alone] : archive.wanted, key)
+      // A removed keeper goes only when all wanted ones are whole (archived Z1), which an absent one may never be.
+      const isAwaited = candidates.some((each) => each.leaving && isAmong(each, keepers))
+      const able = candidates.filter(({ live, store }) => live || archive.whole.includes(store))
+      const prompt = chosen.filter((each) => isAmong(each, able))
+      const isEnough = prompt.length >= majority(Math.min(spec.keepers, state.copies))
+      const next = isAwaited && isEnough ? prompt : chosen
       if (!areSameKeepers(next, archive.wanted)) yield [key, next]
     }
   }

@@ -33,6 +33,7 @@ import {
 import { arrive, expel, invite, nominate, redeem, roleIn, rotate, setRole, withdraw } from './access.ts'
 import { archive, rekeep, stored, woken } from './archived.ts'
 import { sameClass } from './class.ts'
+import { raiseCopies } from './copies.ts'
 import { leaving, left, remove, stopping } from './departures.ts'
 import { deleteActor, end, failed, kill, restart, restartedByKill, started, stop } from './endings.ts'
 import { movedIn, needsHome } from './homes.ts'
@@ -226,6 +227,7 @@ function admit(
   const leavingStill = known?.boot === entry.boot && known.leaving
   table.peers.set(entry.peer, { ...entry, leaving: leavingStill, ...(known?.removed && { removed: true }) })
   table.boots.set(entry.boot, { ...own, boot: entry.boot, store: entry.store, status: 'live' })
+  raiseCopies(table) // A keeper may have got its role back before any term began without it.
   return done
 }
 

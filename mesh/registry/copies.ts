@@ -3,20 +3,31 @@
 
 import type { StoreId } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
+import { isAmong } from '../placement/candidates.ts'
 import { copiesFor } from '../quorum.ts'
 import type { RegistryTable } from './state.ts'
-import type { RegistryState } from './types.ts'
+import type { PeerEntry, RegistryState } from './types.ts'
 
-/** The table with which a term of these keepers begins. Only growth counts, because a removal may still be under way. */
+/** The peers that offer to keep copies, and that no person has taken out. Absent ones count: they may return. */
+export const stayingPeers = ({ peers }: RegistryState): readonly PeerEntry[] =>
+  [...peers.values()].filter(({ canKeep, removed }) => canKeep && !removed)
+
+/** The table with which a term of these keepers begins. */
 export function withKeepers(table: RegistryTable, keepers: readonly Keeper[]): RegistryTable {
-  const hasGrown = keepers.length > table.keepers.length
-  return { ...table, keepers, copies: hasGrown ? keepers.length : table.copies }
+  const next = { ...table, keepers }
+  raiseCopies(next)
+  return next
 }
 
-/** A person has taken a peer out. Absent peers still count: they may return. */
+/** Only the keepers that stay count, because a removal may still be under way. */
+export function raiseCopies(table: RegistryTable): void {
+  const keeping = stayingPeers(table).filter((each) => isAmong(each, table.keepers))
+  table.copies = Math.max(table.copies, copiesFor(keeping.length))
+}
+
+/** A person has taken a peer out. */
 export function lowerCopies(table: RegistryTable): void {
-  const staying = [...table.peers.values()].filter(({ canKeep, removed }) => canKeep && !removed)
-  table.copies = Math.min(table.copies, copiesFor(staying.length))
+  table.copies = Math.min(table.copies, copiesFor(stayingPeers(table).length))
 }
 
 /** After a rescue or a restore, the mesh grows again from the peers that run. */

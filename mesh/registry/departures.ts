@@ -3,11 +3,12 @@
 
 import type { BootId } from '../ids.ts'
 import { mayKeep } from '../placement/keepers.ts'
+import { copiesFor, majority } from '../quorum.ts'
 import { isGone, mayReturn, notMissed } from './access.ts'
-import { keepsAnything, lowerCopies } from './copies.ts'
+import { keepsAnything, lowerCopies, stayingPeers } from './copies.ts'
 import { forgetOldBoots, journalsOf } from './recover.ts'
 import type { RegistryTable } from './state.ts'
-import type { Command, CommandResult, PeerEntry, RejectReason } from './types.ts'
+import type { Command, CommandResult, JournalEntry, PeerEntry, RejectReason } from './types.ts'
 
 const done: CommandResult = { ok: true }
 const reject = (why: RejectReason, detail: string): CommandResult => ({ ok: false, why, detail })
@@ -59,19 +60,30 @@ function forget(table: RegistryTable, entry: PeerEntry): void {
 export function remove(table: RegistryTable, { peer }: Of<'remove'>): CommandResult {
   const entry = table.peers.get(peer)
   if (entry === undefined) return notMissed(table, peer)
-  const others = [...table.peers.values()].filter(
-    (each) => each !== entry && !each.removed && !isGone(table, each.boot),
-  )
-  const isLast = [{ keepers: table.keepers, class: {} }, ...table.journals.values()].some(
-    (log) =>
-      log.keepers.some((each) => each.peer === peer) && !others.some((each) => mayKeep(each, log.class)),
-  )
-  if (isLast)
-    return reject(
-      'no-keepers',
-      `no running peer may take all copies of ${entry.name}. Start one first, with the labels that their classes ask for`,
-    )
+  const refusal = whyIrreplaceable(table, entry)
+  if (refusal !== undefined) return reject('no-keepers', refusal)
   table.peers.set(peer, { ...entry, removed: true })
   lowerCopies(table)
   return done
+}
+
+/** Absent peers would take the place of one that runs, and a log that works now could be left without a majority. */
+function whyIrreplaceable(table: RegistryTable, { peer, boot, name }: PeerEntry): string | undefined {
+  const others = stayingPeers(table).filter((each) => each.peer !== peer)
+  const copies = Math.min(table.copies, copiesFor(others.length))
+  const registry: Pick<JournalEntry, 'keepers' | 'class'> = {
+    keepers: table.keepers,
+    class: { keepers: copies },
+  }
+  for (const log of [registry, ...table.journals.values()]) {
+    if (!log.keepers.some((each) => each.peer === peer)) continue
+    const allowed = others.filter((each) => mayKeep(each, log.class))
+    const absent = allowed.filter((each) => isGone(table, each.boot)).map((each) => each.name)
+    const running = allowed.length - absent.length
+    if (running === 0)
+      return `no running peer may take all copies of ${name}. Start one first, with the labels that their classes ask for`
+    if (!isGone(table, boot) && running < majority(Math.min(log.class.keepers, copies, allowed.length)))
+      return `without ${name}, some logs would lack a majority of their keepers. Start or remove ${absent.join(', ')} first`
+  }
+  return undefined
 }
