@@ -6,6 +6,7 @@ import { defaultMembershipSettings } from '../mesh/membership/settings.ts'
 import { keepsAnything } from '../mesh/registry/copies.ts'
 import type { ActorOptions } from '../node/api/actor-options.ts'
 import { risksOf } from '../node/observe/risks.ts'
+import { removePeer } from '../node/trust/members.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'
@@ -168,4 +169,15 @@ test('a removal does not wait for an absent keeper that has never had an archive
   await remove(at, D)
   at.mesh.kill(A)
   expect(await at.tokens(B, 'a')).toEqual(['first'])
+})
+
+test('of the only two keepers that a class allows, one that has stopped can be removed', async () => {
+  const at = await withData(4, { types: keptBy({ peers: [A, D] }) })
+  await at.mesh.await(at.live[0]!.driver.command({ kind: 'rotate', key: 'k'.repeat(43) })) // Admins need a secret.
+  await stop(at, D)
+  await at.mesh.clock.run(1000)
+  const removal = removePeer(at.live[0]!, D, () => false)
+  await at.call(B, 'a', 'add', 'second')
+  await at.mesh.until('it is forgotten', () => !at.registry(A).peers.has(D))
+  expect([(await removal).copies, await at.tokens(B, 'a')]).toEqual([3, ['first', 'second']])
 })

@@ -5,7 +5,7 @@ import type { Keeper } from '../../mesh/log-types.ts'
 import { isLive } from '../../mesh/membership/facts.ts'
 import { isCalled, knownNames, knownPeers, shortId } from '../../mesh/peer-names.ts'
 import { goesOnAlone } from '../../mesh/placement/keepers.ts'
-import { majority } from '../../mesh/quorum.ts'
+import { majority, meetsEveryMajority } from '../../mesh/quorum.ts'
 import { isExpelled, isOpenInvite, memberOf, missingVotes, roleIn } from '../../mesh/registry/access.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
 import { allows, type Role } from '../../mesh/registry/roles.ts'
@@ -35,7 +35,7 @@ export async function rotateSecret(parts: TrustParts): Promise<RotateOutcome> {
 }
 
 export async function removePeer(
-  { driver }: TrustParts,
+  { driver }: Pick<TrustParts, 'driver'>,
   target: string,
   isEnding: () => boolean,
 ): Promise<RemoveOutcome> {
@@ -44,7 +44,14 @@ export async function removePeer(
   if (peer !== driver.self) await checkAdmin(driver, 'removing another peer')
   const ref = refsOf(driver)(peer)
   const runs = driver.members().some((member) => member.peer === peer && isLive(member.liveness))
-  if (!runs) await checkUnneeded(driver, peer, '. If the disks are gone, "mesh status" says how to continue')
+  // One keeper of two has all that was acknowledged. Unlike an expelled peer, this one could still bring its copies back.
+  if (!runs)
+    await checkUnneeded(
+      driver,
+      peer,
+      '. If the disks are gone, "mesh status" says how to continue',
+      meetsEveryMajority,
+    )
   await commit(driver, { kind: 'remove', peer })
   const isDone = (): boolean => {
     const entry = driver.registry!.peers.get(peer)
@@ -127,9 +134,14 @@ async function carryOut({ driver, doorkeeper }: TrustParts, command: Command): P
   }
 }
 
-async function checkUnneeded(driver: MeshDriver, peer: PeerId, otherWay = ''): Promise<void> {
-  if (!(await until(() => whyNeeded(driver, peer) === '', COPIES_MS)))
-    throw new MeshUnavailableError(whyNeeded(driver, peer) + otherWay, { executed: 'no' })
+async function checkUnneeded(
+  driver: MeshDriver,
+  peer: PeerId,
+  otherWay = '',
+  needed = majority,
+): Promise<void> {
+  if (!(await until(() => whyNeeded(driver, peer, needed) === '', COPIES_MS)))
+    throw new MeshUnavailableError(whyNeeded(driver, peer, needed) + otherWay, { executed: 'no' })
 }
 
 function findPeer(driver: MeshDriver, target: string): PeerId {
@@ -151,13 +163,13 @@ function findPeer(driver: MeshDriver, target: string): PeerId {
 }
 
 /** Says why the mesh would stand still without the peer; empty if every log has enough other keepers here. */
-function whyNeeded(driver: MeshDriver, peer: PeerId): string {
+function whyNeeded(driver: MeshDriver, peer: PeerId, needed: (keepers: number) => number): string {
   const { registry, pointer } = driver
   const live = driver.members().filter((member) => isLive(member.liveness) && member.peer !== peer)
   const isHere = ({ store }: Keeper): boolean => live.some(({ description }) => description.store === store)
   const goesOn = (keepers: readonly Keeper[]): boolean => {
     const alone = goesOnAlone(keepers, pointer!.keepers)
-    return alone ? isHere(alone) : keepers.filter(isHere).length >= majority(keepers.length)
+    return alone ? isHere(alone) : keepers.filter(isHere).length >= needed(keepers.length)
   }
   const needy = [pointer!, ...registry!.journals.values()]
     .map(({ keepers }) => keepers)
