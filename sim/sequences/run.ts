@@ -6,6 +6,7 @@
 
 import { actorKey, type PeerId, peerOfBoot } from '../../mesh/ids.ts'
 import { defaultMembershipSettings } from '../../mesh/membership/settings.ts'
+import { isSetAside } from '../../mesh/registry/trials.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import { leave } from '../../node/peer/leave.ts'
@@ -31,6 +32,11 @@ const LONG_MS = 10_000
 const MINORITY_MS = 500
 /** The default time limit of a call. */
 const SERVED_MS = 30_000
+/**
+ * Three hosts in a row may end just as they start the same actor. Nobody can tell that from an actor that ends its
+ * hosts, so it pauses for this long (trials B2).
+ */
+const SET_ASIDE_MS = 30_000
 
 export const SEQUENCES = sequences(4)
 
@@ -73,6 +79,7 @@ class SequenceRun {
   readonly #ledgers = new Set<string>()
   readonly #answered: string[] = []
   #tokens = 0
+  #wasSetAside = false
 
   constructor(size: 3 | 5, seed: number, trace: Shown['trace']) {
     class KeptLedger extends Ledger {
@@ -89,6 +96,9 @@ class SequenceRun {
       onStart: (peer) => {
         const { driver: mesh, store, clock } = peer
         this.#invariants.watch(peer)
+        mesh.onRegistry(({ actors }) => {
+          this.#wasSetAside ||= [...actors.values()].some(({ trials }) => trials?.some(isSetAside))
+        })
         this.#runtimes.set(
           peer,
           new Runtime({
@@ -214,13 +224,17 @@ class SequenceRun {
   }
 
   async #served<Result>(calls: readonly Promise<Result>[]): Promise<Result[]> {
-    try {
-      return await this.mesh.await(Promise.all(calls), SERVED_MS)
-    } catch (error) {
+    const { mesh } = this
+    const start = mesh.clock.now
+    const late = (why: string) =>
+      new NotInTime(`machines M2 without [${[...this.#away]}]: ${why}`, mesh.dump())
+    const results = await mesh.await(Promise.all(calls), SERVED_MS + SET_ASIDE_MS).catch((error: unknown) => {
       if (!(error instanceof NotInTime)) unlessRefused(error)
-      const why = error instanceof MeshError ? error.message : 'no answer'
-      throw new NotInTime(`machines M2 without [${[...this.#away]}]: ${why}`, this.mesh.dump())
-    }
+      throw late(error instanceof MeshError ? error.message : 'no answer')
+    })
+    const ms = mesh.clock.now - start
+    if (ms > SERVED_MS && !this.#wasSetAside) throw late(`the answers took ${ms.toFixed(0)} ms`)
+    return results
   }
 
   #write(peer: SimPeer, name: string): Promise<void> {
@@ -254,7 +268,7 @@ class SequenceRun {
   #call<Result>(peer: SimPeer, name: string, method: string, ...args: string[]): Promise<Result> {
     return this.#runtimes
       .get(peer)!
-      .call('Ledger', name, method, args, { timeoutMs: SERVED_MS }) as Promise<Result>
+      .call('Ledger', name, method, args, { timeoutMs: SERVED_MS + SET_ASIDE_MS }) as Promise<Result>
   }
 
   #say(text: string): void {
