@@ -271,7 +271,7 @@ test('create, leave, invite and reports', async () => {
       '  Counter/b: waiting, no peer runs Counter\n',
   )
   expect((await cli(['reports', '--all'], { node })).out).toContain('Counter/a: recovered, at record 7')
-  expect((await cli(['leave'], { node })).out).toBe('shop-1 has left the mesh\n')
+  expect((await cli(['leave'], { node })).out).toBe('shop-1 has handed its actors over, and stopped\n')
   expect(node.asked).toEqual(['create Counter/new [3,"x"] {"keepers":5}', 'leave'])
 })
 

@@ -4,7 +4,7 @@
 import { type LogKey, type PeerId, peerOfBoot } from './ids.ts'
 import type { Lineage, Pointer, Successor } from './log-types.ts'
 
-/** Every link begins with a pointer, and these take 8 KB of it. With one new head a day, they reach back over a year. */
+/** Every link begins with a pointer, and these take 8 KB of it. With ten new terms a day, they reach back 50 days. */
 export const MAX_ANCESTORS = 500
 /** Only the last writers matter: an honest peer that continues a false history names the one before it. */
 export const MAX_AUTHORS = 16

@@ -7,8 +7,8 @@ import { risksOf } from '../node/observe/risks.ts'
 import { meshOf } from './actor-stage.ts'
 
 /** With an actor on the first peer, which says that the mesh is ready. */
-async function readyMesh(size: number) {
-  const at = await meshOf(size)
+async function readyMesh(size: number, maxCopies = 5) {
+  const at = await meshOf(size, { settings: { maxCopies } })
   const ids = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', ids[0], 'first')
   await at.settled('a')
@@ -93,7 +93,7 @@ test('readiness D4: a head is not enough while most actors wait for lost keepers
 })
 
 test('peer after peer is killed at the signal, and the actor goes on', async () => {
-  const { at, ids, ready } = await readyMesh(7)
+  const { at, ids, ready } = await readyMesh(7, 3)
   const last = ids.at(-1)!
   for (const id of ids.slice(0, 5)) {
     await ready(last)

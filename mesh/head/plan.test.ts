@@ -45,6 +45,7 @@ function planWith({ unreached = [] as readonly PeerId[], link = boot(far) }) {
     {
       get: (id: PeerId) => members.find(({ peer }) => peer === id),
       reach: () => new Reach(members),
+      hasWrongClock: () => false,
       isShaky: () => false,
     } as never,
     { head } as never,

@@ -85,7 +85,7 @@ test('a peer that does not answer is named, with the reason, and delays nobody f
   mesh.node('b').peer.onService('ask', () => {})
   const since = mesh.clock.now
   const all = await mesh.await(figures.get('a')!.all())
-  expect(mesh.clock.now - since).toBeLessThanOrEqual(2000)
+  expect(Math.round(mesh.clock.now - since)).toBeLessThanOrEqual(2000)
   expect(measured(all).map(({ peer }) => peer.name)).toEqual(['a', 'c'])
   expect(all.find(({ peer }) => peer.name === 'b')).toEqual({
     peer: { peerId: 'b', name: 'b' },

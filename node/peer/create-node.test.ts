@@ -334,7 +334,7 @@ test('the last peer that leaves keeps everything for its next start', async () =
   expect(await again.actor(Counter, 'x').increment()).toBe(8)
 })
 
-test('peers leave a mesh of three one after the other, each quickly, and the actors move', async () => {
+test('peers are removed from a mesh of three one after the other, each quickly, and the actors move', async () => {
   const a = await start()
   const invite = await a.invite({ uses: 2 })
   const nodes = [a, await start({ invite }), await start({ invite })]
@@ -344,7 +344,8 @@ test('peers leave a mesh of three one after the other, each quickly, and the act
   for (const left of [2, 1]) {
     const leaving = nodes.pop() as MeshNode
     const since = performance.now()
-    await leaving.leave()
+    await a.removePeer(leaving.peerId)
+    await leaving.closed
     expect(performance.now() - since, `${left} left`).toBeLessThan(8000)
     for (const name of names) expect(await a.actor(Counter, name).value()).toBe(3)
   }

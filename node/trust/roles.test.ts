@@ -129,6 +129,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       'leaving',
       'left',
       'noop',
+      'remove',
       'stopping',
       ...(role === 'keep' ? ['stored'] : []),
     ])
