@@ -7,6 +7,8 @@
 //     host are gone. The numbers of a home begin at its epoch, so they are above those of every home before it.
 //  Q3 An alarm gets its number only when it begins. So an alarm that is due in a year holds no low number, and the
 //     floors that depend on the numbers (call-table.ts) keep rising.
+//  Q4 When a sleeping actor is due follows from its agenda alone. Whatever holds work back at one home, such as a peer
+//     that leaves, is not stored.
 
 import type { ActorKey } from '../mesh-types.ts'
 import {
@@ -326,7 +328,7 @@ export class Agenda {
   get callCount(): number {
     return this.#calls?.size ?? 0
   }
-  get workflows(): Pick<WorkflowTable, 'heads' | 'bytes' | 'get' | 'all'> {
+  get workflows(): Pick<WorkflowTable, 'heads' | 'bytes' | 'get' | 'all' | 'openNames'> {
     return this.#workflows ?? NO_WORKFLOWS
   }
   /** Those to one target are in the order in which they were added. */
@@ -355,6 +357,12 @@ export class Agenda {
     let first: AlarmEntry | undefined
     for (const alarm of this.alarms()) if (first === undefined || alarm.at < first.at) first = alarm
     return first
+  }
+
+  /** The time of its first alarm, retry or end of a wait, in wall-clock milliseconds. Infinity if it has none (Q4). */
+  get dueAt(): number {
+    const times = this.workflows.openNames().map(({ dueAt = Infinity }) => dueAt)
+    return times.reduce((a, b) => Math.min(a, b), this.first()?.at ?? Infinity)
   }
 
   apply(change: AgendaChange): void {

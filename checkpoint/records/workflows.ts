@@ -109,6 +109,13 @@ export class WorkflowTable {
     return [...this.#all.values()]
   }
 
+  /** The names that have begun and not ended, in workflows that have not failed. */
+  openNames(): readonly StepEntry[] {
+    return this.all()
+      .filter(({ head }) => head.failure === undefined)
+      .flatMap(({ steps }) => [...steps.values()].filter(({ end }) => end === undefined))
+  }
+
   /** With another key, it is a new workflow without steps. */
   set(head: WorkflowHead): void {
     if (this.#all.get(head.id)?.head.key !== head.key) this.delete(head.id)

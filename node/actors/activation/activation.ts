@@ -89,6 +89,8 @@ export class Activation implements ActivatorOwner {
   /** Number of copies, repairs, passivations and releases that use the log now (passive P1). */
   #users = 0
   #isPassivating = false
+  /** The last record before its present object began to serve. */
+  #servedFrom = 0
   #released: Promise<Position | undefined> | undefined
   /** A passivated object, while watches read what its onDeactivate has changed. A new one would change that again. */
   #lastRead: LiveActor | undefined
@@ -234,6 +236,7 @@ export class Activation implements ActivatorOwner {
     this.#phase = { kind: 'serving', live }
     live.log.wakeAt = undefined
     this.hasServed = true
+    this.#servedFrom = live.log.sequence
     live.serve()
     services.watches.of(actor)?.changed() // by a migration or a repair
   }
@@ -299,13 +302,11 @@ export class Activation implements ActivatorOwner {
   async #passivate(log: ActorLog): Promise<void> {
     const { live } = this
     this.#phase = { kind: 'idle' }
-    // Without an object, nobody knows what an actor that was awake has planned.
-    const dueAt = live === undefined ? (log.wakeAt ?? 0) : (live.agenda.dueAt ?? NEVER)
     live?.agenda.stop() // the host wakes it for its alarms
     this.#isPassivating = true
     this.#users++
     try {
-      const { sequence } = log
+      const { sequence, changed } = log
       await this.#deactivate(live, 'passivated')
       if (log.sequence > sequence && this.#phase.kind === 'idle') {
         this.#lastRead = live
@@ -313,7 +314,12 @@ export class Activation implements ActivatorOwner {
         this.#lastRead = undefined
       }
       if (this.#phase.kind !== 'idle') return // H3
-      log.wakeAt = Math.max(0, Math.ceil(dueAt))
+      // An `until` has to see what onDeactivate has changed. But hooks alone must not wake their actor again and again.
+      const hasNews = log.changed > changed && changed > this.#servedFrom
+      const hasToLook = hasNews && log.agenda.workflows.openNames().some(({ kind }) => kind === 'until')
+      // Without an object, an actor that was awake may have work that has not begun.
+      const dueAt = live === undefined ? (log.wakeAt ?? 0) : log.agenda.dueAt // agenda Q4
+      log.wakeAt = hasToLook ? 0 : Math.min(NEVER, Math.max(0, Math.ceil(dueAt)))
       if (log.whole === undefined) await log.writeSnapshot()
     } catch {
       // The log failed, so the actor ends here.

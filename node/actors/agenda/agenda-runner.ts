@@ -180,10 +180,10 @@ export class AgendaRunner {
 
   /** Asks the host to wake the actor for what is due next. Alarms that are ringing look for the next one themselves. */
   arm(): void {
-    if (!this.#stopped) this.#services.wakeAt(this.#init.entry.key, this.dueAt)
+    if (!this.#stopped) this.#services.wakeAt(this.#init.entry.key, this.#ringsAt)
   }
 
-  get dueAt(): number | undefined {
+  get #ringsAt(): number | undefined {
     const alarm = this.#alarms?.isRinging ? undefined : this.#init.log.agenda.first()
     const at = Math.min(alarm?.at ?? Infinity, this.#workflows?.dueAt ?? Infinity)
     return at === Infinity ? undefined : at

@@ -95,8 +95,9 @@ export class WorkflowRun {
     this.#ticks = Math.max(0, ...[...steps.values()].map(({ tick, end }) => end?.tick ?? tick))
   }
 
-  /** It only waits for a time or a state, so its actor may leave memory. */
+  /** It only waits for a time or a state, and its records say so (agenda Q4). So its actor may leave memory. */
   get isQuiet(): boolean {
+    if (this.#wanted().some((open) => this.#stored(open) === undefined)) return false
     return this.#phase === 'waiting' && this.#open.size > 0 && this.attempts.size === 0
   }
 
