@@ -21,7 +21,7 @@ export interface StoredState {
   readonly state: object
   /** Version of the class that the state belongs to. */
   readonly version: number
-  /** The top-level fields whose initial values it has been given. */
+  /** JSON pointers to the fields whose initial values it has been given. */
   readonly fields: readonly string[]
 }
 

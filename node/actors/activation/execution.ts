@@ -21,7 +21,7 @@ import {
   versionOf,
 } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
-import { withNewFields } from '../execute/migration.ts'
+import { withNewFields } from '../execute/new-fields.ts'
 import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
 import { BECOME, RESOLVE_WORKFLOW, STATE } from '../type/reserved.ts'

@@ -81,7 +81,7 @@ export class LocalExecutor implements Executor {
 
   run(work: Invocation): Outcome | Promise<Outcome> {
     this.check()
-    const draft = work.kind === 'workflow' || work.kind === 'step' ? NO_STATE : this.#draft(work.base)
+    const draft = work.kind === 'workflow' || work.kind === 'step' ? NO_STATE : this.#draft(work)
     const scope = this.#scope(work, draft)
     try {
       const returned = scope.run(() => this.#call(work))
@@ -168,7 +168,10 @@ export class LocalExecutor implements Executor {
   }
 
   #load(actor: AnyActor, state: object): void {
-    besideCalls(() => loadOwn(this.#info.name, actor, state, this.#limits.makeRef), this.#strayed)
+    besideCalls(
+      () => loadOwn(this.#info.name, actor, state, this.initial, this.#limits.makeRef),
+      this.#strayed,
+    )
   }
 
   #scope({ scope: init, kind, base }: Invocation, draft: CallState): CallScope {
@@ -177,8 +180,10 @@ export class LocalExecutor implements Executor {
     return scope
   }
 
-  #draft({ copy }: Version): CallState {
-    return this.#info.ownState ? new OwnCallState(this.#info.name, this.#instance, copy) : new Draft(copy)
+  #draft({ base: { copy }, kind }: Invocation): CallState {
+    return this.#info.ownState
+      ? new OwnCallState(this.#info.name, this.#instance, copy, kind === 'read' || kind === 'watch')
+      : new Draft(copy)
   }
 
   /** Turns an error that is thrown synchronously into a rejection. */

@@ -6,8 +6,9 @@
 //  O2 A failed call may have changed fields, and nobody knows which. So its object is discarded, and the next call gets
 //     one that is made from the log. So the call has changed nothing, like any other failed call (guarantees G4).
 //  O3 Nothing runs alongside a call, not even reads, because there is only one set of fields.
+//  O4 A field that `loadState` does not read and `getState` does not give belongs to another release. It stays stored.
 
-import { types } from 'node:util'
+import { isDeepStrictEqual, types } from 'node:util'
 import { decodeUser, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { StateCopy } from '../../../checkpoint/records/state-copies.ts'
@@ -16,9 +17,13 @@ import { StateError } from '../../api/errors.ts'
 import { besideCalls, type CallState } from '../call/scope.ts'
 import { textOf } from '../messages/remote-error.ts'
 import { difference, encodePatch } from './diff.ts'
+import { type ForeignFields, foreignFields, withForeign } from './foreign-fields.ts'
 import { UnfitState } from './migration.ts'
 
 type OwnStateActor = AnyActor & OwnState<unknown>
+
+/** O4 */
+const foreign = new WeakMap<AnyActor, ForeignFields>()
 
 /** Reads the state of the object after a call has returned. */
 export class OwnCallState implements CallState {
@@ -26,8 +31,10 @@ export class OwnCallState implements CallState {
   readonly #actor: OwnStateActor
   /** Not held, because no other call changes it before this one counts (O3). */
   readonly #base: StateCopy
+  readonly #isRead: boolean
 
-  constructor(type: string, actor: AnyActor, base: StateCopy) {
+  constructor(type: string, actor: AnyActor, base: StateCopy, isRead: boolean) {
+    this.#isRead = isRead
     this.#base = base
     this.#type = type
     this.#actor = actor as OwnStateActor
@@ -39,7 +46,10 @@ export class OwnCallState implements CallState {
 
   finish(): Uint8Array | undefined {
     const { state } = this.#base
-    const patch = difference(state, stateOf(this.#type, this.#actor))
+    const next = withForeign(stateOf(this.#type, this.#actor), foreign.get(this.#actor))
+    const patch = difference(state, next)
+    // Another release may have stored the fields in another order, which is no change by this read.
+    if (patch && this.#isRead && isDeepStrictEqual(state, next)) return undefined
     return patch && encodePatch(state, patch)
   }
 
@@ -53,20 +63,31 @@ export const ownInitial = (type: string, actor: AnyActor): Uint8Array =>
   encodeUser(stateOf(type, actor as OwnStateActor), 'state')
 
 /** Throws UnfitState. */
-export function loadOwn(type: string, actor: AnyActor, state: object, makeRef: MakeRef): void {
+export function loadOwn(
+  type: string,
+  actor: AnyActor,
+  state: object,
+  initial: Uint8Array,
+  makeRef: MakeRef,
+): void {
+  const own = actor as OwnStateActor
   try {
-    const loaded: unknown = besideCalls(
-      () => (actor as OwnStateActor).loadState(decodeUser(encode(state), makeRef)), // O1
-    )
-    if (types.isPromise(loaded)) {
-      loaded.catch(() => {})
-      throw new TypeError(
-        'it returned a promise. Load the state at once, and do asynchronous work in onActivate',
-      )
-    }
+    const copy = decodeUser(encode(state), makeRef) // O1
+    const fields = foreignFields(copy, decodeUser(initial, makeRef), {
+      load: () => loadAtOnce(own, copy),
+      get: () => stateOf(type, own),
+    })
+    if (fields.size > 0) foreign.set(actor, fields)
   } catch (error) {
     throw new UnfitState(`${type}.loadState failed: ${textOf(error)}`)
   }
+}
+
+function loadAtOnce(actor: OwnStateActor, state: unknown): void {
+  const loaded: unknown = besideCalls(() => actor.loadState(state))
+  if (!types.isPromise(loaded)) return
+  loaded.catch(() => {})
+  throw new TypeError('it returned a promise. Load the state at once, and do asynchronous work in onActivate')
 }
 
 /** Checks that the state is an object. */
