@@ -37,6 +37,12 @@ class Member extends Ledger {
   word(): string {
     return this.#word
   }
+  wait(): void {
+    this.workflows.start('w', this._wait)
+  }
+  async _wait(flow: Workflow): Promise<void> {
+    await flow.until('never', () => false)
+  }
   hang(): Promise<void> {
     return new Promise(() => {})
   }
@@ -340,6 +346,21 @@ test('waker U1 U2: each alarm of a sleeper rings once and in time, although its 
   await at.mesh.clock.run(23_000)
   expect(started).toEqual(['late', 'later', 'twice'])
   expect(await at.tokens(zero, 'twice')).toEqual(['x', 'y', 'x.rung', 'y.rung'])
+})
+
+test('a new home starts the sleepers whose workflows wait, once and one by one, and no others', async () => {
+  const { at, zero } = await stage()
+  const names = namesOf('w', 70)
+  await each(at, names, (name) => at.send(zero, name, 'wait'))
+  await fill(at)
+  expect(started.filter((name) => names.includes(name))).toHaveLength(names.length)
+  started.length = 0
+  const times: number[] = []
+  onStart = () => times.push(at.mesh.clock.now)
+  await loseHome(at)
+  await at.mesh.clock.run(10_000)
+  expect(started.toSorted()).toEqual(names)
+  expect(times.at(-1)! - times[0]!).toBeGreaterThan(3000)
 })
 
 test('releaser E2: a method that hangs does not keep its shard from moving', async () => {

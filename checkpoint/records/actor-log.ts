@@ -537,7 +537,10 @@ export class ActorLog implements RecordSource {
 
   #tags(wakeAt: number | undefined): Tags | undefined {
     const birth = this.#durable === 0 ? this.birth : undefined
-    return (wakeAt ?? birth) === undefined ? undefined : { wakeAt, birth }
+    const hasWorkflows = wakeAt !== undefined && this.agenda.workflows.openNames().length > 0
+    return (wakeAt ?? birth) === undefined
+      ? undefined
+      : { wakeAt, birth, ...(hasWorkflows && { hasWorkflows }) }
   }
 
   #wrote({ calls, unrecorded, tags }: Snapshot, bytes: number, journal: LogKey): void {

@@ -3,7 +3,7 @@
 //
 //     n <name>                   its traces in all archives, so one read finds an actor among any number of them
 //     j <order> <name>           all blocks of that archive with records of the name
-//     t <order> <time> <name>    it is due then
+//     t <order> <time> <name>    it is due then; with the time NEVER: it has workflows that wait
 //     a <order>                  the archive's key and length, and whether its rows are complete
 //     s <order>                  its summary
 //
@@ -52,6 +52,11 @@ export type Due = readonly [at: number, actor: ActorKey]
 export const dueOf = ({ wakeAt, blocks, isTombstone }: Trace): number =>
   isTombstone ? NEVER : (wakeAt ?? blocks.at(-1)!)
 
+const timesOf = (trace: Trace): readonly number[] => [
+  ...(dueOf(trace) === NEVER ? [] : [dueOf(trace)]),
+  ...(trace.hasWorkflows ? [NEVER] : []),
+]
+
 /** The shards that have records in a journal, each with its last births there. */
 export type Summary = readonly (readonly [shard: ActorKey, births: readonly Births[]])[]
 
@@ -63,6 +68,7 @@ type TraceLine = [
   blocks: readonly number[],
   wakeAt: number | null,
   isTombstone: boolean,
+  hasWorkflows: boolean,
 ]
 
 const digits = (number: number): string => number.toString(36).padStart(DIGITS, '0')
@@ -95,8 +101,8 @@ export class ArchiveIndex {
         const traces = index.traces(actor, length)
         changes.push(rowOf(actor, [...others, ...traces.map((trace) => ({ ...trace, order }))]))
         changes.push([within('j', order) + actor, encode(index.blocks(actor, length))])
-        for (const at of traces.map(dueOf))
-          if (at !== NEVER) changes.push([within('t', order) + digits(at) + actor, PRESENT])
+        for (const at of traces.flatMap(timesOf))
+          changes.push([within('t', order) + digits(at) + actor, PRESENT])
       }
       await this.#table.write(changes)
     }
@@ -119,8 +125,8 @@ export class ArchiveIndex {
           [within('j', order) + actor],
         )
         for (const trace of traces)
-          if (trace.order === order && dueOf(trace) !== NEVER)
-            changes.push([within('t', order) + digits(dueOf(trace)) + actor])
+          if (trace.order === order)
+            for (const at of timesOf(trace)) changes.push([within('t', order) + digits(at) + actor])
       }
       await this.#table.write(changes)
       after = names.at(-1)!
@@ -173,15 +179,16 @@ const lineOf = ({ journal, order, length }: Extent, isComplete: boolean): Change
 
 function rowOf(actor: ActorKey, traces: readonly PlacedTrace[]): Change {
   const lines = traces.map(
-    ({ order, incarnation, epoch, sequence, blocks, wakeAt = null, isTombstone }): TraceLine => [
+    ({
       order,
       incarnation,
       epoch,
       sequence,
       blocks,
-      wakeAt,
+      wakeAt = null,
       isTombstone,
-    ],
+      hasWorkflows = false,
+    }): TraceLine => [order, incarnation, epoch, sequence, blocks, wakeAt, isTombstone, hasWorkflows],
   )
   return lines.length === 0 ? [`n${actor}`] : [`n${actor}`, encode(lines)]
 }
@@ -190,7 +197,7 @@ const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
   value === undefined
     ? []
     : (decode(value) as TraceLine[]).map(
-        ([order, incarnation, epoch, sequence, blocks, wakeAt, isTombstone]) => ({
+        ([order, incarnation, epoch, sequence, blocks, wakeAt, isTombstone, hasWorkflows]) => ({
           order,
           incarnation,
           epoch,
@@ -198,5 +205,6 @@ const tracesIn = (value: Uint8Array | undefined): readonly PlacedTrace[] =>
           blocks,
           wakeAt: wakeAt ?? undefined,
           isTombstone,
+          ...(hasWorkflows && { hasWorkflows }),
         }),
       )

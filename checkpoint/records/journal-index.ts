@@ -36,6 +36,7 @@ export interface Trace {
   readonly blocks: readonly number[]
   /** Defined if it sleeps; see {@link Tags.wakeAt}. */
   readonly wakeAt?: number | undefined
+  readonly hasWorkflows?: boolean | undefined
   readonly isTombstone: boolean
 }
 
@@ -143,6 +144,7 @@ export class JournalIndex {
         sequence,
         blocks: blocks.reverse(),
         wakeAt: tags?.wakeAt,
+        ...(tags?.hasWorkflows && { hasWorkflows: true }),
         isTombstone: kind === 'tombstone',
       })
       blocks = undefined

@@ -46,6 +46,8 @@ export const NEVER = Number.MAX_SAFE_INTEGER
 export interface Tags {
   /** The actor sleeps, and has to be awake at this time of the wall clock. */
   readonly wakeAt?: number | undefined
+  /** It sleeps, and has workflows that wait. */
+  readonly hasWorkflows?: boolean | undefined
   /** It is a new member of a shard: the shard's epoch, and its running number among those born in it. */
   readonly birth?: Births | undefined
 }
@@ -130,7 +132,8 @@ type HeaderLine = [
   number,
   (Note | null)?,
   (number | null)?,
-  Births?,
+  (Births | null)?,
+  boolean?,
 ]
 const KINDS: readonly EncodedRecord['head']['kind'][] = [
   'snapshot',
@@ -317,7 +320,9 @@ function lineOf({
     parts,
     bytes.length,
   ]
-  if (tags !== undefined) line.push(note ?? null, tags.wakeAt ?? null, ...(tags.birth ? [tags.birth] : []))
+  if (tags?.hasWorkflows) line.push(note ?? null, tags.wakeAt ?? null, tags.birth ?? null, true)
+  else if (tags !== undefined)
+    line.push(note ?? null, tags.wakeAt ?? null, ...(tags.birth ? [tags.birth] : []))
   else if (note !== undefined) line.push(note)
   return line
 }
@@ -426,7 +431,8 @@ const headerLines = list(
     count,
     optional(nullable(note)),
     optional(nullable(count)),
-    optional(tuple(count, count)),
+    optional(nullable(tuple(count, count))),
+    optional(flag),
   ),
 )
 const timed = tuple<[number, ...unknown[]]>(number)
@@ -453,7 +459,20 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
   if (offset > block.length) throw new UnreadableBlock('a block shorter than its header')
   const [at, lines] = decodeHeader(block.subarray(PREFIX_BYTES, offset))
   const entries = lines.map((line): AnyEntry => {
-    const [actor, incarnation, epoch, sequence, kind, part, parts, length, note, wakeAt, birth] = line
+    const [
+      actor,
+      incarnation,
+      epoch,
+      sequence,
+      kind,
+      part,
+      parts,
+      length,
+      note,
+      wakeAt,
+      birth,
+      hasWorkflows,
+    ] = line
     const entry = {
       actor,
       incarnation,
@@ -465,7 +484,10 @@ export function readEntries(block: Uint8Array): readonly AnyEntry[] {
       offset,
       length,
       note: note ?? undefined,
-      tags: wakeAt === undefined ? undefined : { wakeAt: wakeAt ?? undefined, birth },
+      tags:
+        wakeAt === undefined
+          ? undefined
+          : { wakeAt: wakeAt ?? undefined, birth: birth ?? undefined, hasWorkflows },
       at,
     }
     offset += length

@@ -79,3 +79,21 @@ test('an until sees what onDeactivate has changed, and hooks alone keep no actor
   for (let n = 0; n < 5; n++) await mesh.advance('5s')
   expect({ done, ends }).toEqual({ done: ['state'], ends: 4 })
 })
+
+test.each(['one by one', 'after a crash'])(
+  'a release that starts %s reaches workflows that sleep',
+  async (how) => {
+    class Mended extends Sleeper {
+      override _isReady(): boolean {
+        return true
+      }
+    }
+    const mesh = await meshOf({ Sleeper })
+    for (const name of NAMES) await mesh.actor(Sleeper, name).begin('state')
+    await mesh.advance(HOUR)
+    if (how === 'after a crash') await mesh.crash(...mesh.peers)
+    for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Sleeper: Mended } })
+    await mesh.advance('1m')
+    expect(done).toHaveLength(NAMES.length)
+  },
+)

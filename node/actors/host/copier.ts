@@ -16,6 +16,7 @@ import type { Activation } from '../activation/activation.ts'
 import { newestFirst, newestOf } from '../journal/restore.ts'
 import { carryHistories, newKeyFor, type Promised } from './history-carrier.ts'
 import type { HostParts, Resident } from './residents.ts'
+import { needsRevisit, type Revisits } from './revisits.ts'
 
 /** If an actor cannot be copied within this time, the others go on without it. It continues to try. */
 const PATIENCE_MS = 5000
@@ -34,8 +35,10 @@ export interface Copied {
 
 export class Copier {
   readonly #init: HostParts
+  readonly #revisits: Revisits
 
-  constructor(init: HostParts) {
+  constructor(init: HostParts, revisits: Revisits) {
+    this.#revisits = revisits
     this.#init = init
   }
 
@@ -114,11 +117,12 @@ export class Copier {
   }
 
   async #copyState(
-    { activation, passive, newest }: Resident,
+    resident: Resident,
     entry: ActorEntry,
     from: LogKey | undefined,
     to: LogKey,
   ): Promise<void> {
+    const { activation, passive, newest } = resident
     if (passive?.journal === to) return
     if (activation === undefined) {
       const at = passive?.journal ?? newest?.source.journal
@@ -128,6 +132,7 @@ export class Copier {
     }
     const { residents, members } = this.#init
     const position = await residents.activationOf(entry, newest).copy(({ journal }) => journal !== to)
+    if (needsRevisit(resident)) this.#revisits.addActor(entry.key)
     if (position === undefined && members.shardOf(entry)) await this.#firstRecord(activation!, to)
   }
 

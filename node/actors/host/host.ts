@@ -41,6 +41,7 @@ import { Passivator } from './passivator.ts'
 import { Rekeyer } from './rekeyer.ts'
 import { Releaser } from './releaser.ts'
 import { type HostInit, type HostParts, moved, type Resident, Residents, type Waiter } from './residents.ts'
+import { Revisits } from './revisits.ts'
 import { SeenCalls } from './seen-calls.ts'
 import { ShardHome } from './shard-home.ts'
 import { StandIns } from './stand-ins.ts'
@@ -91,7 +92,8 @@ export class Host {
       asleep: (actor) => services.mesh.registry?.actors.has(actor) && this.shards.look(),
     })
     const init = { ...services, residents }
-    const copier = new Copier(init)
+    const revisits = new Revisits(init)
+    const copier = new Copier(init, revisits)
     this.#init = init
     this.#abilities = init.types.abilities
     this.#residents = residents
@@ -99,7 +101,7 @@ export class Host {
     this.#standIns = new StandIns(init)
     this.#early = new EarlyCalls(init.clock)
     this.#cleaner = new Cleaner(init, copier)
-    this.#waker = new Waker(init)
+    this.#waker = new Waker(init, revisits)
     this.#passivator = new Passivator(init)
     this.#releaser = new Releaser(init)
     this.#rekeyer = new Rekeyer(init)

@@ -14,6 +14,7 @@ import { Backoff, sleep, within } from '../../timing.ts'
 import { WakeUps } from '../agenda/alarm-clock.ts'
 import { sourcesIn, type Use } from './cleaner.ts'
 import type { HostParts, Resident } from './residents.ts'
+import { isOfFormerHome, type Revisits } from './revisits.ts'
 
 /** Actors that are started at a time: enough to overlap their round trips, few enough to leave room for calls. */
 const AT_A_TIME = 64
@@ -34,6 +35,7 @@ interface Cursor {
 
 export class Waker {
   readonly #init: HostParts
+  readonly #revisits: Revisits
   readonly #cursors = new Map<LogKey, Cursor>()
   readonly #times: WakeUps<LogKey>
   /** Archives take turns, page by page. */
@@ -41,7 +43,8 @@ export class Waker {
   #isSettling = false
   #stopped = false
 
-  constructor(init: HostParts) {
+  constructor(init: HostParts, revisits: Revisits) {
+    this.#revisits = revisits
     this.#init = init
     this.#times = new WakeUps(
       init.clock,
@@ -51,7 +54,7 @@ export class Waker {
 
   /** No actor in an archive is due before this time of the wall clock. */
   get next(): number {
-    return this.#cursors.values().some(({ isWaking }) => isWaking)
+    return this.#revisits.isBusy || this.#cursors.values().some(({ isWaking }) => isWaking)
       ? this.#init.clock.wall()
       : this.#times.next
   }
@@ -71,6 +74,14 @@ export class Waker {
       const cursor = { use, after: first, settled: first, isWaking: false }
       this.#cursors.set(journal, cursor)
       void this.#wake(cursor, false)
+      if (
+        use.groups
+          .values()
+          .some((group) => sourcesIn(group, journal).some((each) => isOfFormerHome(each, group)))
+      )
+        this.#revisits.addArchive(async (...page) =>
+          this.#isPresent(cursor) ? this.#init.reader.due(use.extent, ...page) : [],
+        )
     }
   }
 
@@ -86,6 +97,7 @@ export class Waker {
     this.#stopped = true
     this.#cursors.clear()
     this.#times.stop()
+    this.#revisits.stop()
   }
 
   /** A member that was detached here is woken by name, like before. */
@@ -118,7 +130,7 @@ export class Waker {
 
   /** False if a name could not be looked up. The cursor stays before it, but those of other groups do not wait for it. */
   async #pass(cursor: Cursor, wakesAll: boolean): Promise<boolean> {
-    const { clock, reader, residents } = this.#init
+    const { clock, residents } = this.#init
     const { extent } = cursor.use
     const failed = new Set<ActorKey | undefined>()
     const wake = (line: Due): unknown => {
@@ -126,7 +138,7 @@ export class Waker {
       return failed.has(group) || this.#wakeOne(extent.journal, line).catch(() => failed.add(group))
     }
     for (let { after } = cursor; this.#isPresent(cursor); ) {
-      const lines = await reader.due(extent, after, AT_A_TIME)
+      const lines = await this.#linesAfter(cursor, after)
       const due = lines.filter(([at]) => wakesAll || at <= clock.wall())
       if (due.length === 0) {
         if (this.#isPresent(cursor)) this.#times.set(extent.journal, lines[0]?.[0])
@@ -137,6 +149,11 @@ export class Waker {
       if (!wakesAll && failed.size === 0) cursor.after = after
     }
     return failed.size === 0
+  }
+
+  /** Without the end of the list, which is for revisits. */
+  async #linesAfter({ use }: Cursor, after: Due): Promise<readonly Due[]> {
+    return (await this.#init.reader.due(use.extent, after, AT_A_TIME)).filter(([at]) => at !== NEVER)
   }
 
   #inTurn(work: () => Promise<unknown>): Promise<unknown> {
@@ -159,14 +176,14 @@ export class Waker {
   }
 
   async #settle(cursor: Cursor): Promise<void> {
-    const { mesh, reader, residents } = this.#init
+    const { mesh, residents } = this.#init
     const { extent, groups } = cursor.use
     const before = cursor.settled[0]
     const isOutdated = (key: ActorKey): boolean | Promise<boolean> =>
       residents.groupOf(key) === undefined ||
       residents.with(key, (resident) => this.#hasLeft(resident, extent.journal))
     while (cursor.settled[0] < cursor.after[0] && this.#isPresent(cursor)) {
-      const lines = await reader.due(extent, cursor.settled, AT_A_TIME)
+      const lines = await this.#linesAfter(cursor, cursor.settled)
       const stop = (await Promise.all(lines.map(([, key]) => isOutdated(key)))).indexOf(false)
       cursor.settled = lines.slice(0, stop < 0 ? undefined : stop).at(-1) ?? cursor.settled
       if (stop >= 0 || lines.length === 0) break

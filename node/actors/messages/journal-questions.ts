@@ -60,6 +60,7 @@ const trace = object<PlacedTrace>({
   sequence: count,
   blocks: indexes,
   wakeAt: optional(count),
+  hasWorkflows: optional(flag),
   isTombstone: flag,
 })
 const rows = object<Rows>({ orders: list(count), rows: list(tuple<NameRow>(actor, list(trace))) })

@@ -1,0 +1,85 @@
+// Starts each actor once whose workflows fell asleep at a former home. This peer may run another release, in which their
+// waits end, or which does not fit their records. Nobody can tell without running it: a change may be in any module.
+// Nothing of this is stored. An actor that was not reached is one from a former home for the next host, too.
+
+import type { Due } from '../../../checkpoint/records/archive-index.ts'
+import { NEVER } from '../../../checkpoint/records/records.ts'
+import { type ActorKey, parseActorKey } from '../../../mesh/ids.ts'
+import type { ActorEntry, Source } from '../../../mesh/registry/types.ts'
+import { sleep, within } from '../../timing.ts'
+import type { HostParts, Resident } from './residents.ts'
+
+/** Twenty starts a second go unnoticed beside calls, and reach 70,000 actors in an hour. */
+const PAUSE_MS = 50
+/** A start that takes longer holds up no others. */
+const PATIENCE_MS = 1000
+const RETRY_MS = 5000
+const PAGE = 64
+
+/** A piece of the work. If it rejects, it is tried again after the others. */
+type Visit = () => Promise<void>
+
+export const isOfFormerHome = ({ epoch }: Source, group: ActorEntry): boolean => epoch < group.epoch
+
+export const needsRevisit = ({ newest, group }: Resident): boolean =>
+  newest?.hasWorkflows === true && isOfFormerHome(newest.source, group)
+
+export class Revisits {
+  readonly #init: HostParts
+  /** In their order. The first one is under way. */
+  readonly #visits = new Set<Visit>()
+  #stopped = false
+
+  constructor(init: HostParts) {
+    this.#init = init
+  }
+
+  get isBusy(): boolean {
+    return this.#visits.size > 0
+  }
+
+  /** For an actor that was copied. Its new record looks like one that it has written here. */
+  addActor(key: ActorKey): void {
+    this.#add(() => this.#start(key, ({ activation }) => activation?.hasServed !== true))
+  }
+
+  /** `read` gives the lines of its list by time, and none once the archive is gone. */
+  addArchive(
+    read: (after: Due, limit: number) => Promise<readonly Due[]>,
+    after: Due = [NEVER, parseActorKey('')],
+  ): void {
+    this.#add(async () => {
+      const lines = await read(after, PAGE)
+      for (const [, key] of lines) this.#add(() => this.#start(key, needsRevisit))
+      if (lines.length > 0) this.addArchive(read, lines.at(-1))
+    })
+  }
+
+  stop(): void {
+    this.#stopped = true
+    this.#visits.clear()
+  }
+
+  #add(visit: Visit): void {
+    if (!this.#stopped && this.#visits.add(visit).size === 1) void this.#run()
+  }
+
+  async #run(): Promise<void> {
+    for (const visit of this.#visits) {
+      await visit().catch(() => this.#init.clock.setTimer(RETRY_MS, () => this.#add(visit))) // no keeper answers
+      this.#visits.delete(visit)
+    }
+  }
+
+  async #start(key: ActorKey, isWanted: (resident: Resident) => boolean): Promise<void> {
+    const { residents, clock } = this.#init
+    if (residents.groupOf(key) === undefined) return
+    await residents.with(key, async (resident) => {
+      const { group, entry, newest } = resident
+      if (entry === undefined || group.status.kind !== 'running' || this.#stopped || !isWanted(resident))
+        return
+      await within(clock, residents.activationOf(entry, newest).wake(), PATIENCE_MS, undefined)
+      await sleep(clock, PAUSE_MS)
+    })
+  }
+}
