@@ -161,6 +161,7 @@ export type {
   StepOptions,
   StepStatus,
   TurnOptions,
+  UntilOptions,
   Workflow,
   WorkflowStatus,
   Workflows,

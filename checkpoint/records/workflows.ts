@@ -9,7 +9,7 @@ export interface Setback {
   readonly text: string
 }
 
-export interface WorkflowHead {
+export interface WorkflowStart {
   readonly id: string
   /** No other workflow has it, in any mesh, although later ones may have its ID. */
   readonly key: string
@@ -17,10 +17,14 @@ export interface WorkflowHead {
   /** Encoded. */
   readonly args: Uint8Array
   readonly startedAt: number
-  /** `thrown`: the cancellation has become the outcome of a name. */
-  readonly cancellation?: 'wanted' | 'thrown' | undefined
-  readonly failure?: Setback | undefined
   readonly trace?: Readonly<Record<string, string>> | undefined
+}
+
+export interface WorkflowHead extends WorkflowStart {
+  readonly isCancelled?: boolean | undefined
+  /** It was started under the same ID after the cancellation, and begins when this one has ended. */
+  readonly next?: WorkflowStart | undefined
+  readonly failure?: Setback | undefined
 }
 
 export type StepKind = 'step' | 'turn' | 'until' | 'sleep'
@@ -61,15 +65,19 @@ export interface WorkflowEntry {
 
 const name = text()
 const setback = object<Setback>({ at: number, text: name })
-export const workflowHead = object<WorkflowHead>({
+const start = {
   id: name,
   key: name,
   method: name,
   args: bytes,
   startedAt: number,
-  cancellation: optional(oneOf('wanted', 'thrown')),
-  failure: optional(setback),
   trace: optional(record(name, name)),
+}
+export const workflowHead = object<WorkflowHead>({
+  ...start,
+  isCancelled: optional(flag),
+  next: optional(object<WorkflowStart>(start)),
+  failure: optional(setback),
 })
 export const stepEntry = object<StepEntry>({
   name,
@@ -120,7 +128,8 @@ export class WorkflowTable {
   set(head: WorkflowHead): void {
     if (this.#all.get(head.id)?.head.key !== head.key) this.delete(head.id)
     const steps = this.#all.get(head.id)?.steps ?? new Map()
-    this.#all.set(head.id, { head: { ...head, args: kept(head.args) }, steps })
+    const next = head.next && { next: { ...head.next, args: kept(head.next.args) } }
+    this.#all.set(head.id, { head: { ...head, args: kept(head.args), ...next }, steps })
     this.#heads = undefined
   }
 

@@ -6,8 +6,9 @@ import type { RetryOptions } from './actor-options.ts'
 export interface Workflows {
   /**
    * Runs `method(flow, ...args)` beside the actor's calls, until it has ended, whatever fails meanwhile. Returns false and
-   * does nothing if a workflow with that ID is open. It replaces one that has failed, and a workflow can replace itself in
-   * a turn. Throws BAD_INPUT, UNKNOWN_METHOD, AGENDA_FULL (100 per actor) or TOO_LARGE (64 KiB of arguments).
+   * does nothing if a workflow with that ID is open. It queues behind one that is cancelled, and replaces one that has
+   * failed. A workflow that is not cancelled can replace itself in a turn.
+   * Throws BAD_INPUT, UNKNOWN_METHOD, AGENDA_FULL (100 per actor) or TOO_LARGE (64 KiB of arguments).
    */
   start<Args extends readonly unknown[]>(
     id: string,
@@ -15,8 +16,9 @@ export interface Workflows {
     ...args: Args
   ): boolean
   /**
-   * Whatever the workflow waits for, or else its next name, throws WORKFLOW_CANCELLED. Later names run as usual. A failed
-   * workflow is removed. Returns false if there is none with that ID, or it was cancelled before.
+   * Running steps get their signal. When they have ended, all open and later names throw WORKFLOW_CANCELLED, except those
+   * with `cancellable: false`. A failed or queued workflow is removed. Returns false if there is none with that ID, or it
+   * was cancelled before.
    */
   cancel(id: string): boolean
   /** Those that are open or have failed, the oldest first. Reads and watches can use it, too. */
@@ -27,8 +29,8 @@ export interface Workflows {
 export interface WorkflowStatus {
   readonly id: string
   readonly method: string
-  /** `cancelled`: it is still running, for example to undo its steps. */
-  readonly status: 'running' | 'cancelled' | 'failed'
+  /** `cancelled`: it is still running, for example to undo its steps. `queued`: it waits for the end of such a one. */
+  readonly status: 'running' | 'cancelled' | 'queued' | 'failed'
   /** Milliseconds since 1970. */
   readonly startedAt: number
   /** The name and the message of the error with which it has failed. */
@@ -51,20 +53,33 @@ export interface Workflow {
    * A turn that waits. While `look` gives `undefined`, `null` or `false`, its change is dropped, and it runs again after
    * the state has changed. Resolves with undefined after `timeoutMs`.
    */
-  until<Result>(name: string, look: () => Result): Promise<Exclude<Result, undefined | null | false>>
   until<Result>(
     name: string,
     look: () => Result,
-    options: { readonly timeoutMs?: number },
+    options?: TurnOptions & { readonly timeoutMs?: never },
+  ): Promise<Exclude<Result, undefined | null | false>>
+  until<Result>(
+    name: string,
+    look: () => Result,
+    options: UntilOptions,
   ): Promise<Exclude<Result, null | false> | undefined>
   /** Waits for that many milliseconds from the first time that it was reached, ten years at most. */
-  sleep(name: string, ms: number): Promise<void>
+  sleep(name: string, ms: number, options?: TurnOptions): Promise<void>
 }
 
-/** Options of a turn. */
+/** Options of a turn, and of every other name. */
 export interface TurnOptions {
-  /** False: a cancellation passes it by, and waits for the next name. For work that undoes or saves something. */
+  /**
+   * False: it runs in spite of a cancellation. For work that undoes or saves something. Otherwise it throws then. If the code
+   * has caught a cancellation, and is then ended by a step or turn that does not say `true`, the workflow fails.
+   */
   readonly cancellable?: boolean
+}
+
+/** Options of a wait for a state. */
+export interface UntilOptions extends TurnOptions {
+  /** Milliseconds from the first time that it was reached. Default: no limit. */
+  readonly timeoutMs?: number
 }
 
 /** Options of a step. Those for retries default to the `retry` of its class. A PublicError is never retried. */

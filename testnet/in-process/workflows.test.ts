@@ -5,11 +5,18 @@ import { Actor, type ActorOptions, type MeshError, PublicError, type Workflow } 
 import { createTestMesh, everyCrash, type TestMesh } from './index.ts'
 
 const DAY = 86_400_000
+const ALWAYS = { cancellable: false }
 
 type Code = (flow: Workflow, job: Job, round: number) => Promise<unknown>
 let code: Code
 /** What has happened outside the mesh. */
 let world: string[]
+/** Lets the service answer that `slowly` has asked. It takes no signal. */
+let answer: () => void
+const slowly = () =>
+  new Promise<void>((resolve) => {
+    answer = resolve
+  }).then(does('booked'))
 
 class Job extends Actor<{ notes: string[]; inbox: string[] }> {
   static readonly options: ActorOptions = { readOnly: ['notes', 'open', 'view'] }
@@ -34,6 +41,9 @@ class Job extends Actor<{ notes: string[]; inbox: string[] }> {
   }
   async forward(to: string, text: string): Promise<void> {
     await this.context.actor(Job, to).note(text)
+  }
+  async book(): Promise<void> {
+    await slowly()
   }
   notes(): string[] {
     return this.state.notes
@@ -71,12 +81,23 @@ const fails = (what: string) => (): never => {
   throw new RangeError(`no ${what}`)
 }
 const hangs = ({ signal }: { signal: AbortSignal }): Promise<never> =>
-  new Promise(() => signal.addEventListener('abort', does('aborted')))
+  new Promise((_, reject) =>
+    signal.addEventListener('abort', () => does('aborted')() && reject(signal.reason)),
+  )
 const codeOf = (error: unknown): string => (error as MeshError).code
 const retryAll = async (mesh: TestMesh): Promise<void> => {
   await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
   await mesh.settle()
 }
+
+/** The ways in which a method comes to run from its top again. */
+const RESTARTS = Object.entries<(mesh: TestMesh) => Promise<unknown>>({
+  crash: (mesh) => mesh.crash(mesh.hostOf(mesh.actor(Job, 'a'))),
+  passivation: (mesh) => mesh.advance('1h'),
+  deployment: async (mesh) => {
+    for (const peer of mesh.peers) await mesh.restart(peer, { actors: { Job } })
+  },
+})
 
 describe('at every crash', () => {
   test('run F1, F2: a finished step is not repeated, a turn counts once, and `catch` compensates', async () => {
@@ -221,8 +242,76 @@ test('updates are in order, share records, come before the result, and end with 
   expect((await job.history()).records.length).toBeLessThan(8)
 })
 
+test.each<[string, Code]>([
+  [
+    'a cancellation',
+    (flow) => Promise.all([flow.step('a', slowly), flow.step('b', hangs), flow.sleep('c', DAY)]),
+  ],
+  [
+    'a cancellation of a call',
+    (flow, { context }) =>
+      flow.step('a', () => context.actor(Job, 'b').book()).then(() => flow.sleep('c', DAY)),
+  ],
+  ['a time-out', (flow) => flow.step('a', slowly, { timeoutMs: 100, attempts: 1 })],
+  [
+    'an error in another branch',
+    (flow) =>
+      Promise.all([
+        flow.step('a', fails('car'), { attempts: 1 }),
+        flow.step('b', () => {}).then(() => flow.step('c', slowly)),
+      ]),
+  ],
+])('run F7: undoing waits for a step that goes on after %s', async (cause, book) => {
+  const { mesh, job } = await begin((flow, ...rest) =>
+    book(flow, ...rest).catch(() => flow.step('undo', does('undone'), ALWAYS)),
+  )
+  if (cause.includes('cancellation')) await job.cancel()
+  await mesh.advance('2s')
+  answer()
+  await mesh.advance('2s')
+  expect([world.slice(-2), await job.open()]).toEqual([['booked', 'undone'], []])
+})
+
 describe('run F5', () => {
-  test('a cancellation aborts the step, is thrown once, and survives a crash', async () => {
+  test.each(RESTARTS)(
+    'it stays in force, and a new start waits for its end, through a %s',
+    async (_, restart) => {
+      const { mesh, job } = await begin(async (flow) => {
+        for (const n of [1, 2, 3]) {
+          await Promise.allSettled([flow.step(`mail ${n}`, does(`${n}`)), flow.sleep(`rest ${n}`, DAY)])
+          await flow.sleep(`pause ${n}`, DAY, ALWAYS)
+        }
+        await flow.step('tidy', does('tidy'), ALWAYS)
+      })
+      for (const _ of [1, 2])
+        expect([await job.cancel(), await job.start(), await job.start()]).toEqual([true, true, false])
+      await restart(mesh)
+      expect(await job.open()).toEqual(['cancelled', 'queued'])
+      await mesh.advance('10 days')
+      expect([world.join(), await job.open()]).toEqual(['1,tidy,1,2,3,tidy', []])
+    },
+  )
+
+  test.each([true, false])(
+    'a step in a `catch` fails the workflow until it says cancellable: %s',
+    async (cancellable) => {
+      let options = {}
+      const { mesh, job } = await begin((flow) =>
+        flow.sleep('rest', DAY).catch(() => flow.step('refund', does('refund'), options)),
+      )
+      await job.cancel()
+      await mesh.settle()
+      expect([await job.cancel(), await job.view()]).toEqual([
+        false,
+        expect.stringContaining('"refund" did not run'),
+      ])
+      options = { cancellable }
+      await retryAll(mesh)
+      expect([world, await job.open()]).toEqual([cancellable ? [] : ['refund'], []])
+    },
+  )
+
+  test('a cancellation aborts the step, and survives a crash', async () => {
     const { mesh, job } = await begin(async (flow, job) => {
       try {
         await flow.step('model', (step) => {
@@ -230,8 +319,8 @@ describe('run F5', () => {
           return hangs(step)
         })
       } finally {
-        await flow.sleep('tidy', 60_000)
-        await flow.turn('end', () => job.note('end'))
+        await flow.sleep('tidy', 60_000, ALWAYS)
+        await flow.turn('end', () => job.note('end'), ALWAYS)
       }
     })
     expect([await job.view(), await job.cancel()]).toEqual(['half running', true])
@@ -262,7 +351,7 @@ describe('run F5', () => {
     const { mesh, job } = await begin(async (flow, job) => {
       const first = await flow.step('refund', () => refunded.promise, { cancellable: false })
       const second = await flow.step('mail', does('mail')).catch(codeOf)
-      await flow.turn('end', () => job.note([first, second]))
+      await flow.turn('end', () => job.note([first, second]), ALWAYS)
     })
     await job.cancel()
     refunded.resolve('refunded')

@@ -1,7 +1,7 @@
 // What a running call does to its actor's workflows. These are only changes of the agenda: ../workflow/ follows them.
 
 import type { Agenda, AgendaChange } from '../../../checkpoint/records/agenda.ts'
-import type { WorkflowHead } from '../../../checkpoint/records/workflows.ts'
+import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { AgendaFullError, BadInputError, UnknownMethodError } from '../../api/errors.ts'
 import type { WorkflowsView } from '../../api/running-call.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
@@ -25,19 +25,33 @@ export const workflowStatus = ({
   id,
   method,
   startedAt,
-  cancellation,
+  isCancelled,
   failure,
 }: WorkflowHead): WorkflowStatus => ({
   id,
   method,
-  status: failure ? 'failed' : cancellation ? 'cancelled' : 'running',
+  status: failure ? 'failed' : isCancelled ? 'cancelled' : 'running',
   startedAt,
   ...(failure && { error: failure.text }),
 })
 
+const withQueued = (head: WorkflowHead): WorkflowStatus[] =>
+  head.next
+    ? [workflowStatus(head), { ...workflowStatus(head.next), status: 'queued' }]
+    : [workflowStatus(head)]
+
+/** Removes a workflow, and begins the one that has waited for its ID. */
+export const endOf = ({ id, next }: WorkflowHead): AgendaChange[] =>
+  next
+    ? [
+        ['finished', id],
+        ['workflow', next],
+      ]
+    : [['finished', id]]
+
 /** For a read that begins now, and may ask when they have changed. */
 export function listerOf({ workflows: { heads } }: Agenda): () => readonly WorkflowStatus[] {
-  return () => heads.map(workflowStatus)
+  return () => heads.flatMap(withQueued)
 }
 
 export class WorkflowsDraft implements WorkflowsView {
@@ -59,45 +73,46 @@ export class WorkflowsDraft implements WorkflowsView {
     checkRunnable(info, method)
     const args = storedArguments('a workflow', info.name, method, values)
     const before = this.#heads.get(id)
-    if (before !== undefined && before.failure === undefined && before.key !== this.own) return false
+    const open = before?.failure === undefined ? before : undefined
+    const isOwn = open?.key === this.own
+    // A loop must not escape from its cancellation by starting its successor.
+    if (open !== undefined && (open.isCancelled ? isOwn || open.next !== undefined : !isOwn)) return false
     if (before === undefined && this.#heads.size >= MAX_WORKFLOWS)
       throw new AgendaFullError(
         `${info.name} has ${MAX_WORKFLOWS} open or failed workflows, which is its limit. Give each job an actor of its own, or keep a list in the state that one workflow works through`,
       )
-    if (before !== undefined) this.#remove(before)
+    if (before !== undefined && !open?.isCancelled) this.#remove(before)
     const n = take()
-    // A loop must not escape from its cancellation by starting its successor.
-    const isCancelled = before?.failure === undefined && before?.cancellation === 'wanted'
     const head = { id, key: keyOf(n), method, args, startedAt: Math.floor(wall()), ...traceForLater() }
-    this.#set(isCancelled ? { ...head, cancellation: 'wanted' } : head, n)
+    this.#set(open?.isCancelled ? { ...open, next: head } : head, n)
     return true
   }
 
   cancel(id: string): boolean {
     const head = this.#heads.get(id)
-    if (head?.failure !== undefined) this.#remove(head)
-    // A second click on "stop" must not interrupt what undoes the work.
-    else if (head === undefined || head.cancellation !== undefined) return false
-    else this.#set({ ...head, cancellation: 'wanted' })
+    // A second click on "stop" must not remove what undoes the work, even if that has failed.
+    if (head === undefined || (head.isCancelled && head.next === undefined)) return false
+    if (head.failure !== undefined && !head.isCancelled) this.#remove(head)
+    else this.#set({ ...head, isCancelled: true, next: undefined })
     return true
   }
 
   list(): readonly WorkflowStatus[] {
-    return [...this.#heads.values()].map(workflowStatus)
+    return [...this.#heads.values()].flatMap(withQueued)
   }
 
   /** Carries out what somebody has decided about a dead letter, unless its workflow was replaced meanwhile. */
   resolve(how: 'retry' | 'drop', id: string, key: string): void {
     const workflow = this.#init.agenda.workflows.get(id)
     if (workflow?.head.key !== key || workflow.head.failure === undefined) return
-    if (how === 'drop') return void this.#changes.push(['finished', id])
+    if (how === 'drop') return void this.#changes.push(...endOf(workflow.head))
     this.#set({ ...workflow.head, failure: undefined })
     const steps = [...workflow.steps.values()]
-    const lastBegun = Math.max(...steps.map(({ tick }) => tick))
+    const lastBegun = Math.max(...steps.filter((step) => !isSkipped(step)).map(({ tick }) => tick))
     for (const step of steps) {
       // If a name has begun after an error, the code has reacted to it, perhaps by undoing the steps before.
       const isStuck = step.end ? step.end.how === 'failed' && step.end.tick > lastBegun : step.kind === 'step'
-      if (isStuck)
+      if (isStuck || isSkipped(step))
         this.#changes.push([
           'step',
           id,
@@ -117,6 +132,10 @@ export class WorkflowsDraft implements WorkflowsView {
     if (failure !== undefined) this.#changes.push(this.#init.withdrawLetter(this.#init.take(), key))
   }
 }
+
+/** A cancellation has kept its function from running. Corrected code may declare that it has to run. */
+const isSkipped = ({ kind, attempts, end }: StepEntry): boolean =>
+  end?.how === 'cancelled' && attempts === 0 && (kind === 'step' || kind === 'turn')
 
 /** Throws if the class cannot run that method as a workflow. */
 export function checkRunnable({ name, allMethods, generators, ownState }: TypeInfo, method: string): void {

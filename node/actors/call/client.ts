@@ -281,7 +281,8 @@ export class Client {
       timeoutMs: Math.min(timeoutMs, leftMs),
       ...(leftMs < timeoutMs && { isForAnother: true as const }),
       retries: options.maxRetries ?? target.info?.maxRetries ?? -1,
-      signal,
+      // A step that is told to stop still waits for its calls, or what undoes them could overtake them (run F7).
+      signal: how === 'call' && scope?.flow !== undefined ? options.signal : signal,
       ...(isTooLate && { isTooLate: true as const }),
       ...(how === 'system' && { system: true as const }),
       ...(options.durability && { durability: options.durability }),

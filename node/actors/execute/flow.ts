@@ -6,10 +6,10 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { BadInputError, StateError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
-import type { Step, StepOptions, TurnOptions, Workflow } from '../../api/workflow-types.ts'
+import type { Step, StepOptions, TurnOptions, UntilOptions, Workflow } from '../../api/workflow-types.ts'
 import { MAX_AHEAD_MS, MAX_TIMEOUT_MS } from '../../timing.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
-import type { NameOptions } from '../messages/flow-requests.ts'
+import type { NameMarks, NameOptions } from '../messages/flow-requests.ts'
 import { type RetryPolicy, retryPolicyOf } from '../type/retry-policy.ts'
 
 /** Longer than a model takes for an answer. */
@@ -66,18 +66,21 @@ export class Flows {
         reach(name, () => [attemptsOf(functionOf(name, work)), stepOptions(name, options, this.#retry)]),
       turn: (name, work, options = {}) =>
         reach(name, () => {
-          checkNames(options, { cancellable: true }, 'options')
-          return [atOnce(name, work), { kind: 'turn', ms: undefined, ...cancelling(options) }]
+          checkNames(options, MARKS, 'options')
+          return [atOnce(name, work), { kind: 'turn', ms: undefined, ...marksOf(options) }]
         }),
-      until: (name: string, look: () => unknown, options: { readonly timeoutMs?: number } = {}) =>
+      until: (name: string, look: () => unknown, options: UntilOptions = {}) =>
         reach(name, () => {
-          checkNames(options, { timeoutMs: true }, 'options')
+          checkNames(options, { ...MARKS, timeoutMs: true }, 'options')
           const ms = options.timeoutMs === undefined ? undefined : durationOf(name, options.timeoutMs)
           const looking = atOnce(name, look)
-          return [() => unlessMissing(looking()), { kind: 'until', ms, isCancellable: true }]
+          return [() => unlessMissing(looking()), { kind: 'until', ms, ...marksOf(options) }]
         }),
-      sleep: (name, ms) =>
-        reach(name, () => [() => {}, { kind: 'sleep', ms: durationOf(name, ms), isCancellable: true }]),
+      sleep: (name, ms, options = {}) =>
+        reach(name, () => {
+          checkNames(options, MARKS, 'options')
+          return [() => {}, { kind: 'sleep', ms: durationOf(name, ms), ...marksOf(options) }]
+        }),
     }
   }
 }
@@ -87,7 +90,8 @@ const never = (): Promise<never> => new Promise(() => {})
 
 const unlessMissing = (found: unknown): unknown => (found === false || found === null ? undefined : found)
 
-const cancelling = ({ cancellable }: TurnOptions) => ({ isCancellable: cancellable !== false })
+const MARKS = { cancellable: true } as const
+const marksOf = ({ cancellable }: TurnOptions): NameMarks => ({ cancellable })
 
 /** With a key and a number, the closure makes an attempt. Without, it runs the updates of the last one. */
 function attemptsOf(work: (step: Step) => unknown): Closure {
@@ -99,8 +103,7 @@ function attemptsOf(work: (step: Step) => unknown): Closure {
     const own: typeof waiting = []
     waiting = own
     const update: Step['update'] = (change) => {
-      if (scope.open && !signal.aborted && own.push(atOnce('update', change)) === 1)
-        void scope.flow!.ask({ kind: 'update' })
+      if (scope.open && own.push(atOnce('update', change)) === 1) void scope.flow!.ask({ kind: 'update' })
     }
     return work({ key, attempt, signal, update })
   }
@@ -143,7 +146,7 @@ function checkName(name: string, used: ReadonlyMap<string, unknown>, { flow }: C
 }
 
 function stepOptions(name: string, options: StepOptions, usual: RetryPolicy): NameOptions {
-  checkNames(options, { ...usual, timeoutMs: true, cancellable: true }, 'options')
+  checkNames(options, { ...usual, ...MARKS, timeoutMs: true }, 'options')
   const { timeoutMs: ms = STEP_MS, cancellable: _, ...retry } = options
   if (typeof ms !== 'number' || !(ms > 0))
     throw new BadInputError(`timeoutMs of "${name}" is ${inspect(ms)}: give a number of milliseconds above 0`)
@@ -151,7 +154,7 @@ function stepOptions(name: string, options: StepOptions, usual: RetryPolicy): Na
     kind: 'step',
     ms: Math.min(ms, MAX_TIMEOUT_MS),
     retry: retryPolicyOf(`"${name}": options`, retry, usual),
-    ...cancelling(options),
+    ...marksOf(options),
   }
 }
 

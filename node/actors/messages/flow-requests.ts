@@ -6,10 +6,16 @@ import type { ErrorFrame } from './remote-error.ts'
 /** The code has reached a name. `closure` is the number under which the executor keeps its function. */
 export type NameRequest = { readonly name: string; readonly closure: number } & NameOptions
 
-export type NameOptions = { readonly isCancellable: boolean } & (
-  | { readonly kind: 'step'; readonly ms: number; readonly retry: Required<RetryOptions> }
-  | { readonly kind: 'turn' | 'until' | 'sleep'; readonly ms: number | undefined }
-)
+export interface NameMarks {
+  /** Undefined if the code does not say. */
+  readonly cancellable: boolean | undefined
+}
+
+export type NameOptions = NameMarks &
+  (
+    | { readonly kind: 'step'; readonly ms: number; readonly retry: Required<RetryOptions> }
+    | { readonly kind: 'turn' | 'until' | 'sleep'; readonly ms: number | undefined }
+  )
 
 export type FlowRequest =
   | NameRequest

@@ -288,10 +288,14 @@ export class Working extends Actor<{ notes: string[] }> {
   }
   async _work(flow: Workflow): Promise<void> {
     await Promise.allSettled(['a', 'b', 'c'].map((name) => flow.until(name, () => false)))
-    await flow.step('exit', ({ attempt, update }) => {
-      if (attempt === 1) process.exit(1)
-      update(() => this.state.notes.push(`attempt ${attempt}`))
-    })
-    await flow.turn('end', () => this.state.notes.push('end'))
+    await flow.step(
+      'exit',
+      ({ attempt, update }) => {
+        if (attempt === 1) process.exit(1)
+        update(() => this.state.notes.push(`attempt ${attempt}`))
+      },
+      { cancellable: false },
+    )
+    await flow.turn('end', () => this.state.notes.push('end'), { cancellable: false })
   }
 }

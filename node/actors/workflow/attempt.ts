@@ -16,6 +16,8 @@ import { invoke, NOTED, type WorkflowParts } from './parts.ts'
 
 /** Tokens look fluent at this pace, and cost twenty records a second at most. */
 const UPDATE_MS = 50
+/** Undoing waits this long for a function that goes on after its time limit. Most clients of HTTP give up within it. */
+const OVERTIME_MS = 60_000
 
 /** How code of a workflow has ended. The result is encoded. */
 export type Ending =
@@ -32,6 +34,8 @@ export class Attempt {
   #updates: 'none' | 'gathering' | 'due' = 'none'
   #isOver = false
   ending: Ending | undefined
+  /** Its function has begun and not returned, and is still worth waiting for. */
+  isAtWork = false
 
   constructor(parts: WorkflowParts, wake: () => void) {
     this.#parts = parts
@@ -59,6 +63,7 @@ export class Attempt {
       this.fail({ error: toFrame(tooLong(name, limitMs)) }),
     )
     const args = encode([hash('sha256', `${key} ${name}`).slice(0, 32), attempt])
+    this.isAtWork = true
     const outcome = await invoke(
       this.#parts,
       { kind: 'step', method, closure, args },
@@ -74,6 +79,7 @@ export class Attempt {
         flow: { place: 'step', ask: (request) => this.#hear(request) },
       },
     )
+    this.#stopWaiting()
     if (!this.#isOver) this.#end(outcome)
   }
 
@@ -92,6 +98,14 @@ export class Attempt {
   fail(ending: Ending): void {
     this.#end(ending)
     this.abort()
+    if (this.isAtWork)
+      this.#timer = this.#parts.services.clock.setTimer(OVERTIME_MS, () => this.#stopWaiting())
+  }
+
+  /** Asks its function to stop. One that has not begun never does, and `error` is its outcome. */
+  cancel(error: ErrorFrame): void {
+    if (this.isAtWork) this.#cancellation.cancel()
+    else if (!this.#isOver) this.fail({ error })
   }
 
   /** Nobody takes its updates any more, or an outcome that it does not have yet. */
@@ -99,6 +113,12 @@ export class Attempt {
     this.#close('INTERRUPTED')
     this.#updates = 'none'
     this.#cancellation.cancel()
+  }
+
+  #stopWaiting(): void {
+    this.isAtWork = false
+    this.#timer?.cancel()
+    this.#wake()
   }
 
   #hear(request: FlowRequest): Promise<Uint8Array> {

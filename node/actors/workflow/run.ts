@@ -6,8 +6,10 @@
 //     before, and the next one knows of the attempt.
 //  F3 A turn's change, its outcome, and the end of the workflow that follows from it, are one record.
 //  F4 All attempts of a step have one number, so its calls to actors take effect once.
-//  F5 A cancellation is the outcome of the names that are open, or else of the next one. It never replaces a result.
+//  F5 A cancellation is the outcome of all cancellable names, open or later, once their attempts have ended. It never
+//     replaces a result.
 //  F6 A mistake in the program is no outcome. The workflow fails, and its code gets no further.
+//  F7 What the code asks for after an error may undo the steps beside it, so it waits for them.
 
 import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import { decode, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
@@ -29,7 +31,7 @@ import {
 import { sleep } from '../../timing.ts'
 import { causeOf } from '../agenda/failed-work.ts'
 import { MAX_NAMES, MAX_RESULT_BYTES, MOVE_PAUSE_MS } from '../agenda/limits.ts'
-import { checkRunnable } from '../agenda/workflows-draft.ts'
+import { checkRunnable, endOf } from '../agenda/workflows-draft.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import type { FlowRequest, NameRequest } from '../messages/flow-requests.ts'
 import { errorFrame } from '../messages/frames.ts'
@@ -51,6 +53,10 @@ const MISTAKES: ReadonlySet<string | undefined> = new Set([
 /** A name for which the code waits. */
 interface Open extends PromiseWithResolvers<Uint8Array> {
   readonly request: NameRequest
+  /** If the code has asked for it in answer to an error: the steps that were open then (F7). */
+  readonly after: readonly Open[] | undefined
+  /** The code has asked for it although it had got the cancellation. */
+  readonly isLate: boolean
   attempt?: Attempt | undefined
   /** An `until` has found nothing in the present state. */
   hasLooked?: boolean
@@ -69,6 +75,13 @@ export class WorkflowRun {
   readonly #steps: WorkflowEntry['steps']
   readonly #mayBeginSteps: () => boolean
   readonly #open = new Set<Open>()
+  /** Attempts that have failed while their functions went on. */
+  #overdue: readonly Attempt[] = []
+  /** While the code answers to an error: the open steps. */
+  #besideError: readonly Open[] | undefined
+  #hasThrownCancellation = false
+  /** Late steps and turns that were cancelled, and do not say whether they should be. */
+  readonly #skipped: string[] = []
   /** Cancelled when this run is over. */
   readonly #life = new Cancellation()
   #head: WorkflowHead
@@ -104,7 +117,11 @@ export class WorkflowRun {
   /** When it needs its next turn, if nothing else happens. */
   get dueAt(): number {
     if (this.#phase !== 'waiting' || !this.#mayBeginSteps()) return Infinity
-    return Math.min(...this.#wanted().map((open) => this.#stored(open)?.dueAt ?? Infinity))
+    return Math.min(
+      ...this.#wanted()
+        .filter((open) => !this.#isCancelled(open))
+        .map((open) => this.#stored(open)?.dueAt ?? Infinity),
+    )
   }
 
   /** `isResumed`: an earlier object has run it. Rejects if the actor ends here. */
@@ -139,7 +156,7 @@ export class WorkflowRun {
 
   /** Its entry in the agenda may have changed. */
   follow(head: WorkflowHead): void {
-    if (head.cancellation !== this.#head.cancellation) this.wake()
+    if (head.isCancelled !== this.#head.isCancelled) this.wake()
     this.#head = head
   }
 
@@ -153,7 +170,7 @@ export class WorkflowRun {
   /** Its promises never settle, so none of its `catch` and `finally` blocks run. */
   stop(isLost = false): void {
     this.#life.cancel()
-    for (const attempt of this.attempts) attempt.abort()
+    for (const attempt of [...this.attempts, ...this.#overdue]) attempt.abort()
     this.attempts.clear()
     this.#open.clear()
     this.#endTrial?.(isLost)
@@ -182,6 +199,10 @@ export class WorkflowRun {
     return this.#ending !== undefined && 'error' in this.#ending
   }
 
+  get #hasOverdue(): boolean {
+    return this.#overdue.some(({ isAtWork }) => isAtWork)
+  }
+
   get #now(): number {
     return this.#parts.services.clock.wall()
   }
@@ -189,9 +210,14 @@ export class WorkflowRun {
   #hear(request: FlowRequest): Promise<Uint8Array> {
     if (request.kind === 'mistake') this.#mistake(request.error)
     if (request.kind === 'mistake' || request.kind === 'update') return NOTED
-    const open: Open = { request, ...Promise.withResolvers() }
+    const open: Open = {
+      request,
+      after: this.#besideError,
+      isLate: this.#hasThrownCancellation,
+      ...Promise.withResolvers(),
+    }
     const kind = this.#stored(open)?.kind
-    if (kind === undefined && ++this.#names > MAX_NAMES) this.#mistake(toFrame(tooManyNames()))
+    if (kind === undefined && ++this.#names > MAX_NAMES) this.#mistake(toFrame(tooManyNames(open)))
     else if (kind !== undefined && kind !== request.kind) this.#mistake(toFrame(otherKind(request, kind)))
     else if (!this.#isOver) this.#open.add(open)
     this.wake()
@@ -216,24 +242,37 @@ export class WorkflowRun {
     )
   }
 
+  /** The wanted names that need not wait for others (F7). */
+  #ready(): readonly Open[] {
+    const isReaction = (open: Open): boolean => open.after !== undefined && this.#stored(open) === undefined
+    return this.#wanted().filter((open) => {
+      if (!isReaction(open)) return true
+      // This may be one of many workers that goes on to its next job, so it does not wait for the later jobs of the others.
+      if (open.request.cancellable !== false) return !open.after!.some((step) => this.#open.has(step))
+      return !this.#hasOverdue && this.#openSteps().every(isReaction)
+    })
+  }
+
+  #openSteps(): readonly Open[] {
+    return [...this.#open].filter(({ request }) => request.kind === 'step')
+  }
+
   async #turn(): Promise<void> {
     // The first name has asked for this turn, and those beside it may be on their way (F1, F5).
     if (this.#turns++ === 0) await this.#letCodeRun()
     await this.#replay()
     await this.#update()
-    const { cancellation } = this.#head
     await this.#endNames()
     if (this.#isOver) return
-    const more: AgendaChange[] = this.#head.cancellation === cancellation ? [] : [['workflow', this.#head]]
     const { id } = this.#head
     // A turn that has replaced or cancelled its own workflow is recorded first.
     if (this.#change?.agenda.some(([kind, head]) => kind === 'workflow' && head.id === id))
-      return this.#commit(more)
+      return this.#commit([])
     await this.#replay()
     if (this.#isOver) return
     if (this.#ending !== undefined && this.#wanted().length === 0) return this.#finish(this.#ending) // F3
-    const begun = this.#wanted().filter((open) => this.#begin(open))
-    this.#commit(more)
+    const begun = this.#ready().filter((open) => this.#begin(open))
+    this.#commit([])
     for (const open of begun) this.#attempt(open)
   }
 
@@ -247,9 +286,18 @@ export class WorkflowRun {
       this.#open.delete(first)
       if (this.#hasFailed) continue // F6
       if (end.how === 'done') first.resolve(end.value)
-      else first.reject(this.#errorOf(errorFrame(decode(end.value))))
+      else this.#throw(first, end)
       await this.#letCodeRun()
+      this.#besideError = undefined
     }
+  }
+
+  #throw({ request: { name, kind, cancellable }, isLate, reject }: Open, { how, value }: StepEnd): void {
+    this.#besideError = this.#openSteps()
+    reject(this.#errorOf(errorFrame(decode(value))))
+    if (how !== 'cancelled') return
+    this.#hasThrownCancellation = true
+    if (isLate && cancellable === undefined && (kind === 'step' || kind === 'turn')) this.#skipped.push(name)
   }
 
   /** Resolves when all that the code asks for next is here. A worker answers in order, so an empty run shows that. */
@@ -263,8 +311,7 @@ export class WorkflowRun {
   async #update(): Promise<void> {
     for (const open of this.#open) {
       const { attempt } = open
-      if ((this.#isCancelled(open) && attempt?.ending === undefined) || attempt?.takeUpdates() !== true)
-        continue
+      if (attempt?.takeUpdates() !== true) continue
       const ending = await this.#runInTurn(open)
       if (this.#isOver) return
       if ('error' in ending) attempt.fail(ending)
@@ -274,28 +321,31 @@ export class WorkflowRun {
 
   /** Ends the first name that can end now, or all that are cancelled. */
   async #endNames(): Promise<void> {
+    const cancelled = this.#wanted().filter(
+      (open) => this.#isCancelled(open) && this.#stored(open)?.end === undefined,
+    )
+    for (const { attempt, request } of cancelled) attempt?.cancel(this.#cancellationAt(request.name))
     const ended = [...this.#open].find(({ attempt }) => attempt?.ending !== undefined)
     if (ended?.attempt?.hasUpdates) return // It has ended just now. They come first, in the next turn.
     if (ended !== undefined) return this.#attempted(ended, ended.attempt!.ending!) // F5
-    const wanted = this.#wanted().filter((open) => this.#stored(open)?.end === undefined)
-    const cancelled = wanted.filter((open) => this.#isCancelled(open))
-    if (cancelled.length > 0) return this.#cancel(cancelled)
-    for (const open of wanted) if (this.#isOver || (await this.#tryToEnd(open))) return
-  }
-
-  #isCancelled({ request }: Open): boolean {
-    return this.#head.cancellation === 'wanted' && request.isCancellable
+    if (cancelled.length > 0 && cancelled.every(({ attempt }) => attempt === undefined)) {
+      for (const open of cancelled)
+        this.#end(open, 'cancelled', encode(this.#cancellationAt(open.request.name)))
+      return
+    }
+    const others = this.#ready().filter(
+      (open) => !this.#isCancelled(open) && this.#stored(open)?.end === undefined,
+    )
+    for (const open of others) if (this.#isOver || (await this.#tryToEnd(open))) return
   }
 
   /** F5 */
-  #cancel(names: readonly Open[]): void {
-    const error = new WorkflowCancelledError(`the workflow "${this.#head.id}" was cancelled`)
-    for (const open of names) {
-      open.attempt?.abort()
-      open.attempt = undefined
-      this.#end(open, 'cancelled', encode(toFrame(error)))
-    }
-    this.#head = { ...this.#head, cancellation: 'thrown' }
+  #isCancelled({ request }: Open): boolean {
+    return this.#head.isCancelled === true && request.cancellable !== false
+  }
+
+  #cancellationAt(name: string): ErrorFrame {
+    return toFrame(new WorkflowCancelledError(`the workflow "${this.#head.id}" was cancelled at "${name}"`))
   }
 
   /** False if the name goes on waiting. */
@@ -344,7 +394,9 @@ export class WorkflowRun {
     const { request, attempt } = open
     const { attempts } = this.#stored(open)!
     open.attempt = undefined
+    if (attempt?.isAtWork) this.#overdue = [...this.#overdue.filter(({ isAtWork }) => isAtWork), attempt]
     if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
+    if (this.#isCancelled(open)) return this.#noteError(open, ending.error, undefined)
     const error = this.#errorOf(ending.error)
     if (attempts >= request.retry.attempts || error instanceof PublicError) return this.#settle(open, ending)
     // An attempt that was lost with its host says nothing about the service.
@@ -402,16 +454,27 @@ export class WorkflowRun {
   }
 
   #finish(ending: Ending): void {
-    const { entry, log, agenda, services, events, warn } = this.#parts
-    const { id, key, method, args, cancellation } = this.#head
-    if ('result' in ending || (cancellation === 'thrown' && ending.error.code === 'WORKFLOW_CANCELLED')) {
-      this.#changedSteps.clear()
-      return this.#commit([['finished', id]])
+    const { id, isCancelled } = this.#head
+    if ('error' in ending) {
+      const { error } = ending
+      if (!isCancelled || error.code !== 'WORKFLOW_CANCELLED') return this.#fail(error)
+      // It may be a refund in a `catch`, which must not be left out quietly.
+      const name = this.#skipped.find((name) => this.#cancellationAt(name).message === error.message)
+      if (name !== undefined) return this.#fail(toFrame(skipped(name)))
     }
+    const last = this.#skipped.at(-1)
+    if (last !== undefined) this.#parts.warn(`the workflow "${id}" has ended`, skipped(last))
+    this.#changedSteps.clear()
+    this.#commit(endOf(this.#head))
+  }
+
+  #fail(frame: ErrorFrame): void {
+    const { entry, log, agenda, services, events, warn } = this.#parts
+    const { id, key, method, args } = this.#head
     // It may wait for weeks, and an open number makes other actors keep the results of all later calls.
     const steps = [...new Map([...this.#steps, ...this.#changedSteps]).values()]
     for (const step of steps) if (step.n > 0) this.#changedSteps.set(step.name, { ...step, n: 0 })
-    const error = this.#errorOf(ending.error)
+    const error = this.#errorOf(frame)
     const { key: actor, incarnation } = entry
     const letter = services.deadLetter(agenda.numberOf(undefined).n, {
       origin: { from: actor, workflow: [id, key] },
@@ -423,7 +486,7 @@ export class WorkflowRun {
       attempts: steps.findLast(({ end }) => end?.how === 'failed')?.attempts || 1,
       ...causeOf(error),
     })
-    this.#commit([['workflow', { ...this.#head, failure: this.#setback(ending.error) }], letter])
+    this.#commit([['workflow', { ...this.#head, failure: this.#setback(frame) }], letter])
     log.whenDurable(log.sequence).then(
       () => {
         warn(`the workflow "${id}" failed, and becomes a dead letter (see "mesh dead-letters")`, error)
@@ -482,9 +545,16 @@ const interrupted = (name: string, isLast: boolean): Error =>
     `the actor lost or left its host during the step "${name}", which may have had its effect${isLast ? ". Ask the service, or allow more attempts and give it the step's key" : ''}`,
   )
 
-const tooManyNames = (): Error =>
+const tooManyNames = ({ isLate }: Open): Error =>
   new AgendaFullError(
-    `a workflow has ${MAX_NAMES} names, which is its limit. End a long loop with a turn that starts its successor: await flow.turn('next', () => this.workflows.start(flow.id, this._method, …))`,
+    isLate
+      ? `a cancelled workflow has gone on for ${MAX_NAMES} names. Leave its loop when an error has the code WORKFLOW_CANCELLED`
+      : `a workflow has ${MAX_NAMES} names, which is its limit. End a long loop with a turn that starts its successor: await flow.turn('next', () => this.workflows.start(flow.id, this._method, …))`,
+  )
+
+const skipped = (name: string): Error =>
+  new BadInputError(
+    `"${name}" did not run, because a cancellation stays in force after it was caught. Give it { cancellable: false } if it undoes or saves something, or { cancellable: true } if it should be left out`,
   )
 
 const otherKind = ({ name, kind }: NameRequest, before: string): Error =>
