@@ -158,6 +158,7 @@ export { type Waited, type WaitOptions, wait } from './api/wait.ts'
 export type { Presence, Watch, WatchState } from './api/watch.ts'
 export type {
   Step,
+  StepLimit,
   StepOptions,
   StepStatus,
   TurnOptions,

@@ -21,7 +21,7 @@ import {
   TRACES,
 } from '../node/actors/messages/journal-questions.ts'
 import { Runtime } from '../node/actors/runtime.ts'
-import { DEAD_LETTERS_TYPE } from '../node/actors/type/reserved.ts'
+import { DEAD_LETTERS_TYPE, LIMITS_TYPE } from '../node/actors/type/reserved.ts'
 import type { ActorClasses } from '../node/api/actor.ts'
 import { type MeshHandle, type Question, question } from '../node/driver/mesh-handle.ts'
 import { describeKeys } from '../node/encryption-key.ts'
@@ -93,7 +93,7 @@ export class ActorMesh {
       (self) =>
         new SimMesh({
           seed: options.seed ?? 1,
-          types: [KV_TYPE, DEAD_LETTERS_TYPE, 'Ledger', 'WideLedger'],
+          types: [KV_TYPE, LIMITS_TYPE, DEAD_LETTERS_TYPE, 'Ledger', 'WideLedger'],
           ...(options.settings ? { settings: options.settings } : {}),
           describe: (id) => ({ ...options.describe?.(id), ...describeKeys(ciphersOf(options, id)) }),
           onStart: (peer) => self.#start(peer),

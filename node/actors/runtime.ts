@@ -27,6 +27,7 @@ import { defaultLimits } from '../runtime-limits.ts'
 import { pollUntil, sleep } from '../timing.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { Activity } from './activation/activity.ts'
+import { isOver } from './activation/callers.ts'
 import { decodeInit } from './activation/system-calls.ts'
 import { DEAD_LETTERS } from './agenda/failed-work.ts'
 import type { HoldAlarm } from './agenda/services.ts'
@@ -54,11 +55,13 @@ import { BlockCache } from './journal/block-cache.ts'
 import { Indexes } from './journal/indexes.ts'
 import { JournalReader } from './journal/journal-reader.ts'
 import { KeyValue } from './kv/kv.ts'
+import { shardOf } from './kv/limits.ts'
 import { KV_TYPE, KvShard } from './kv/shard.ts'
+import type { LimitGrant } from './messages/limit-reports.ts'
 import { CLAIM, MEMBER } from './messages/member-questions.ts'
 import { Refs } from './refs.ts'
 import { ActorTypes } from './type/known-types.ts'
-import { refuseReserved } from './type/reserved.ts'
+import { LIMITS_TYPE, refuseReserved } from './type/reserved.ts'
 import { optionsOf, shardOptionsOf } from './type/type-info.ts'
 import { beginPresence } from './watch/presence.ts'
 import { Reader } from './watch/reader.ts'
@@ -66,6 +69,7 @@ import { Subscriptions } from './watch/subscriptions.ts'
 import { executorOpener } from './worker/open-executor.ts'
 import type { PeerCalls } from './worker/requests.ts'
 import { type StartThread, startWorkers } from './worker/thread.ts'
+import { limiterOn } from './workflow/limiter.ts'
 
 /** The hooks of a test mesh, which moves its clock only while somebody waits for the mesh. */
 export interface Harness {
@@ -155,7 +159,12 @@ export class Runtime {
     this.#cipher = init.ciphers?.length ? new Keyring(init.ciphers, () => mesh.registry?.keyId) : undefined
     this.#pause = init.pause ?? (() => sleep(clock, 0))
     this.#harness = init.harness
-    this.#types = new ActorTypes(init.types, [KvShard, deadLetterStoreOn({ mesh, clock })], init.harness)
+    const limiter = limiterOn(clock, (host) => isOver(mesh.registry, host))
+    this.#types = new ActorTypes(
+      init.types,
+      [KvShard, limiter, deadLetterStoreOn({ mesh, clock })],
+      init.harness,
+    )
     const cache = new BlockCache(RESTORE_CACHE_BYTES)
     this.#heapUsed = init.heapUsed ?? (() => 0)
     this.#indexes = new Indexes({
@@ -612,6 +621,12 @@ export class Runtime {
       events: this.#events,
       target: (key, bytes) => ({ ...this.#target(typeOfActor(key), nameOfActor(key), []), init: bytes }),
       deliver: (call, over) => this.#client.deliver(call, over),
+      reportUse: (...report) =>
+        this.#client.call(
+          this.#target(LIMITS_TYPE, shardOf(report[0].name), []),
+          'report',
+          report,
+        ) as Promise<LimitGrant>,
       holdAlarm: this.#harness?.holdAlarm,
       onChange: this.#harness?.onChange,
       isLeaving: () => this.#isLeaving,

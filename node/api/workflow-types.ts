@@ -86,6 +86,18 @@ export interface UntilOptions extends TurnOptions {
 export interface StepOptions extends RetryOptions, TurnOptions {
   /** An attempt fails with STEP_TIMEOUT after this many milliseconds. Default: ten minutes. */
   readonly timeoutMs?: number
+  /** Each attempt first waits for a place under this limit. That uses up neither an attempt nor its time. */
+  readonly limit?: StepLimit
+}
+
+/** Holds for all steps in the mesh that give its name. It needs at least one of the two numbers. */
+export interface StepLimit {
+  /** 1 to 256 characters. */
+  readonly name: string
+  /** At most this many attempts run at once: a whole number above 0. */
+  readonly concurrency?: number | undefined
+  /** At most this many attempts begin in any second. `1 / 60` is one in a minute. */
+  readonly perSecond?: number | undefined
 }
 
 /** One attempt of a step. */

@@ -10,7 +10,7 @@ import { majority } from '../../mesh/quorum.ts'
 import { keepsAnything } from '../../mesh/registry/copies.ts'
 import type { ActorEntry } from '../../mesh/registry/types.ts'
 import { KV_TYPE } from '../../node/actors/kv/shard.ts'
-import { DEAD_LETTERS_TYPE } from '../../node/actors/type/reserved.ts'
+import { DEAD_LETTERS_TYPE, LIMITS_TYPE } from '../../node/actors/type/reserved.ts'
 import { nameOf, SimMesh, type SimPeer } from '../../testnet/in-process/mesh.ts'
 import type { Fate } from '../../testnet/in-process/network.ts'
 import { seededRandom } from '../../testnet/random.ts'
@@ -123,6 +123,7 @@ export class World {
       founding: () => (this.#isVoting ? { expect: Math.min(3, peers.length), named: peers } : undefined),
       types: [
         KV_TYPE,
+        LIMITS_TYPE,
         DEAD_LETTERS_TYPE,
         'DaemonLedger',
         'Ledger',

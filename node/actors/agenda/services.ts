@@ -9,6 +9,7 @@ import type { Delivered } from '../call/client.ts'
 import type { OutgoingCallInit } from '../call/outgoing-call.ts'
 import type { Target } from '../call/target.ts'
 import type { FailedWork } from './failed-work.ts'
+import type { StepPlaces } from './places.ts'
 
 /** Lets a test mesh hold back an alarm that is due at this time of the wall clock. Undefined: it may run now. */
 export type HoldAlarm = (at: number) => Promise<void> | undefined
@@ -34,6 +35,7 @@ export interface AgendaServices {
   readonly deadLetter: (n: number, work: FailedWork) => AgendaChange
   /** The change that removes the dead letter of the workflow with that key. */
   readonly withdrawLetter: (n: number, key: string) => AgendaChange
+  readonly places: StepPlaces
   readonly meshId: () => string
   /** This peer is leaving, so a step that began now would be interrupted. */
   readonly isLeaving: () => boolean

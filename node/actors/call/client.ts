@@ -23,7 +23,7 @@ import { tracing } from '../../tracing.ts'
 import { typeOfError } from '../messages/error-type.ts'
 import type { Query } from '../messages/watch-frames.ts'
 import { checkDurability } from '../type/durability.ts'
-import { DEAD_LETTERS_TYPE } from '../type/reserved.ts'
+import { isForRuntime, LIMITS_TYPE } from '../type/reserved.ts'
 import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
@@ -162,7 +162,10 @@ export class Client {
     try {
       const scope = currentScope()
       const prepared = this.#prepare(scope, how, target, method, args, options)
-      const span = how === 'call' ? tracing.tracer?.call({ type: target.type, method }) : undefined
+      const span =
+        how === 'call' && target.type !== LIMITS_TYPE
+          ? tracing.tracer?.call({ type: target.type, method })
+          : undefined
       const call = span === undefined ? prepared : { ...prepared, trace: span.headers }
       return new Promise((resolve, reject) => {
         const done = (result: Result): void => {
@@ -269,8 +272,8 @@ export class Client {
       refuseKey(options, `restoring or copying ${target.key} is no call of a method`, 'Do it without one')
     const key = keyOf(options, method, encoded)
     const leftMs = scope === undefined ? timeoutMs : scope.deadline - this.#services.clock.now()
-    // An earlier send that fails now still becomes a dead letter.
-    const isTooLate = this.#isShut && scope === undefined && target.type !== DEAD_LETTERS_TYPE
+    // An earlier send that fails now still becomes a dead letter, and a step that ends frees its place.
+    const isTooLate = this.#isShut && scope === undefined && !isForRuntime(target.type)
     return {
       target,
       method,
@@ -318,9 +321,9 @@ export class Client {
     )
   }
 
-  /** A send that has failed must still become a dead letter. */
+  /** A send that has failed must still become a dead letter, and a place be freed. */
   #isFull({ target, timeoutMs }: OutgoingCallInit): boolean {
-    if (target.type === DEAD_LETTERS_TYPE) return false
+    if (isForRuntime(target.type)) return false
     return this.#pendingBytes >= this.#limits.pendingBytes || this.#window.refuses(target.key, timeoutMs)
   }
 

@@ -5,7 +5,7 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { amount, anything, bytes, count, list, object, text, where } from '../../../checkpoint/shapes.ts'
 import { isBoot, type PeerId, peerOfBoot, typeOfActor } from '../../../mesh/ids.ts'
 import type { CallFrame } from '../messages/frames.ts'
-import { DEAD_LETTERS_TYPE, isReserved } from '../type/reserved.ts'
+import { DEAD_LETTERS_TYPE, isReserved, LIMITS_TYPE } from '../type/reserved.ts'
 
 /** A year. The time of the retry must be one that a record can hold. */
 const MAX_PAUSE_MS = 365 * 24 * 3600_000
@@ -16,6 +16,7 @@ export const isCallOf = (peer: PeerId, { id: { caller } }: Pick<CallFrame, 'id'>
 export function isPlainCall(peer: PeerId, frame: CallFrame): boolean {
   const { system, alarm, chain, id, actor } = frame
   if (system || alarm || chain.length > 0 || id.path !== '' || !isCallOf(peer, frame)) return false
+  if (typeOfActor(actor) === LIMITS_TYPE) return false
   return typeOfActor(actor) !== DEAD_LETTERS_TYPE || isFailedSend(frame)
 }
 

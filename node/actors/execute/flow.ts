@@ -11,6 +11,7 @@ import { MAX_AHEAD_MS, MAX_TIMEOUT_MS } from '../../timing.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
 import type { NameMarks, NameOptions } from '../messages/flow-requests.ts'
 import { type RetryPolicy, retryPolicyOf } from '../type/retry-policy.ts'
+import { limitOf } from './step-limit.ts'
 
 /** Longer than a model takes for an answer. */
 const STEP_MS = 10 * 60_000
@@ -146,14 +147,15 @@ function checkName(name: string, used: ReadonlyMap<string, unknown>, { flow }: C
 }
 
 function stepOptions(name: string, options: StepOptions, usual: RetryPolicy): NameOptions {
-  checkNames(options, { ...usual, ...MARKS, timeoutMs: true }, 'options')
-  const { timeoutMs: ms = STEP_MS, cancellable: _, ...retry } = options
+  checkNames(options, { ...usual, ...MARKS, timeoutMs: true, limit: true }, 'options')
+  const { timeoutMs: ms = STEP_MS, cancellable: _, limit, ...retry } = options
   if (typeof ms !== 'number' || !(ms > 0))
     throw new BadInputError(`timeoutMs of "${name}" is ${inspect(ms)}: give a number of milliseconds above 0`)
   return {
     kind: 'step',
     ms: Math.min(ms, MAX_TIMEOUT_MS),
     retry: retryPolicyOf(`"${name}": options`, retry, usual),
+    limit: limitOf(name, limit),
     ...marksOf(options),
   }
 }

@@ -25,6 +25,7 @@ import { ActorTurns } from '../activation/turns.ts'
 import { Versions } from '../activation/versions.ts'
 import { WakeUps } from '../agenda/alarm-clock.ts'
 import { DEAD_LETTERS } from '../agenda/failed-work.ts'
+import { StepPlaces } from '../agenda/places.ts'
 import type { AgendaServices } from '../agenda/services.ts'
 import type { Target } from '../call/target.ts'
 import { type LookForCycle, Waits } from '../call/waits.ts'
@@ -33,6 +34,7 @@ import type { OpenExecutor } from '../execute/executor.ts'
 import type { HistoryReader } from '../journal/history-reader.ts'
 import type { JournalReader } from '../journal/journal-reader.ts'
 import { JournalWriter } from '../journal/journal-writer.ts'
+import type { ReportUse } from '../messages/limit-reports.ts'
 import { plainError, toFrame } from '../messages/remote-error.ts'
 import type { ActorTypes } from '../type/known-types.ts'
 import { HostedWatches } from '../watch/hosted-watches.ts'
@@ -52,6 +54,7 @@ export interface HomeInit extends Pick<HostInit, 'isOnDisk' | 'heapUsed'> {
   /** A target by its key, with encoded arguments for its first start. */
   readonly target: (key: ActorKey, init: Uint8Array) => Target
   readonly deliver: AgendaServices['deliver']
+  readonly reportUse: ReportUse
   readonly holdAlarm: AgendaServices['holdAlarm']
   readonly isLeaving: AgendaServices['isLeaving']
   readonly makeRef: MakeRef
@@ -152,7 +155,7 @@ export function makeHome(init: HomeInit): Home {
 }
 
 function agendaServices(
-  { mesh, clock, logger, events, makeRef, target, deliver, holdAlarm, isLeaving }: HomeInit,
+  { mesh, clock, logger, events, makeRef, target, deliver, holdAlarm, isLeaving, reportUse }: HomeInit,
   wakeUps: WakeUps,
 ): AgendaServices {
   const toDeadLetters =
@@ -176,6 +179,7 @@ function agendaServices(
     holdAlarm,
     wakeAt: (actor, at) => wakeUps.set(actor, at),
     isLeaving,
+    places: new StepPlaces(clock, mesh.boot, reportUse),
     meshId: () => mesh.registry?.meshId ?? '',
     deadLetter: toDeadLetters('keep'),
     withdrawLetter: toDeadLetters('withdraw'),

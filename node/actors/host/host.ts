@@ -126,7 +126,7 @@ export class Host {
 
   /** No actor here is due before this time of the wall clock. */
   get nextAlarmAt(): number {
-    return Math.min(this.#init.wakeUps.next, this.#waker.next)
+    return Math.min(this.#init.wakeUps.next, this.#waker.next, this.#init.agenda.places.next)
   }
 
   /** Until {@link goOn}, accepts only calls that other calls make. */
@@ -173,7 +173,7 @@ export class Host {
   }
 
   get hasBusyWorkflows(): boolean {
-    return [...this.#activations.values()].some(({ live }) => live?.workflows?.isQuiet === false)
+    return [...this.#activations.values()].some(({ live }) => live?.workflows?.isBusy)
   }
 
   /** Begins no more alarms and sends of the actors in memory. They are stored, and wait for the next start. */
@@ -431,6 +431,7 @@ export class Host {
     this.#init.restarts.stop()
     this.#init.trials.stop()
     this.#init.versions.stop()
+    this.#init.agenda.places.stop()
     this.#init.wakeUps.stop()
     this.#waker.stop()
     this.#init.journals.stop()

@@ -1,6 +1,7 @@
 // What the code of a workflow asks of its host. It is plain data, because the code may run in another thread.
 
 import type { RetryOptions } from '../../api/actor-options.ts'
+import type { StepLimit } from '../../api/workflow-types.ts'
 import type { ErrorFrame } from './remote-error.ts'
 
 /** The code has reached a name. `closure` is the number under which the executor keeps its function. */
@@ -13,7 +14,12 @@ export interface NameMarks {
 
 export type NameOptions = NameMarks &
   (
-    | { readonly kind: 'step'; readonly ms: number; readonly retry: Required<RetryOptions> }
+    | {
+        readonly kind: 'step'
+        readonly ms: number
+        readonly retry: Required<RetryOptions>
+        readonly limit: StepLimit | undefined
+      }
     | { readonly kind: 'turn' | 'until' | 'sleep'; readonly ms: number | undefined }
   )
 

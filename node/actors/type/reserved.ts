@@ -6,6 +6,7 @@ import { BadInputError } from '../../api/errors.ts'
 const PREFIX = 'mesh:'
 
 export const DEAD_LETTERS_TYPE = `${PREFIX}dead-letters`
+export const LIMITS_TYPE = `${PREFIX}limits`
 
 /** Marks the mesh's own classes. Apps cannot name this symbol. */
 export const BUILT_IN: unique symbol = Symbol('built-in')
@@ -19,6 +20,9 @@ export interface BuiltInActor {
 }
 
 export const isReserved = (type: string): boolean => type.startsWith(PREFIX)
+
+/** The runtime calls these to finish work that it has accepted. */
+export const isForRuntime = (type: string): boolean => type === DEAD_LETTERS_TYPE || type === LIMITS_TYPE
 
 /** Throws BadInputError for a type of the mesh's own, and says what to use instead. */
 export function refuseReserved(type: string): void {

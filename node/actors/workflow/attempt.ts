@@ -8,6 +8,7 @@ import { actorCaller } from '../../../mesh/ids.ts'
 import { StepTimeoutError } from '../../api/errors.ts'
 import { Debounce } from '../../timing.ts'
 import { type RunSpan, tracing } from '../../tracing.ts'
+import type { Place } from '../agenda/places.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { typeOfFrame } from '../messages/error-type.ts'
 import type { FlowRequest } from '../messages/flow-requests.ts'
@@ -27,6 +28,7 @@ export type Ending =
 export class Attempt {
   readonly #parts: WorkflowParts
   readonly #wake: () => void
+  readonly #place: Place | undefined
   readonly #cancellation = new Cancellation()
   readonly #updating: Debounce
   #timer: { cancel(): void } | undefined
@@ -37,7 +39,8 @@ export class Attempt {
   /** Its function has begun and not returned, and is still worth waiting for. */
   isAtWork = false
 
-  constructor(parts: WorkflowParts, wake: () => void) {
+  constructor(parts: WorkflowParts, wake: () => void, place: Place | undefined) {
+    this.#place = place
     this.#parts = parts
     this.#wake = wake
     this.#updating = new Debounce(parts.services.clock, UPDATE_MS, () => {
@@ -64,6 +67,7 @@ export class Attempt {
     )
     const args = encode([hash('sha256', `${key} ${name}`).slice(0, 32), attempt])
     this.isAtWork = true
+    this.#place?.begun()
     const outcome = await invoke(
       this.#parts,
       { kind: 'step', method, closure, args },
@@ -78,7 +82,7 @@ export class Attempt {
         span: this.#span,
         flow: { place: 'step', ask: (request) => this.#hear(request) },
       },
-    )
+    ).finally(this.#place?.free)
     this.#stopWaiting()
     if (!this.#isOver) this.#end(outcome)
   }
@@ -111,6 +115,8 @@ export class Attempt {
   /** Nobody takes its updates any more, or an outcome that it does not have yet. */
   abort(): void {
     this.#close('INTERRUPTED')
+    if (this.isAtWork) this.#place?.freeWithin(OVERTIME_MS)
+    else this.#place?.free()
     this.#updates = 'none'
     this.#cancellation.cancel()
   }

@@ -31,6 +31,7 @@ import {
 import { sleep } from '../../timing.ts'
 import { causeOf } from '../agenda/failed-work.ts'
 import { MAX_NAMES, MAX_RESULT_BYTES, MOVE_PAUSE_MS } from '../agenda/limits.ts'
+import type { Place } from '../agenda/places.ts'
 import { checkRunnable, endOf } from '../agenda/workflows-draft.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import type { FlowRequest, NameRequest } from '../messages/flow-requests.ts'
@@ -58,6 +59,8 @@ interface Open extends PromiseWithResolvers<Uint8Array> {
   /** The code has asked for it although it had got the cancellation. */
   readonly isLate: boolean
   attempt?: Attempt | undefined
+  /** Its claim under a limit, until an attempt takes that over. */
+  place?: Place | undefined
   /** An `until` has found nothing in the present state. */
   hasLooked?: boolean
 }
@@ -114,12 +117,16 @@ export class WorkflowRun {
     return this.#phase === 'waiting' && this.#open.size > 0 && this.attempts.size === 0
   }
 
+  get waitsForPlace(): boolean {
+    return this.#open.values().some(({ place }) => place !== undefined)
+  }
+
   /** When it needs its next turn, if nothing else happens. */
   get dueAt(): number {
     if (this.#phase !== 'waiting' || !this.#mayBeginSteps()) return Infinity
     return Math.min(
       ...this.#wanted()
-        .filter((open) => !this.#isCancelled(open))
+        .filter((open) => !this.#isCancelled(open) && open.place === undefined)
         .map((open) => this.#stored(open)?.dueAt ?? Infinity),
     )
   }
@@ -172,6 +179,7 @@ export class WorkflowRun {
     this.#life.cancel()
     for (const attempt of [...this.attempts, ...this.#overdue]) attempt.abort()
     this.attempts.clear()
+    for (const { place } of this.#open) place?.free()
     this.#open.clear()
     this.#endTrial?.(isLost)
   }
@@ -274,6 +282,7 @@ export class WorkflowRun {
     const begun = this.#ready().filter((open) => this.#begin(open))
     this.#commit([])
     for (const open of begun) this.#attempt(open)
+    this.#freeUnusedPlaces()
   }
 
   /** Gives the code all outcomes that it waits for, until it waits for something else (F1). */
@@ -284,6 +293,7 @@ export class WorkflowRun {
       const end = this.#stored(first)?.end
       if (end === undefined) return
       this.#open.delete(first)
+      first.place?.free()
       if (this.#hasFailed) continue // F6
       if (end.how === 'done') first.resolve(end.value)
       else this.#throw(first, end)
@@ -441,14 +451,33 @@ export class WorkflowRun {
       return false
     }
     if (stored?.isRunning || (stored?.dueAt ?? 0) > this.#now || !this.#mayBeginSteps()) return false
+    if (!this.#hasPlace(open)) return false
     const { n } = this.#parts.agenda.numberOf(stored) // F4
     this.#put(open, { n, attempts: (stored?.attempts ?? 0) + 1, isRunning: true, dueAt: undefined })
     return true
   }
 
+  /** Claims one if the step has a limit. While it waits, its record says that it is due (agenda Q4). */
+  #hasPlace(open: Open): boolean {
+    if (open.request.kind !== 'step' || open.request.limit === undefined) return true
+    if (this.#stored(open)?.dueAt === undefined) this.#put(open, { dueAt: this.#now })
+    open.place ??= this.#parts.services.places.claim(open.request.limit, () => this.wake())
+    return open.place.isGranted()
+  }
+
+  /** A step that has got its place and may not begin, as on a peer that leaves, must not hold up others. */
+  #freeUnusedPlaces(): void {
+    for (const open of this.#open) {
+      if (open.place?.isGranted() !== true) continue
+      open.place.free()
+      open.place = undefined
+    }
+  }
+
   #attempt(open: Open): void {
     const { closure, ms = 0 } = open.request
-    open.attempt = new Attempt(this.#parts, () => this.wake())
+    open.attempt = new Attempt(this.#parts, () => this.wake(), open.place)
+    open.place = undefined
     this.attempts.add(open.attempt)
     open.attempt.run(this.#head, this.#stored(open)!, closure, ms).catch(() => {}) // The next object repeats it.
   }

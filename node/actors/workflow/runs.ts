@@ -23,8 +23,12 @@ export class WorkflowRuns implements WorkflowRunner {
     this.#resumed = new Set(resumed.map(({ key }) => key))
   }
 
+  get isBusy(): boolean {
+    return this.#runs.values().some(({ isQuiet }) => !isQuiet)
+  }
+  /** A step would lose its position in the queue of its limit if its actor left memory. */
   get isQuiet(): boolean {
-    return [...this.#runs.values()].every(({ isQuiet }) => isQuiet)
+    return !this.isBusy && !this.#runs.values().some(({ waitsForPlace }) => waitsForPlace)
   }
   get dueAt(): number {
     return this.#isHeld ? Infinity : Math.min(...[...this.#runs.values()].map(({ dueAt }) => dueAt))
