@@ -228,12 +228,14 @@ test('history, rewind and fork', async () => {
   )
   expect((await cli(['fork', 'Counter/a', 'b'], { node })).out).toBe('Counter/b is a copy of Counter/a\n')
   await cli(['fork', 'Counter/a', 'b', '--record', '3'], { node })
+  await cli(['terminate', 'Counter/a', 'w', '-y'], { node })
   expect(node.asked).toEqual([
     'history Counter/a {"limit":7,"before":9}',
     'history Counter/a {"limit":50}',
     'rewind Counter/a 8',
     'fork Counter/a b undefined',
     'fork Counter/a b 3',
+    'terminate Counter/a w',
   ])
 })
 
@@ -339,6 +341,7 @@ test.each([
   ['rewind', 'A/a', '3'],
   ['restore', 'a.backup', 'A/a'],
   ['fork', 'A/a', 'b'],
+  ['terminate', 'A/a', 'w'],
   ['rescue'],
   ['rescue', 'shop-2'],
   ['call', 'A/a', 'm'],

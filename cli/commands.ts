@@ -28,6 +28,7 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     rewind: async () => (await import('./rewind.ts')).rewindCommand,
     fork: async () => (await import('./fork.ts')).forkCommand,
     delete: async () => (await import('./delete.ts')).deleteCommand,
+    terminate: async () => (await import('./terminate.ts')).terminateCommand,
     'dead-letters': async () => (await import('./dead-letters.ts')).deadLettersCommand,
     kv: async () => (await import('./kv.ts')).kvCommand,
   },

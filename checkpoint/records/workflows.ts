@@ -25,6 +25,8 @@ export interface WorkflowHead extends WorkflowStart {
   /** It was started under the same ID after the cancellation, and begins when this one has ended. */
   readonly next?: WorkflowStart | undefined
   readonly failure?: Setback | undefined
+  /** It has failed because its code does not fit its names. A retry leaves them as they are. */
+  readonly isUnfit?: boolean | undefined
 }
 
 export type StepKind = 'step' | 'turn' | 'until' | 'sleep'
@@ -78,6 +80,7 @@ export const workflowHead = object<WorkflowHead>({
   isCancelled: optional(flag),
   next: optional(object<WorkflowStart>(start)),
   failure: optional(setback),
+  isUnfit: optional(flag),
 })
 export const stepEntry = object<StepEntry>({
   name,

@@ -61,7 +61,7 @@ import type { LimitGrant } from './messages/limit-reports.ts'
 import { CLAIM, MEMBER } from './messages/member-questions.ts'
 import { Refs } from './refs.ts'
 import { ActorTypes } from './type/known-types.ts'
-import { LIMITS_TYPE, refuseReserved } from './type/reserved.ts'
+import { LIMITS_TYPE, refuseReserved, TERMINATE } from './type/reserved.ts'
 import { optionsOf, shardOptionsOf } from './type/type-info.ts'
 import { beginPresence } from './watch/presence.ts'
 import { Reader } from './watch/reader.ts'
@@ -382,6 +382,16 @@ export class Runtime {
 
   async has(type: string | ActorClass, name: string): Promise<boolean> {
     return this.directory.has(this.#appTarget(type, name, []).key)
+  }
+
+  async terminateWorkflow(type: string | ActorClass, name: string, id: string): Promise<void> {
+    const target = this.#appTarget(type, name, [])
+    checkHost(this.#mesh, 'terminating a workflow')
+    await this.directory.entryOf(target.key)
+    if (!(await this.#client.call(target, TERMINATE, [id], {}, 'system')))
+      throw new BadInputError(
+        `${target.key} has no workflow "${id}". "mesh explain ${target.key}" shows those that have not ended`,
+      )
   }
 
   /** IDs of the peers that have a daemon of the type. They are the daemons' names. */

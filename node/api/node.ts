@@ -492,6 +492,11 @@ export interface MeshNode {
   /** Deletes these dead letters. Rejects like {@link retryDeadLetters}. */
   dropDeadLetters(ids: readonly number[]): Promise<void>
   /**
+   * Removes a workflow, whatever it is doing. Running steps get their signal, and no `catch` or `finally` runs. One that is
+   * queued behind it begins. Rejects like a call, and with BAD_INPUT if the actor has none with that ID.
+   */
+  terminateWorkflow(type: ActorClass | string, name: string, id: string): Promise<void>
+  /**
    * Makes a string with which one peer can join within a day, unless `options` say otherwise. Treat it like a password.
    * Rejects with ROLE_TOO_LOW unless this peer is an admin, and with MESH_UNAVAILABLE if the mesh has no head.
    */

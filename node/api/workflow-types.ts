@@ -74,6 +74,8 @@ export interface TurnOptions {
    * has caught a cancellation, and is then ended by a step or turn that does not say `true`, the workflow fails.
    */
   readonly cancellable?: boolean
+  /** True: a release has put it before names that open workflows may have. It runs for them, too, and replaces none. */
+  readonly added?: boolean
 }
 
 /** Options of a wait for a state. */
@@ -109,7 +111,9 @@ export interface Step {
   /** Aborted at a cancellation, at the time limit, and when the actor leaves this peer. */
   readonly signal: AbortSignal
   /**
-   * Runs a synchronous function that changes the state, for progress or tokens. Updates run in order and before the step's
+   * Runs a synchronous function that changes the state, for progress or tokens.
+   * It runs later, so give it constants, not variables that change meanwhile.
+   * Updates run in order and before the step's
    * outcome, and those of 50 ms share a turn. They are dropped once the attempt is over, and not undone if it fails.
    */
   readonly update: (change: () => void) => void

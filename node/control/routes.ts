@@ -38,6 +38,7 @@ export type ControlledNode = Pick<
   | 'deadLetters'
   | 'retryDeadLetters'
   | 'dropDeadLetters'
+  | 'terminateWorkflow'
   | 'invite'
   | 'invites'
   | 'withdrawInvite'
@@ -199,6 +200,9 @@ export const ROUTES = {
   ),
   'POST /v1/dead-letters/retry': operation({ ids }, ORDER_MS, (node, { ids }) => node.retryDeadLetters(ids)),
   'POST /v1/dead-letters/drop': operation({ ids }, ORDER_MS, (node, { ids }) => node.dropDeadLetters(ids)),
+  'POST /v1/terminate': operation({ ...actor, id: filled }, ORDER_MS, (node, { type, name, id }) =>
+    node.terminateWorkflow(type, name, id),
+  ),
 
   'POST /v1/backup': operation({ file }, COPY_MS, (node, { file }) => node.backup(file)),
   'POST /v1/backup-peer': operation({ file }, ANSWER_MS, (node, { file }) => node.backupPeer(file)),

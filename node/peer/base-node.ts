@@ -125,6 +125,9 @@ export abstract class BaseNode {
   dropDeadLetters(ids: readonly number[]): Promise<void> {
     return this.#parts.runtime.deadLetters.end('drop', ids)
   }
+  terminateWorkflow(type: string | ActorClass, name: string, id: string): Promise<void> {
+    return this.#parts.runtime.terminateWorkflow(type, name, id)
+  }
 
   createActor(type: string | ActorClass, name: string, options?: CreateOptions): Promise<void> {
     return this.#parts.runtime.create(type, name, options)

@@ -29,6 +29,9 @@ class Job extends Actor<{ notes: string[]; inbox: string[] }> {
   cancel(): boolean {
     return this.workflows.cancel('w')
   }
+  override onActivate(): void {
+    if (this.state.inbox.includes('always')) this.start()
+  }
   post(text: string): void {
     this.state.inbox.push(text)
   }
@@ -332,6 +335,22 @@ describe('run F5', () => {
     expect([await job.view(), await mesh.node.deadLetters()]).toEqual(['half,end ', []])
   })
 
+  test('each branch undoes its work, although the first one ends the method', async () => {
+    const { mesh, job } = await begin((flow) =>
+      Promise.all(
+        [1, 2].map((n) =>
+          flow.sleep(`rest ${n}`, DAY).finally(async () => {
+            await flow.sleep(`pause ${n}`, n * DAY, ALWAYS)
+            await flow.step(`undo ${n}`, does(`${n}`), ALWAYS)
+          }),
+        ),
+      ),
+    )
+    await job.cancel()
+    await mesh.advance('3 days')
+    expect([world, await job.open()]).toEqual([['1', '2'], []])
+  })
+
   test('it reaches all parallel names of a workflow that was not in memory', async () => {
     const { mesh, job } = await begin((flow) => {
       const branch = async (awaits: number): Promise<void> => {
@@ -416,6 +435,13 @@ describe('a workflow that fails', () => {
     expect([await job.view(), world]).toEqual(['end ', ['book', 'pay', 'pay', 'Job/a w', 'paid']])
   })
 
+  test('is not replaced by a start in onActivate', async () => {
+    const { mesh, job } = await begin(async () => fails('luck')())
+    await job.post('always')
+    await mesh.advance('1h')
+    expect([await job.open(), world]).toEqual([['RangeError: no luck'], ['luck']])
+  })
+
   test('does not go on after it has undone its work', async () => {
     const undoing =
       (pay: () => unknown): Code =>
@@ -463,6 +489,32 @@ test.each<[string, Code]>([
         () => job.note('x') && void job.context.actor(Job, 'b').send.note(new Uint8Array(17 << 20)),
       ),
   ],
+  [
+    'Promise.race would',
+    (flow, job) => Promise.race([flow.until('u', () => job.note('x')), flow.sleep('s', 1)]),
+  ],
+  [
+    'losers of a Promise.race',
+    (flow) => Promise.race([(async () => flow.step('s', does('x')))(), flow.sleep('z', 1).then(() => 0)]),
+  ],
+  ['Promise.any would', (flow) => Promise.any([flow.step('s', does('x'))])],
+  ['returned while "s" was waiting', async (flow) => void flow.sleep('s', 1)],
+  [
+    'the result of "t" was changed',
+    async (flow, job) => (await flow.turn('t', () => job.state)).notes.push('x'),
+  ],
+  [
+    'the result of "s" was changed',
+    (flow) => flow.step('s', () => [1]).then((list) => flow.turn('t', () => list.pop())),
+  ],
+  [
+    'an object that "t" has put into the state',
+    async (flow, job) => {
+      const inbox: string[] = []
+      await flow.turn('t', () => void Object.assign(job.state, { inbox }))
+      await flow.step('s', ({ update }) => update(() => inbox.push('x')))
+    },
+  ],
   ['is asynchronous', (flow, job) => flow.turn('t', async () => job.note('x'))],
   ['returned a promise', (flow, job) => flow.turn('t', () => Promise.resolve(job.note('x')))],
   ['"inner" is inside a step', (flow) => flow.step('s', () => flow.sleep('inner', 1))],
@@ -506,4 +558,101 @@ test('new code that has lost the method, or changed the kind of a name, loses no
   await retryAll(mesh)
   await mesh.advance('25h')
   expect([await job.open(), world]).toEqual([[], ['first']])
+})
+
+test('updates that find their buffer emptied are reported', async () => {
+  const { lines } = await begin((flow, job) =>
+    flow.step('tokens', ({ update }) => {
+      const buffer: string[] = []
+      for (const token of 'ab') {
+        buffer.push(token)
+        update(() => job.state.notes.push(...buffer))
+        buffer.length = 0
+      }
+    }),
+  )
+  expect(lines.join()).toContain('no update of the step')
+})
+
+test('a workflow may change its own values, and copies that it stores again', async () => {
+  const { job } = await begin(async (flow, job) => {
+    const found = (await flow.step('find', () => ['b', 'a'])).sort()
+    const notes = await flow.turn('read', () => job.state.notes)
+    notes.push(...found)
+    await flow.turn('write', () => void Object.assign(job.state, { notes }))
+    await flow.turn('again', () => notes.push('c') && void Object.assign(job.state, { notes }))
+  })
+  expect(await job.view()).toBe('a,b,c ')
+})
+
+test.each<[string, Code, string[]]>([
+  ['runs', (flow) => flow.step('s', hangs, ALWAYS).finally(does('finally')), ['aborted']],
+  ['sleeps', (flow) => flow.sleep('s', DAY, ALWAYS).finally(does('finally')), []],
+  ['has failed', async () => fails('luck')(), ['luck']],
+])('a person terminates a workflow that %s', async (_, work, seen) => {
+  const { mesh, job } = await begin(work)
+  await mesh.advance('9m')
+  await mesh.node.terminateWorkflow(Job, 'a', 'w')
+  await mesh.crash(mesh.hostOf(job))
+  await mesh.advance('2 days')
+  expect([world, await job.open(), await mesh.node.deadLetters()]).toEqual([seen, [], []])
+  await expect(mesh.node.terminateWorkflow(Job, 'a', 'w')).rejects.toThrow('has no workflow "w"')
+})
+
+describe('run F8: new code', () => {
+  /** Branches side by side, each a row of names. `~` marks a sleep, and `+` an added step. */
+  const release =
+    (text: string): Code =>
+    async (flow) => {
+      const branch = async (names: string): Promise<void> => {
+        for (const name of names.split(' '))
+          await (name[0] === '~'
+            ? flow.sleep(name, DAY)
+            : flow.step(name, does(name), { added: name[0] === '+' }))
+      }
+      await Promise.all(text.split(' | ').map(branch)).catch(async () => {
+        await flow.step('refund', does('refund'), ALWAYS)
+        await flow.sleep('rest', DAY, ALWAYS)
+      })
+    }
+
+  test.each(RESTARTS)('does not revive a cancelled order after a %s', async (_, restart) => {
+    const { mesh, job } = await begin(release('pay ~grace ship'))
+    await job.cancel()
+    await mesh.settle()
+    code = release('pay ~renamed ship')
+    await restart(mesh)
+    await mesh.advance('3 days')
+    expect([world.join(), await job.view()]).toEqual([
+      'pay,refund',
+      expect.stringContaining('has "~grace" (cancelled)'),
+    ])
+  })
+
+  test.each([
+    ['a ~w z', 'A ~w z'],
+    ['a ~w z', 'a z'],
+    ['a ~w z', '+n A ~w z'],
+    ['a | b c ~w z', 'A | b c ~w z'],
+  ])('fails without loss from %s to %s, also at a retry', async (before, after) => {
+    const { mesh, job } = await begin(release(before))
+    code = release(after)
+    await mesh.advance('2 days')
+    await retryAll(mesh)
+    expect(await job.view()).toContain('but its code asks for')
+    code = release(after[0] === '+' ? `+n ${before}` : before)
+    await retryAll(mesh)
+    expect([world.filter((name) => /[aAz]/.test(name)), await job.open()]).toEqual([['a', 'z'], []])
+  })
+
+  test.each([
+    ['+n a ~w z', 'a,+n,z'],
+    ['~w y z', 'a,y,z'],
+    ['a ~w z | n', 'a,n,z'],
+  ])('goes on from a ~w z to %s', async (after, seen) => {
+    const { mesh, job } = await begin(release('a ~w z'))
+    code = release(after)
+    await mesh.advance('2 days')
+    expect([world.toSorted(), await job.open()]).toEqual([seen.split(',').sort(), []])
+  })
 })

@@ -24,7 +24,7 @@ import { explain } from '../execute/method-errors.ts'
 import { withNewFields } from '../execute/new-fields.ts'
 import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
-import { BECOME, RESOLVE_WORKFLOW, STATE } from '../type/reserved.ts'
+import { BECOME, RESOLVE_WORKFLOW, STATE, TERMINATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
 import { attemptOf, isFromAgenda, isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
@@ -154,6 +154,7 @@ export class Execution {
   #begin(job: Job): Later {
     const { info, log, jobs } = this.#init
     const { frame, alarm } = job
+    if (frame.method === TERMINATE) return void this.#terminateWorkflow(job)
     if (frame.system) return this.#runSystemCall(job)
     if (frame.method === RESOLVE_WORKFLOW) return void this.#resolveWorkflow(job)
     if (alarm === undefined) return info.readOnly.has(frame.method) ? this.#read(job) : this.#write(job)
@@ -204,6 +205,14 @@ export class Execution {
     const decided = decodeUser(job.frame.args, services.makeRef) as Parameters<typeof workflows.resolve>
     workflows.resolve(...decided)
     this.#commit(job, { result: NOTHING, patches: undefined, left: true }, changes, `#workflow ${decided[0]}`)
+  }
+
+  #terminateWorkflow(job: Job): void {
+    const { agenda, services } = this.#init
+    const { workflows, changes } = agenda.draft(undefined)
+    const [id] = decodeUser(job.frame.args, services.makeRef) as [string]
+    const result = encode(workflows.terminate(id))
+    this.#commit(job, { result, patches: undefined, left: true }, changes, '#workflow terminate')
   }
 
   /** Runs no method of the class, see system-calls.ts. */

@@ -68,7 +68,7 @@ export class AgendaDraft {
   }
 
   get workflows(): WorkflowsDraft {
-    this.#workflows ??= new WorkflowsDraft(this.#init, this.changes)
+    this.#workflows ??= new WorkflowsDraft(this.#init, this.changes, this.#setAtStart !== undefined)
     return this.#workflows
   }
 

@@ -56,12 +56,15 @@ export function listerOf({ workflows: { heads } }: Agenda): () => readonly Workf
 
 export class WorkflowsDraft implements WorkflowsView {
   readonly #init: WorkflowsDraftInit
+  /** For onActivate, which runs without anybody's decision. */
+  readonly #isStart: boolean
   readonly #changes: AgendaChange[]
   readonly #heads: Map<string, WorkflowHead>
   /** The key of the workflow whose turn this is. */
   own: string | undefined
 
-  constructor(init: WorkflowsDraftInit, changes: AgendaChange[]) {
+  constructor(init: WorkflowsDraftInit, changes: AgendaChange[], isStart: boolean) {
+    this.#isStart = isStart
     this.#init = init
     this.#changes = changes
     this.#heads = new Map(init.agenda.workflows.heads.map((head) => [head.id, head]))
@@ -73,6 +76,7 @@ export class WorkflowsDraft implements WorkflowsView {
     checkRunnable(info, method)
     const args = storedArguments('a workflow', info.name, method, values)
     const before = this.#heads.get(id)
+    if (this.#isStart && before?.failure !== undefined) return false
     const open = before?.failure === undefined ? before : undefined
     const isOwn = open?.key === this.own
     // A loop must not escape from its cancellation by starting its successor.
@@ -101,12 +105,21 @@ export class WorkflowsDraft implements WorkflowsView {
     return [...this.#heads.values()].flatMap(withQueued)
   }
 
+  /** Removes a workflow in any condition. False if there is none. */
+  terminate(id: string): boolean {
+    const head = this.#heads.get(id)
+    if (head !== undefined) this.#remove(head)
+    if (head?.next !== undefined) this.#set(head.next)
+    return head !== undefined
+  }
+
   /** Carries out what somebody has decided about a dead letter, unless its workflow was replaced meanwhile. */
   resolve(how: 'retry' | 'drop', id: string, key: string): void {
     const workflow = this.#init.agenda.workflows.get(id)
     if (workflow?.head.key !== key || workflow.head.failure === undefined) return
     if (how === 'drop') return void this.#changes.push(...endOf(workflow.head))
-    this.#set({ ...workflow.head, failure: undefined })
+    this.#set({ ...workflow.head, failure: undefined, isUnfit: undefined })
+    if (workflow.head.isUnfit) return
     const steps = [...workflow.steps.values()]
     const lastBegun = Math.max(...steps.filter((step) => !isSkipped(step)).map(({ tick }) => tick))
     for (const step of steps) {

@@ -88,6 +88,19 @@ export const plain: ToPlain = (value) => (isObject(value) ? new Unviewing(false)
 /** The same, with copies of all that is not a part of the state. So it stays as it is while that state is held. */
 export const lasting: ToPlain = (value) => new Unviewing(true).value(value)
 
+let gathered: Set<object> | undefined
+
+/** The method's own objects that `look` comes across while it reads the changes of a draft. */
+export function madeByMethodIn(look: () => unknown): ReadonlySet<object> {
+  gathered = new Set()
+  try {
+    look()
+    return gathered
+  } finally {
+    gathered = undefined
+  }
+}
+
 /** Visiting a container again costs less than remembering it, unless a few of them are used again and again. */
 const MOST_FORGOTTEN = 1_000_000
 
@@ -122,6 +135,7 @@ class Unviewing {
 
   /** Copies it if it has a view inside. */
   #madeByMethod(value: object): object {
+    gathered?.add(value)
     if (value instanceof Map || value instanceof Set) {
       const old = [...value]
       const entries = this.value(old) as [unknown, unknown][]

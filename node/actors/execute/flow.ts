@@ -10,7 +10,9 @@ import type { Step, StepOptions, TurnOptions, UntilOptions, Workflow } from '../
 import { MAX_AHEAD_MS, MAX_TIMEOUT_MS } from '../../timing.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
 import type { NameMarks, NameOptions } from '../messages/flow-requests.ts'
+import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type RetryPolicy, retryPolicyOf } from '../type/retry-policy.ts'
+import { Copies, unraced } from './flow-checks.ts'
 import { limitOf } from './step-limit.ts'
 
 /** Longer than a model takes for an answer. */
@@ -35,19 +37,38 @@ export class Flows {
     return this.#closures.get(closure)?.(...(args as never[]))
   }
 
-  /** For the method that runs in that scope. Its functions are kept until the scope's signal is aborted. */
-  make(id: string, scope: CallScope): Workflow {
+  /**
+   * Runs the method in its scope. That stays open for its other branches, and keeps their functions, until its signal is
+   * aborted. So this settles only if the method fails.
+   */
+  async start(id: string, scope: CallScope, method: (flow: Workflow) => unknown): Promise<never> {
+    const copies = new Copies()
+    let error: ErrorFrame | undefined
+    try {
+      await method(this.#make(id, scope, copies))
+    } catch (thrown) {
+      error = toFrame(thrown)
+      if (error.code !== 'WORKFLOW_CANCELLED') throw thrown
+    }
+    copies.check()
+    void scope.flow!.ask({ kind: 'end', error })
+    return never()
+  }
+
+  #make(id: string, scope: CallScope, copies: Copies): Workflow {
     const closures = new Map<string, number>()
     scope.signal.addEventListener('abort', () => {
       for (const closure of closures.values()) this.#closures.delete(closure)
     })
-    const reach = async (name: string, check: () => readonly [Closure, NameOptions]): Promise<never> => {
+    const ask = async (name: string, check: () => readonly [Closure, NameOptions]): Promise<never> => {
       const closure = ++this.#numbers
       const inside = currentScope()?.owner === scope.owner ? currentScope()! : scope
       let checked: ReturnType<typeof check>
       try {
         checkName(name, closures, inside)
         checked = check()
+        // A turn may store the changed copy.
+        if (checked[1].kind !== 'turn') copies.check()
       } catch (error) {
         ;(inside.flow ? inside : scope).mistake(error)
         return never()
@@ -56,25 +77,35 @@ export class Flows {
       closures.set(name, closure)
       this.#closures.set(closure, checked[0])
       try {
-        return decodeUser(await scope.flow!.ask({ name, closure, ...checked[1] }), this.#makeRef) as never
+        const result = decodeUser(await scope.flow!.ask({ name, closure, ...checked[1] }), this.#makeRef)
+        copies.gets(name, result)
+        return result as never
       } finally {
         this.#closures.delete(closure)
       }
     }
+    const reach: typeof ask = (name, check) => unraced(ask(name, check))
+    const inTurn = (name: string, kind: 'turn' | 'until', work: () => unknown): (() => unknown) => {
+      const checked = atOnce(name, work)
+      return () => copies.during(name, kind, checked)
+    }
     return {
       id,
       step: (name, work, options = {}) =>
-        reach(name, () => [attemptsOf(functionOf(name, work)), stepOptions(name, options, this.#retry)]),
+        reach(name, () => [
+          attemptsOf(name, functionOf(name, work), copies),
+          stepOptions(name, options, this.#retry),
+        ]),
       turn: (name, work, options = {}) =>
         reach(name, () => {
           checkNames(options, MARKS, 'options')
-          return [atOnce(name, work), { kind: 'turn', ms: undefined, ...marksOf(options) }]
+          return [inTurn(name, 'turn', work), { kind: 'turn', ms: undefined, ...marksOf(options) }]
         }),
       until: (name: string, look: () => unknown, options: UntilOptions = {}) =>
         reach(name, () => {
           checkNames(options, { ...MARKS, timeoutMs: true }, 'options')
           const ms = options.timeoutMs === undefined ? undefined : durationOf(name, options.timeoutMs)
-          const looking = atOnce(name, look)
+          const looking = inTurn(name, 'until', look)
           return [() => unlessMissing(looking()), { kind: 'until', ms, ...marksOf(options) }]
         }),
       sleep: (name, ms, options = {}) =>
@@ -91,14 +122,15 @@ const never = (): Promise<never> => new Promise(() => {})
 
 const unlessMissing = (found: unknown): unknown => (found === false || found === null ? undefined : found)
 
-const MARKS = { cancellable: true } as const
-const marksOf = ({ cancellable }: TurnOptions): NameMarks => ({ cancellable })
+const MARKS = { cancellable: true, added: true } as const
+const marksOf = ({ cancellable, added }: TurnOptions): NameMarks => ({ cancellable, isAdded: added === true })
 
-/** With a key and a number, the closure makes an attempt. Without, it runs the updates of the last one. */
-function attemptsOf(work: (step: Step) => unknown): Closure {
+/** With a key and a number, the closure makes an attempt. Without, it runs the updates of the last one, and counts them. */
+function attemptsOf(name: string, work: (step: Step) => unknown, copies: Copies): Closure {
   let waiting: (() => unknown)[] = []
   return (key?: string, attempt?: number) => {
-    if (key === undefined || attempt === undefined) return void waiting.splice(0).map((change) => change())
+    if (key === undefined || attempt === undefined)
+      return copies.during(name, 'update', () => waiting.splice(0).map((change) => change()).length)
     const scope = currentScope()!
     const { signal } = scope
     const own: typeof waiting = []
@@ -148,7 +180,7 @@ function checkName(name: string, used: ReadonlyMap<string, unknown>, { flow }: C
 
 function stepOptions(name: string, options: StepOptions, usual: RetryPolicy): NameOptions {
   checkNames(options, { ...usual, ...MARKS, timeoutMs: true, limit: true }, 'options')
-  const { timeoutMs: ms = STEP_MS, cancellable: _, limit, ...retry } = options
+  const { timeoutMs: ms = STEP_MS, cancellable: _, added: __, limit, ...retry } = options
   if (typeof ms !== 'number' || !(ms > 0))
     throw new BadInputError(`timeoutMs of "${name}" is ${inspect(ms)}: give a number of milliseconds above 0`)
   return {

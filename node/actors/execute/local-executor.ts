@@ -111,7 +111,7 @@ export class LocalExecutor implements Executor {
     const { maxBytes } = this.#limits
     const isValue = kind === 'watch' && draft instanceof Draft
     const value = isValue ? lasting(returned) : undefined
-    const result = kind === 'hook' || kind === 'workflow' || isValue ? NOTHING : draft.encodeResult(returned)
+    const result = kind === 'hook' || isValue ? NOTHING : draft.encodeResult(returned)
     if (result.length > maxBytes) throw tooLarge('result', result.length, maxBytes)
     closeCall(scope)
     const patches = draft.finish()
@@ -205,11 +205,10 @@ export class LocalExecutor implements Executor {
     const [id, own] = values as [string, Uint8Array]
     const scope = currentScope()!
     this.#flows ??= new Flows(this.#info.retry, makeRef)
-    const given = [this.#flows.make(id, scope), ...(decodeUser(own, makeRef) as unknown[])]
-    // The method of a workflow that is given up never returns, but its run has to end.
+    const given = decodeUser(own, makeRef) as unknown[]
     return unlessAborted(
       scope.signal,
-      this.#callLater(() => call.apply(this.#instance, given)),
+      this.#flows.start(id, scope, (flow) => call.call(this.#instance, flow, ...given)),
       () => scope.signal.reason,
     )
   }

@@ -10,6 +10,7 @@ export type NameRequest = { readonly name: string; readonly closure: number } & 
 export interface NameMarks {
   /** Undefined if the code does not say. */
   readonly cancellable: boolean | undefined
+  readonly isAdded: boolean
 }
 
 export type NameOptions = NameMarks &
@@ -27,4 +28,6 @@ export type FlowRequest =
   | NameRequest
   /** An attempt has updates. Its step's closure runs them when it is called without arguments. */
   | { readonly kind: 'update' }
+  /** The method has returned, or thrown its cancellation. Its other branches may still ask for names. */
+  | { readonly kind: 'end'; readonly error: ErrorFrame | undefined }
   | { readonly kind: 'mistake'; readonly error: ErrorFrame }

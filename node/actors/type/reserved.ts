@@ -45,3 +45,6 @@ export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, STATE, BECOME
 
 /** `['retry' | 'drop', id, key]`: what somebody has decided about the dead letter of a workflow. */
 export const RESOLVE_WORKFLOW = '#workflow'
+
+/** `[id]`: removes a workflow, and returns whether there was one. It is sent like a system call, but needs the object. */
+export const TERMINATE = '#terminate'

@@ -16,7 +16,7 @@ import { checkDurability } from './durability.ts'
 import { type Isolation, isolationOf } from './isolation.ts'
 import { type KeptHistory, keptHistoryOf } from './kept-history.ts'
 import { checkLabels, placementOf } from './placement.ts'
-import { BUILT_IN, isReserved, RESOLVE_WORKFLOW, SYSTEM_CALLS } from './reserved.ts'
+import { BUILT_IN, isReserved, RESOLVE_WORKFLOW, SYSTEM_CALLS, TERMINATE } from './reserved.ts'
 import { type RetryPolicy, retryPolicyOf } from './retry-policy.ts'
 import { nameOf } from './type-names.ts'
 
@@ -286,7 +286,7 @@ export type How = 'call' | 'stream' | 'watch' | 'system' | 'alarm'
 
 /** Throws UnknownMethodError, also if a generator is called like an ordinary method, or an ordinary method like a generator. */
 export function checkMethod(info: TypeInfo, method: string, how: How): void {
-  if (how === 'system' && SYSTEM_CALLS.has(method)) return
+  if (how === 'system' && (SYSTEM_CALLS.has(method) || method === TERMINATE)) return
   if (how === 'alarm' && method === RESOLVE_WORKFLOW) return
   if (how === 'watch' && method === RECORD) return
   if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) {

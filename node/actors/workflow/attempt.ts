@@ -38,6 +38,8 @@ export class Attempt {
   ending: Ending | undefined
   /** Its function has begun and not returned, and is still worth waiting for. */
   isAtWork = false
+  /** How many updates it has made, as long as none has changed anything. */
+  idleUpdates: number | undefined = 0
 
   constructor(parts: WorkflowParts, wake: () => void, place: Place | undefined) {
     this.#place = place
@@ -96,6 +98,10 @@ export class Attempt {
     if (this.#updates === 'none' || (this.#updates === 'gathering' && this.ending === undefined)) return false
     this.#updates = 'none'
     return true
+  }
+
+  updated(count: number, hasChanged: boolean): void {
+    if (this.idleUpdates !== undefined) this.idleUpdates = hasChanged ? undefined : this.idleUpdates + count
   }
 
   /** Ends it with an error, whatever its function does or has returned. */

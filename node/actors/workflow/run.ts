@@ -10,9 +10,10 @@
 //     replaces a result.
 //  F6 A mistake in the program is no outcome. The workflow fails, and its code gets no further.
 //  F7 What the code asks for after an error may undo the steps beside it, so it waits for them.
+//  F8 Code that does not fit the stored names begins no new one (fit.ts).
 
 import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
-import { decode, encode, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import type {
   Setback,
   StepEnd,
@@ -39,11 +40,11 @@ import { errorFrame } from '../messages/frames.ts'
 import { type ErrorFrame, fromFrame, toFrame } from '../messages/remote-error.ts'
 import { pauseAfter } from '../type/retry-policy.ts'
 import { Attempt, type Ending } from './attempt.ts'
+import { Fit, UNDEFINED } from './fit.ts'
 import { invoke, NOTED, type WorkflowParts } from './parts.ts'
 
 const KEPT_ERRORS = 5
 const NO_ARGUMENTS = encode([])
-const UNDEFINED = encodeUser(undefined, 'result').slice()
 /** Errors of the mesh about the code itself (F6). Those of calls to other actors arrive under another name. */
 const MISTAKES: ReadonlySet<string | undefined> = new Set([
   'BAD_STATE_CHANGE',
@@ -77,11 +78,14 @@ export class WorkflowRun {
   readonly #parts: WorkflowParts
   readonly #steps: WorkflowEntry['steps']
   readonly #mayBeginSteps: () => boolean
+  readonly #fit: Fit
+  #isUnfit = false
   readonly #open = new Set<Open>()
   /** Attempts that have failed while their functions went on. */
   #overdue: readonly Attempt[] = []
   /** While the code answers to an error: the open steps. */
   #besideError: readonly Open[] | undefined
+  #hasThrown = false
   #hasThrownCancellation = false
   /** Late steps and turns that were cancelled, and do not say whether they should be. */
   readonly #skipped: string[] = []
@@ -106,6 +110,7 @@ export class WorkflowRun {
     this.#parts = parts
     this.#head = head
     this.#steps = steps
+    this.#fit = new Fit(steps)
     this.#mayBeginSteps = mayBeginSteps
     this.#names = steps.size
     this.#ticks = Math.max(0, ...[...steps.values()].map(({ tick, end }) => end?.tick ?? tick))
@@ -145,7 +150,7 @@ export class WorkflowRun {
     try {
       checkRunnable(info, method)
     } catch (error) {
-      return this.#mistake(toFrame(error))
+      return this.#unfit(error)
     }
     const outcome = await invoke(
       this.#parts,
@@ -204,7 +209,8 @@ export class WorkflowRun {
   }
 
   get #hasFailed(): boolean {
-    return this.#ending !== undefined && 'error' in this.#ending
+    if (this.#ending === undefined || 'result' in this.#ending) return false
+    return !this.#head.isCancelled || this.#ending.error.code !== 'WORKFLOW_CANCELLED'
   }
 
   get #hasOverdue(): boolean {
@@ -217,16 +223,21 @@ export class WorkflowRun {
 
   #hear(request: FlowRequest): Promise<Uint8Array> {
     if (request.kind === 'mistake') this.#mistake(request.error)
-    if (request.kind === 'mistake' || request.kind === 'update') return NOTED
+    if (request.kind === 'end') {
+      this.#ending ??= request.error ? { error: request.error } : { result: UNDEFINED }
+      this.wake()
+    }
+    if (!('name' in request)) return NOTED
     const open: Open = {
       request,
       after: this.#besideError,
       isLate: this.#hasThrownCancellation,
       ...Promise.withResolvers(),
     }
+    this.#fit.asked(request, this.#stored(open))
     const kind = this.#stored(open)?.kind
     if (kind === undefined && ++this.#names > MAX_NAMES) this.#mistake(toFrame(tooManyNames(open)))
-    else if (kind !== undefined && kind !== request.kind) this.#mistake(toFrame(otherKind(request, kind)))
+    else if (kind !== undefined && kind !== request.kind) this.#unfit(otherKind(request, kind))
     else if (!this.#isOver) this.#open.add(open)
     this.wake()
     return open.promise
@@ -238,15 +249,22 @@ export class WorkflowRun {
     this.wake()
   }
 
+  /** F8 */
+  #unfit(error: unknown): void {
+    this.#isUnfit ||= !this.#hasFailed
+    this.#mistake(toFrame(error))
+  }
+
   /**
-   * The open names that still count. Attempts that have begun get their outcomes in any case. A method that has returned
-   * may have forgotten an `await`, so its steps and turns run all the same.
+   * The open names that still count. Attempts that have begun get their outcomes in any case. Branches outlast a method that
+   * has not failed: it may have forgotten an `await`, or they undo their work. Only ordinary waits do not keep it open.
    */
   #wanted(): readonly Open[] {
-    if (this.#ending === undefined) return [...this.#open]
-    return [...this.#open].filter(
-      ({ attempt, request: { kind } }) =>
-        attempt !== undefined || (!this.#hasFailed && (kind === 'step' || kind === 'turn')),
+    const all = [...this.#open]
+    if (this.#hasFailed) return all.filter(({ attempt }) => attempt !== undefined)
+    if (this.#ending === undefined || this.#head.isCancelled) return all
+    return all.filter(
+      ({ request: { kind, cancellable } }) => kind === 'step' || kind === 'turn' || cancellable === false,
     )
   }
 
@@ -291,7 +309,7 @@ export class WorkflowRun {
     while (this.#open.size > 0) {
       const first = [...this.#open].reduce((a, b) => (tickOf(b) < tickOf(a) ? b : a))
       const end = this.#stored(first)?.end
-      if (end === undefined) return
+      if (end === undefined) break
       this.#open.delete(first)
       first.place?.free()
       if (this.#hasFailed) continue // F6
@@ -300,10 +318,14 @@ export class WorkflowRun {
       await this.#letCodeRun()
       this.#besideError = undefined
     }
+    const ending = this.#wanted().length === 0 ? this.#ending : undefined
+    const problem = this.#fit.problem(ending && ('result' in ending ? 'returned' : 'cancelled'))
+    if (problem !== undefined && !this.#hasFailed) this.#unfit(problem)
   }
 
   #throw({ request: { name, kind, cancellable }, isLate, reject }: Open, { how, value }: StepEnd): void {
     this.#besideError = this.#openSteps()
+    this.#hasThrown = true
     reject(this.#errorOf(errorFrame(decode(value))))
     if (how !== 'cancelled') return
     this.#hasThrownCancellation = true
@@ -325,7 +347,11 @@ export class WorkflowRun {
       const ending = await this.#runInTurn(open)
       if (this.#isOver) return
       if ('error' in ending) attempt.fail(ending)
-      else this.#commit([])
+      else {
+        const { patches, agenda } = this.#change!
+        attempt.updated(decode(ending.result) as number, patches !== undefined || agenda.length > 0)
+        this.#commit([])
+      }
     }
   }
 
@@ -404,6 +430,9 @@ export class WorkflowRun {
     const { request, attempt } = open
     const { attempts } = this.#stored(open)!
     open.attempt = undefined
+    // A single one may only have reset something.
+    if ((attempt?.idleUpdates ?? 0) > 1)
+      this.#parts.warn(`no update of the step "${request.name}" has changed anything`, readTooLate())
     if (attempt?.isAtWork) this.#overdue = [...this.#overdue.filter(({ isAtWork }) => isAtWork), attempt]
     if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
     if (this.#isCancelled(open)) return this.#noteError(open, ending.error, undefined)
@@ -483,14 +512,17 @@ export class WorkflowRun {
   }
 
   #finish(ending: Ending): void {
-    const { id, isCancelled } = this.#head
+    const { id } = this.#head
     if ('error' in ending) {
       const { error } = ending
-      if (!isCancelled || error.code !== 'WORKFLOW_CANCELLED') return this.#fail(error)
+      if (this.#hasFailed) return this.#fail(error)
       // It may be a refund in a `catch`, which must not be left out quietly.
       const name = this.#skipped.find((name) => this.#cancellationAt(name).message === error.message)
       if (name !== undefined) return this.#fail(toFrame(skipped(name)))
     }
+    // After an error, `Promise.all` leaves waits behind by right.
+    const [left] = this.#hasThrown ? [] : this.#open
+    if (left !== undefined) return this.#fail(toFrame(notAwaited(left.request.name)))
     const last = this.#skipped.at(-1)
     if (last !== undefined) this.#parts.warn(`the workflow "${id}" has ended`, skipped(last))
     this.#changedSteps.clear()
@@ -501,8 +533,10 @@ export class WorkflowRun {
     const { entry, log, agenda, services, events, warn } = this.#parts
     const { id, key, method, args } = this.#head
     // It may wait for weeks, and an open number makes other actors keep the results of all later calls.
+    // But a step that unfit code has only interrupted must find its calls again.
     const steps = [...new Map([...this.#steps, ...this.#changedSteps]).values()]
-    for (const step of steps) if (step.n > 0) this.#changedSteps.set(step.name, { ...step, n: 0 })
+    for (const step of steps)
+      if (step.n > 0 && !this.#isUnfit) this.#changedSteps.set(step.name, { ...step, n: 0 })
     const error = this.#errorOf(frame)
     const { key: actor, incarnation } = entry
     const letter = services.deadLetter(agenda.numberOf(undefined).n, {
@@ -515,7 +549,10 @@ export class WorkflowRun {
       attempts: steps.findLast(({ end }) => end?.how === 'failed')?.attempts || 1,
       ...causeOf(error),
     })
-    this.#commit([['workflow', { ...this.#head, failure: this.#setback(frame) }], letter])
+    this.#commit([
+      ['workflow', { ...this.#head, failure: this.#setback(frame), isUnfit: this.#isUnfit }],
+      letter,
+    ])
     log.whenDurable(log.sequence).then(
       () => {
         warn(`the workflow "${id}" failed, and becomes a dead letter (see "mesh dead-letters")`, error)
@@ -584,6 +621,16 @@ const tooManyNames = ({ isLate }: Open): Error =>
 const skipped = (name: string): Error =>
   new BadInputError(
     `"${name}" did not run, because a cancellation stays in force after it was caught. Give it { cancellable: false } if it undoes or saves something, or { cancellable: true } if it should be left out`,
+  )
+
+const notAwaited = (name: string): Error =>
+  new BadInputError(
+    `the workflow has returned while "${name}" was waiting. Await every name and branch, with Promise.all and not with forEach or Promise.race`,
+  )
+
+const readTooLate = (): Error =>
+  new BadInputError(
+    'an update runs later, and may find its buffer emptied. Give it a constant: const text = buffer; update(() => { this.state.text += text })',
   )
 
 const otherKind = ({ name, kind }: NameRequest, before: string): Error =>

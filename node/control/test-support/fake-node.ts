@@ -224,6 +224,8 @@ export class FakeNode implements MeshNode {
   currentLetters: readonly DeadLetter[] = []
   deadLetters = async (): Promise<readonly DeadLetter[]> => this.currentLetters
   retryDeadLetters = async (ids: readonly number[]): Promise<void> => void this.asked.push(`retry ${ids}`)
+  terminateWorkflow = async (type: unknown, name: string, id: string): Promise<void> =>
+    void this.asked.push(`terminate ${type}/${name} ${id}`)
   dropDeadLetters = async (ids: readonly number[]): Promise<void> => void this.asked.push(`drop ${ids}`)
   invite = (): Promise<string> => Promise.resolve('mesh2-fake-invite')
   invites = (): readonly never[] => []
