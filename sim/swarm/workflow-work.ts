@@ -108,7 +108,8 @@ export class WorkflowWork {
         const { attempt, update } = step
         seen(order, 'pay', step)
         update(() => this.state.progress.set(order, 'a'))
-        const place = await this.context.actor(WORKFLOW_TYPE, 'bank')['pay']!(order)
+        const bank = this.context.actor(WORKFLOW_TYPE, 'bank').with({ idempotencyKey: step.key })
+        const place = await bank['pay']!(order)
         for (const token of 'bc') {
           await pause()
           update(() => this.state.progress.set(order, this.state.progress.get(order) + token))

@@ -130,12 +130,12 @@ describe('at every crash', () => {
     })
   })
 
-  test('run F4: the calls of a step take effect once in all its attempts, and those that threw run again', async () => {
+  test('run F4: calls with the key of a step take effect once in all its attempts, and those that threw run again', async () => {
     await everyCrash({ actors: { Job } }, async (mesh) => {
       await started(mesh, (flow, { context }) =>
-        flow.step('call', async () => {
-          await context.actor(Job, 'b').note('direct')
-          await context.actor(Job, 'c').forward('b', 'forwarded')
+        flow.step('call', async ({ key }) => {
+          await context.actor(Job, 'b').with({ idempotencyKey: key }).note('direct')
+          await context.actor(Job, 'c').with({ idempotencyKey: key }).forward('b', 'forwarded')
           await context.actor(Job, 'b').noteIfPosted('late')
         }),
       )

@@ -72,12 +72,8 @@ export class AnsweredCalls {
     this.#log.unrecorded ??= new CallTable()
     const { unrecorded } = this.#log
     const own = answer.kind === 'result' ? { ...answer, result: kept(answer.result) } : answer
-    // It also answers the earlier attempts of a step that have not arrived yet.
-    let { failures = 0 } = frame
-    do {
-      const { caller, n, path } = attemptOf({ id: frame.id, failures })
-      unrecorded.settle({ caller, n, path, floors: frame.floors, result: () => encode(own) }, base)
-    } while (--failures > 0 && unrecorded.lookup(attemptOf({ id: frame.id, failures })).kind === 'new')
+    const { caller, n, path } = attemptOf(frame)
+    unrecorded.settle({ caller, n, path, floors: frame.floors, result: () => encode(own) }, base)
     if (unrecorded.callers < this.#sweepAt) return
     unrecorded.forget(this.#isGone)
     this.#sweepAt = Math.max(MIN_CALLERS_TO_SWEEP, 2 * unrecorded.callers)

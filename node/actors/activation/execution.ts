@@ -5,6 +5,7 @@ import type { AgendaChange } from '../../../checkpoint/records/agenda.ts'
 import { decodeUser, encode } from '../../../checkpoint/records/codec.ts'
 import { nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { type MethodRan, methodRan } from '../../api/channels.ts'
+import { CallTimeoutError } from '../../api/errors.ts'
 import { mark } from '../../blocked-loop.ts'
 import { type RunSpan, tracing } from '../../tracing.ts'
 import type { AgendaDraft } from '../agenda/agenda-draft.ts'
@@ -22,7 +23,7 @@ import {
 } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { withNewFields } from '../execute/new-fields.ts'
-import type { Answer } from '../messages/frames.ts'
+import { type Answer, errorAnswer } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
 import { BECOME, RESOLVE_WORKFLOW, STATE, TERMINATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
@@ -191,9 +192,9 @@ export class Execution {
       return this.#threw(job, outcome.error, base, once(gate.unchanged(job.frame, base)))
     const { result, patches, left } = outcome
     // A send always gets a record. If it is delivered again, the next home must find that, too. So does a call with
-    // a key (keyed-calls U1), and one of a step that has called others: the next attempt would call them again.
-    const { id, key, failures } = job.frame
-    if (patches !== undefined || agenda.changes.length > 0 || isSend(id) || key || (left && failures))
+    // a key (keyed-calls U1).
+    const { id, key } = job.frame
+    if (patches !== undefined || agenda.changes.length > 0 || isSend(id) || key)
       return this.#commit(job, outcome, agenda.changes)
     const passed = left ? gate.confirmed(base) : gate.unchanged(job.frame, base)
     this.#answerUnrecorded(job, { kind: 'result', result }, base, once(passed))
@@ -423,7 +424,12 @@ export class Execution {
   #threw(job: Job, error: ErrorFrame, base: number, gate: Gate): void {
     this.spoil() // own-state O2: the method may have left its fields half changed
     const answer = { kind: 'error', error } as const
-    const { key } = job.frame
+    const { key, id, actor, method } = job.frame
+    // Running out of time is an interruption, so the error is not kept for the next run of its caller (ADR 0051).
+    if (key === undefined && id.path !== '' && this.#init.services.clock.now() >= job.deadline) {
+      const message = `${actor}.${method} did not end in time. Give the call a larger timeoutMs`
+      return this.#answer(job, errorAnswer(new CallTimeoutError(message, { executed: 'unknown' })), gate)
+    }
     if (key === undefined) return this.#answerUnrecorded(job, answer, base, gate)
     const { jobs, keyed, gate: output } = this.#init
     const ending = keyed().threw(job, key, error)

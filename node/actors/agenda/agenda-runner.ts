@@ -220,8 +220,10 @@ export class AgendaRunner {
       if (change[0] === 'answered') return change[1]
       if (change[0] === 'ended') return agenda.call(change[1])?.n ?? []
       if (change[0] === 'finished') return numbersIn(agenda.workflows.get(change[1]))
-      if (change[0] === 'step' && change[2].n === 0)
-        return agenda.workflows.get(change[1])?.steps.get(change[2].name)?.n || []
+      if (change[0] === 'step') {
+        const before = agenda.workflows.get(change[1])?.steps.get(change[2].name)?.n
+        return before && before !== change[2].n ? before : []
+      }
       if (change[0] !== 'gone' && change[0] !== 'set' && change[0] !== 'failed') return []
       const n = agenda.alarm(change[1])?.n ?? 0
       // A dead letter keeps the number of its alarm (outbox S6).

@@ -381,7 +381,7 @@ export class Client {
     await pass(scope, init)
     this.#start(
       scope,
-      id ? { ...init, key, isOrphan, failures: scope.attempt, identity: { id, floors: () => floors } } : init,
+      id ? { ...init, key, isOrphan, identity: { id, floors: () => floors } } : init,
       done,
       failed,
     )

@@ -53,7 +53,7 @@ export interface AgendaView extends AlarmsView {
   send(target: Target, method: string, args: Uint8Array): void
 }
 
-/** For the calls that a call with a key makes (keyed-calls.ts). */
+/** For the calls that a step or a call with a key makes (keyed-calls.ts). */
 export interface KeyedScope {
   /** Their IDs follow from this one. */
   readonly root: CallId
@@ -75,8 +75,6 @@ export interface CallScopeInit {
   readonly id: CallId | undefined
   readonly keyed?: KeyedScope
   readonly flow?: FlowScope | undefined
-  /** Of a step. Its calls have the same IDs in each attempt, but get no errors from an earlier one. */
-  readonly attempt?: number
   /** For a read: the workflows that belong to its state. */
   readonly workflows?: (() => readonly WorkflowStatus[]) | undefined
   readonly floors: CallFloors
@@ -105,7 +103,6 @@ export class CallScope implements RunningCall {
   readonly id: CallId | undefined
   readonly keyed: KeyedScope | undefined
   readonly flow: FlowScope | undefined
-  readonly attempt: number | undefined
   readonly #workflows: CallScopeInit['workflows']
   readonly floors: CallFloors
   readonly chain: readonly ActorKey[]
@@ -128,7 +125,6 @@ export class CallScope implements RunningCall {
     this.id = init.id
     this.keyed = init.keyed
     this.flow = init.flow
-    this.attempt = init.attempt
     this.#workflows = init.workflows
     this.floors = init.floors
     this.chain = init.chain

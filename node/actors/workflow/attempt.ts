@@ -38,6 +38,8 @@ export class Attempt {
   ending: Ending | undefined
   /** Its function has begun and not returned, and is still worth waiting for. */
   isAtWork = false
+  /** False once its function has ended in time, unless the mesh has failed its last call (run F4). */
+  isInterrupted = true
   /** How many updates it has made, as long as none has changed anything. */
   idleUpdates: number | undefined = 0
 
@@ -68,15 +70,17 @@ export class Attempt {
       this.fail({ error: toFrame(tooLong(name, limitMs)) }),
     )
     const args = encode([hash('sha256', `${key} ${name}`).slice(0, 32), attempt])
+    const id = { caller: actorCaller(entry.key, entry.incarnation), n, path: '' }
+    const keyed = { root: id, isInterrupted: false }
     this.isAtWork = true
     this.#place?.begun()
     const outcome = await invoke(
       this.#parts,
       { kind: 'step', method, closure, args },
       {
-        id: { caller: actorCaller(entry.key, entry.incarnation), n, path: '' },
+        id,
+        keyed,
         floors: { own: 0, all: floor },
-        attempt,
         cancellation: this.#cancellation,
         goesOn: () => !this.#isOver,
         isOver: () => this.#isOver,
@@ -86,7 +90,9 @@ export class Attempt {
       },
     ).finally(this.#place?.free)
     this.#stopWaiting()
-    if (!this.#isOver) this.#end(outcome)
+    if (this.#isOver) return
+    this.isInterrupted = keyed.isInterrupted
+    this.#end(outcome)
   }
 
   get hasUpdates(): boolean {

@@ -5,7 +5,8 @@
 //  F2 An attempt begins when its record is acknowledged. So all earlier outcomes are durable, this host was not replaced
 //     before, and the next one knows of the attempt.
 //  F3 A turn's change, its outcome, and the end of the workflow that follows from it, are one record.
-//  F4 All attempts of a step have one number, so its calls to actors take effect once.
+//  F4 An attempt that was interrupted leaves its number to the next one, which so finds its calls again. One that threw
+//     gives it back: it may have undone what its calls did (ADR 0051).
 //  F5 A cancellation is the outcome of all cancellable names, open or later, once their attempts have ended. It never
 //     replaces a result.
 //  F6 A mistake in the program is no outcome. The workflow fails, and its code gets no further.
@@ -438,6 +439,7 @@ export class WorkflowRun {
     if (this.#isCancelled(open)) return this.#noteError(open, ending.error, undefined)
     const error = this.#errorOf(ending.error)
     if (attempts >= request.retry.attempts || error instanceof PublicError) return this.#settle(open, ending)
+    if (attempt?.isInterrupted === false) this.#put(open, { n: 0 }) // F4
     // An attempt that was lost with its host says nothing about the service.
     const pauseMs = attempt === undefined ? 0 : pauseAfter(request.retry, attempts)
     this.#noteError(open, ending.error, this.#now + pauseMs)

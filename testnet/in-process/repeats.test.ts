@@ -1,0 +1,76 @@
+// The rule for repeats (ADR 0051).
+
+import { expect, onTestFinished, test } from 'vitest'
+import { Actor } from '../../node/api/actor.ts'
+import type { StepOptions, Workflow } from '../../node/api/workflow-types.ts'
+import { createTestMesh, everyCrash } from './index.ts'
+
+let work: (self: Account) => unknown
+let afterCredit: ((signal: AbortSignal) => unknown) | undefined
+
+class Account extends Actor<{ cents: number }> {
+  override state = { cents: 0 }
+  add(cents: number): number {
+    this.state.cents += cents
+    return this.state.cents
+  }
+  async transfer(): Promise<void> {
+    this.state.cents -= 30
+    await this.context.actor(Account, 'shop').add(30)
+    const once = afterCredit
+    afterCredit = undefined
+    await once?.(this.context.signal)
+  }
+  async begin(by: string, options: StepOptions = {}): Promise<void> {
+    if (by === 'step') this.workflows.start('work', this._run, options)
+    else if (by === 'alarm') this.schedule.with({ id: 'work' }).after(0, this.work)
+    else await this.context.actor(Account, 'worker').send.work()
+  }
+  async work(): Promise<void> {
+    await work(this)
+  }
+  async _run(flow: Workflow, options: StepOptions): Promise<void> {
+    await flow.step('work', () => this.work(), options)
+  }
+}
+
+const options = { actors: { Account }, log() {} }
+const transfer = ({ context }: Account) => context.actor(Account, 'ada').transfer()
+
+async function start() {
+  const mesh = await createTestMesh(options)
+  onTestFinished(() => mesh.close())
+  return mesh
+}
+
+async function balances(mesh: Awaited<ReturnType<typeof start>>): Promise<number[]> {
+  await mesh.advance('2 minutes')
+  return Promise.all(['ada', 'shop'].map((name) => mesh.actor(Account, name).add(0)))
+}
+
+test('after a crash, the calls below a step keep their IDs', async () => {
+  work = transfer
+  await everyCrash(options, async (mesh) => {
+    await mesh.actor(Account, 'ada').begin('step')
+    expect(await balances(mesh)).toEqual([-30, 30])
+  })
+})
+
+test.each([{}, { timeoutMs: 29_900 }])('after a time limit, they keep them too: %o', async (limit) => {
+  const mesh = await start()
+  work = transfer
+  afterCredit = (signal) => new Promise((_, reject) => signal.addEventListener('abort', reject))
+  await mesh.actor(Account, 'order').begin('step', limit)
+  expect(await balances(mesh)).toEqual([-30, 30])
+})
+
+test.each(['step', 'alarm', 'send'])('after a throw, the calls of a %s are new ones', async (by) => {
+  const mesh = await start()
+  let attempts = 0
+  work = async (self) => {
+    await transfer(self)
+    if (++attempts === 1) throw new Error('503')
+  }
+  await mesh.actor(Account, 'order').begin(by)
+  expect(await balances(mesh)).toEqual([-60, 60])
+})
