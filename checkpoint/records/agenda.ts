@@ -41,6 +41,8 @@ export interface Origin {
   readonly alarm?: string | undefined
   /** The ID and the key of the workflow, if it was one. */
   readonly workflow?: readonly [id: string, key: string] | undefined
+  /** Names its first attempt, from which its idempotency key follows. */
+  readonly first?: string | undefined
 }
 
 /** What few sends have. */
@@ -58,6 +60,8 @@ interface AlarmExtras {
   readonly trace?: Trace | undefined
   /** Its time before it failed, from which an interval continues. */
   readonly plannedAt?: number | undefined
+  /** The number of its first attempt, once that has thrown. */
+  readonly firstN?: number | undefined
 }
 
 /** Milliseconds between two runs, or the times of a calendar. 0: it runs once. */
@@ -186,12 +190,15 @@ const trace = optional(record(name, name))
 const origin = object<Origin>({
   from: optional(text<ActorKey>()),
   alarm: optional(name),
+  first: optional(name),
   workflow: optional(tuple<readonly [string, string]>(name, name)),
 })
 const sendExtras = optional(
   object<SendExtras>({ trace, failures: optional(count), retryAt: optional(time), origin: optional(origin) }),
 )
-const alarmExtras = optional(object<AlarmExtras>({ trace, plannedAt: optional(time) }))
+const alarmExtras = optional(
+  object<AlarmExtras>({ trace, plannedAt: optional(time), firstN: optional(number) }),
+)
 const calendar = tuple<[string, string]>(name, name)
 const rhythm: Reader<Rhythm> = (value) => (typeof value === 'number' ? value : calendar(value))
 const send = [number, name, number, name, bytes, bytes, sendExtras]
@@ -260,6 +267,7 @@ export class Agenda {
   // Most actors never have any.
   #sends: Map<number, SendEntry> | undefined
   #alarms: Map<string, AlarmEntry> | undefined
+  #alarmList: readonly AlarmEntry[] | undefined
   #calls: Map<string, CallEntry> | undefined
   #workflows: WorkflowTable | undefined
 
@@ -335,6 +343,11 @@ export class Agenda {
   sends(): Iterable<SendEntry> {
     return this.#sends?.values() ?? []
   }
+  /** Later changes do not affect it. */
+  get alarmList(): readonly AlarmEntry[] {
+    this.#alarmList ??= this.#alarms && [...this.#alarms.values()]
+    return this.#alarmList ?? []
+  }
   alarms(): Iterable<AlarmEntry> {
     return this.#alarms?.values() ?? []
   }
@@ -400,6 +413,7 @@ export class Agenda {
           ...alarm,
           at,
           plannedAt: alarm.plannedAt ?? alarm.at,
+          firstN: alarm.firstN ?? alarm.n,
           n: 0,
           failures: alarm.failures + 1,
         }))
@@ -407,6 +421,7 @@ export class Agenda {
       }
       case 'gone':
         this.#alarms?.delete(change[1])
+        this.#alarmList = undefined
         break
       case 'entered': {
         const [, ...line] = change
@@ -465,6 +480,7 @@ export class Agenda {
   #alarm(alarm: AlarmEntry): void {
     this.#alarms ??= new Map()
     this.#alarms.set(alarm.id, alarm)
+    this.#alarmList = undefined
   }
 
   #change(id: string, changed: (alarm: AlarmEntry) => AlarmEntry): void {

@@ -290,7 +290,13 @@ export class DeadLetters {
   }
 
   /** A send of the app has failed. The mesh keeps it, or the log says that it is lost. */
-  keepSend({ key, type, name, info, init }: Target, method: string, args: Uint8Array, error: unknown): void {
+  keepSend(
+    { key, type, name, info, init }: Target,
+    method: string,
+    args: Uint8Array,
+    error: unknown,
+    first?: string,
+  ): void {
     const { logger, events, closed, call } = this.#init
     const hadNoEffect = error instanceof ActorError || (error instanceof MeshError && error.executed === 'no')
     const pauseMs = hadNoEffect ? retryInMs(info?.retry ?? DEFAULT_RETRY, 1, error) : undefined
@@ -299,7 +305,15 @@ export class DeadLetters {
       return reportSend(logger, events, event, 'is not kept, because the app has cancelled it')
     const lost = 'is lost unless its method has run'
     if (closed()) return reportSend(logger, events, event, `${lost}, because this node was closed first`)
-    const work: FailedWork = { origin: {}, target: key, method, args, init, attempts: 1, ...causeOf(error) }
+    const work: FailedWork = {
+      origin: { first },
+      target: key,
+      method,
+      args,
+      init,
+      attempts: 1,
+      ...causeOf(error),
+    }
     const kept =
       pauseMs === undefined ? call('keep', [work], NO_LIMIT_MS) : call('adopt', [work, pauseMs], NO_LIMIT_MS)
     kept.catch((why: unknown) =>

@@ -341,7 +341,7 @@ export class Runtime {
   ref<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
   ref(type: string, name: string, ...init: unknown[]): AnyRef
   ref(type: string | ActorClass, name: string, ...init: unknown[]): AnyRef {
-    return this.#refTo(this.#appTarget(type, name, init))
+    return this.#refTo({ ...this.#appTarget(type, name, init), isOfNode: true })
   }
 
   call(
@@ -352,7 +352,8 @@ export class Runtime {
     options?: CallOptions,
   ): Promise<unknown> {
     try {
-      return this.#client.call(this.#appTarget(type, name, []), method, args, checkedOptions(options))
+      const target: Target = { ...this.#appTarget(type, name, []), isOfNode: true }
+      return this.#client.call(target, method, args, checkedOptions(options))
     } catch (error) {
       return Promise.reject(error)
     }
@@ -645,7 +646,7 @@ export class Runtime {
       openExecutor: this.#openExecutor,
       look: (waits) => this.#cycles.look(waits),
       kv: this.kv,
-      ref: (type, name, init) => this.ref(type as string, name, ...init),
+      ref: (type, name, init) => this.#refTo(this.#appTarget(type, name, init)),
     })
   }
 

@@ -126,15 +126,20 @@ export interface ActorContext<Present = unknown> {
    */
   readonly signal: AbortSignal
   /**
-   * ID of the running call, 32 hex digits, for example as the idempotency key of a payment. It stays the same if the
+   * ID of the running call, 32 hex digits. It stays the same if the
    * mesh runs the method again: on the next host. If the app repeats a call, or an alarm that threw is retried, that is a
    * new call with a new ID. Throws StateError outside of a running method, and in generators and hooks.
    */
   readonly callId: string
   /**
+   * The key for an outside service, 32 hex digits: the `callId` of the first attempt. It is the same in all attempts of a
+   * send or an alarm, also when its dead letter is retried. Throws where `callId` does.
+   */
+  readonly idempotencyKey: string
+  /**
    * A reference to another actor. Calls through it belong to the running call, as do calls through a node's references.
    * They leave when the changes that the method has seen are durable. If the method is retried, they return their first
-   * results and are not executed again.
+   * results and are not executed again. Unlike those through a node, they share the method's signal and time limit.
    */
   actor<A extends AnyActor>(type: ActorClass<A>, name: string, ...init: unknown[]): ActorRef<A>
   actor(type: string, name: string, ...init: unknown[]): AnyRef

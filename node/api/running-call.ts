@@ -44,6 +44,8 @@ export interface RunningCall {
   changing(what: string): AlarmsView
   /** Throws StateError where the call cannot know them. */
   workflows(): readonly WorkflowStatus[]
+  /** Likewise. */
+  alarms(): readonly ScheduledCall[]
 }
 
 /** Code of an actor that runs outside of any call: its constructor, or `loadState`. */

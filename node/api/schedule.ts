@@ -43,7 +43,7 @@ class ActorSchedule {
     return this.#draft().cancel(id)
   }
   list(): readonly ScheduledCall[] {
-    return this.#draft().list()
+    return callFor(this.#owner, 'this.schedule').alarms()
   }
 
   #set(when: AlarmTime, method: Method, args: readonly unknown[]): string {

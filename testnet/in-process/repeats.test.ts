@@ -9,7 +9,11 @@ let work: (self: Account) => unknown
 let afterCredit: ((signal: AbortSignal) => unknown) | undefined
 
 class Account extends Actor<{ cents: number }> {
+  static readonly options = { readOnly: ['failures'] }
   override state = { cents: 0 }
+  failures(): number[] {
+    return this.schedule.list().map(({ failures }) => failures)
+  }
   add(cents: number): number {
     this.state.cents += cents
     return this.state.cents
@@ -35,6 +39,7 @@ class Account extends Actor<{ cents: number }> {
 }
 
 const options = { actors: { Account }, log() {} }
+const pause = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 const transfer = ({ context }: Account) => context.actor(Account, 'ada').transfer()
 
 async function start() {
@@ -73,4 +78,56 @@ test.each(['step', 'alarm', 'send'])('after a throw, the calls of a %s are new o
   }
   await mesh.actor(Account, 'order').begin(by)
   expect(await balances(mesh)).toEqual([-60, 60])
+})
+
+test.each(['alarm', 'send', 'app'])('all attempts and the dead letter share a key: %s', async (by) => {
+  const mesh = await start()
+  const keys: string[] = []
+  work = async ({ context }) => {
+    const { idempotencyKey } = context
+    await context.actor(Account, 'ada').with({ idempotencyKey }).transfer()
+    if (keys.push(idempotencyKey) <= 5) throw new Error('503')
+  }
+  const order = mesh.actor(Account, 'order')
+  const begin = () => (by === 'app' ? order.send.work() : order.begin(by))
+  await begin()
+  await mesh.advance('2 minutes')
+  await mesh.node.retryDeadLetters((await mesh.node.deadLetters()).map(({ id }) => id))
+  expect(await balances(mesh)).toEqual([-30, 30])
+  expect(keys).toEqual(Array(6).fill(keys[0]))
+  await begin()
+  expect(await balances(mesh)).toEqual([-60, 60])
+})
+
+test('a read lists the alarms, and a watch follows them', async () => {
+  const mesh = await start()
+  work = () => Promise.reject(new Error('503'))
+  const order = mesh.actor(Account, 'order')
+  await order.begin('alarm')
+  await mesh.advance('10s')
+  expect(await order.failures()).toEqual([3])
+  const views = order.watch.failures()[Symbol.asyncIterator]()
+  await views.next()
+  await mesh.advance('20s')
+  expect((await views.next()).value).toEqual([4])
+})
+
+test.each(['ada', 'order'])('a call that %s does not await arrives', async (name) => {
+  const mesh = await start()
+  work = (self) => void transfer(self)
+  await mesh.actor(Account, name).work()
+  expect(await balances(mesh)).toEqual([-30, 30])
+})
+
+test('a call through a node outlasts the cancellation of the method that has made it', async () => {
+  const mesh = await start()
+  const abort = new AbortController()
+  work = () => mesh.node.actor(Account, 'ada').transfer()
+  afterCredit = async (signal) => {
+    abort.abort()
+    await pause(100)
+    signal.throwIfAborted()
+  }
+  await expect(mesh.actor(Account, 'order').with({ signal: abort.signal }).work()).rejects.toThrow()
+  expect(await balances(mesh)).toEqual([-30, 30])
 })

@@ -8,10 +8,9 @@ import { type MethodRan, methodRan } from '../../api/channels.ts'
 import { CallTimeoutError } from '../../api/errors.ts'
 import { mark } from '../../blocked-loop.ts'
 import { type RunSpan, tracing } from '../../tracing.ts'
-import type { AgendaDraft } from '../agenda/agenda-draft.ts'
-import { changesWorkflows } from '../agenda/agenda-runner.ts'
+import { type AgendaDraft, listsOf } from '../agenda/agenda-draft.ts'
+import { changesAlarms, changesWorkflows } from '../agenda/agenda-runner.ts'
 import { isWanted } from '../agenda/alarms.ts'
-import { listerOf } from '../agenda/workflows-draft.ts'
 import { dropped } from '../call/call-errors.ts'
 import {
   type Done,
@@ -259,7 +258,7 @@ export class Execution {
     const waits = services.waits(actor)
     job.waits = waits
     const span = tracing.tracer?.run({ type: typeOfActor(actor), method }, job.frame.trace)
-    const workflows = kind === 'read' && !info.localReads ? listerOf(log.agenda) : undefined
+    const lists = kind === 'read' && !info.localReads ? listsOf(log.agenda, services.makeRef) : undefined
     const scope = {
       id,
       floors,
@@ -267,12 +266,14 @@ export class Execution {
       deadline,
       cancellation,
       gate,
-      goesOn,
+      // A call that the method has not awaited may still be at the gate when it returns.
+      goesOn: () => goesOn() || (job.hasReturned === true && !isOver()),
       isOver,
       agenda,
       waits,
       span,
-      workflows,
+      lists,
+      first: job.frame.first,
     }
     if (key !== undefined) {
       const keyed = this.#init.keyed()
@@ -287,7 +288,9 @@ export class Execution {
       mark()
       const returned = executor.run({ kind, method, args, base, scope })
       mark(actor, method)
-      return returned instanceof Promise ? this.#unlessDropped(job, returned) : returned
+      if (returned instanceof Promise) return this.#unlessDropped(job, returned)
+      job.hasReturned = 'result' in returned
+      return returned
     }
     const outcome = this.#busy(run, job, kind === 'write')
     if (!methodRan.hasSubscribers && span === undefined) return outcome
@@ -301,6 +304,7 @@ export class Execution {
     const { jobs, entry, services } = this.#init
     const outcome = await jobs.whileWanted(job, returned)
     mark(entry.key, job.frame.method, true)
+    job.hasReturned = outcome !== undefined && 'result' in outcome
     if (outcome !== undefined) return outcome
     const error = dropped(entry.key, job.frame.method, GRACE_MS)
     services.warn(entry, 'a method did not end when it was aborted', error)
@@ -416,7 +420,7 @@ export class Execution {
     const { agenda, executor, log, entry, services } = this.#init
     agenda.record(changes, commit)
     if (patches !== undefined) executor.changed(versionOf(log), patches)
-    else if (!changesWorkflows(changes)) return
+    else if (!changesWorkflows(changes) && !changesAlarms(changes)) return
     services.watches.of(entry.key)?.changed()
     this.#init.stateChanged()
   }

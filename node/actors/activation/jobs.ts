@@ -54,6 +54,8 @@ export interface Job {
   runsSince: number | undefined
   /** Its change is in the log. */
   isRecorded: boolean
+  /** Its method has ended with a result. */
+  hasReturned?: boolean
   /** Set while the registry has it on record (trials.ts). */
   endTrial?: EndTrial
   /** The calls for which its run waits, once it has begun. */

@@ -6,7 +6,7 @@ import { methodRan } from '../../api/channels.ts'
 import { RECORD } from '../../api/watch.ts'
 import { mark } from '../../blocked-loop.ts'
 import { tracing } from '../../tracing.ts'
-import { listerOf } from '../agenda/workflows-draft.ts'
+import { listsOf } from '../agenda/agenda-draft.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { type Done, ExecutorLost, type Outcome, type Version, versionOf } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
@@ -83,7 +83,7 @@ function run(parts: WatchedParts, feed: Feed): true | Promise<true> {
     gate: () => gate.confirmed(base.sequence),
     goesOn: mayRead,
     agenda: undefined,
-    workflows: listerOf(log.agenda),
+    lists: listsOf(log.agenda, parts.services.makeRef),
     span,
   }
   mark()

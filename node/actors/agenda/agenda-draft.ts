@@ -8,6 +8,7 @@
 //     Otherwise a repeating one of onActivate replaces what an earlier start has set for the same method.
 
 import {
+  type Agenda,
   type AgendaChange,
   type AlarmEntry,
   ending,
@@ -21,12 +22,13 @@ import type { AlarmTime } from '../../api/running-call.ts'
 import type { ScheduledCall } from '../../api/schedule-types.ts'
 import { MAX_AHEAD_MS } from '../../timing.ts'
 import { traceForLater } from '../../tracing.ts'
+import type { AgendaLists } from '../call/scope.ts'
 import type { Target } from '../call/target.ts'
 import { checkMethod, type TypeInfo } from '../type/type-info.ts'
 import { isBegun } from './alarms.ts'
 import { checkId, MAX_ALARMS, MAX_SEND_BYTES, MAX_SENDS, MIN_INTERVAL_MS, storedArguments } from './limits.ts'
 import { isSameRhythm, nextTime } from './rhythm.ts'
-import { WorkflowsDraft, type WorkflowsDraftInit } from './workflows-draft.ts'
+import { WorkflowsDraft, type WorkflowsDraftInit, withQueued } from './workflows-draft.ts'
 
 /** The IDs that are made for repeating alarms of onActivate begin with it (D3). */
 const OF_START = '#start'
@@ -164,17 +166,7 @@ export class AgendaDraft {
 
   /** By time. */
   list(): readonly ScheduledCall[] {
-    return this.#all()
-      .sort((a, b) => a.at - b.at)
-      .map(({ id, at, every, method, args, failures }) => ({
-        id,
-        at: new Date(at),
-        everyMs: typeof every === 'number' && every > 0 ? every : undefined,
-        ...(typeof every !== 'number' && { cron: every[0], timeZone: every[1] }),
-        method,
-        args: decodeUser(args, this.#init.makeRef) as readonly unknown[],
-        failures,
-      }))
+    return listed(this.#all(), this.#init.makeRef)
   }
 
   #all(): AlarmEntry[] {
@@ -204,6 +196,25 @@ export class AgendaDraft {
     this.#alarms.set(id, { id, at, every, method, args, n: 0, failures: 0 })
   }
 }
+
+const listed = (alarms: readonly AlarmEntry[], makeRef: MakeRef): readonly ScheduledCall[] =>
+  alarms
+    .toSorted((a, b) => a.at - b.at)
+    .map(({ id, at, every, method, args, failures }) => ({
+      id,
+      at: new Date(at),
+      everyMs: typeof every === 'number' && every > 0 ? every : undefined,
+      ...(typeof every !== 'number' && { cron: every[0], timeZone: every[1] }),
+      method,
+      args: decodeUser(args, makeRef) as readonly unknown[],
+      failures,
+    }))
+
+/** For a read that begins now, and may ask when they have changed. */
+export const listsOf = ({ workflows: { heads }, alarmList }: Agenda, makeRef: MakeRef): AgendaLists => ({
+  workflows: () => heads.flatMap(withQueued),
+  alarms: () => listed(alarmList, makeRef),
+})
 
 /** It is due, and no attempt has begun. */
 const isReady = (alarm: AlarmEntry, now: number): boolean =>

@@ -6,7 +6,7 @@ import { numbersIn } from '../../../checkpoint/records/workflows.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { NO_LIMIT_MS } from '../../timing.ts'
-import { hashOf } from '../call/keys.ts'
+import { hashOf, nameOfCall } from '../call/keys.ts'
 import type { JournalSide } from '../journal/journal-writer.ts'
 import type { Answer, CallFrame } from '../messages/frames.ts'
 import type { TypeInfo } from '../type/type-info.ts'
@@ -27,7 +27,10 @@ export interface AgendaOwner {
   readonly info: TypeInfo
   readonly log: ActorLog
   readonly journal: Pick<JournalSide, 'confirm'>
-  readonly services: { readonly agenda: AgendaServices }
+  readonly services: {
+    readonly agenda: AgendaServices
+    readonly watches: { of(actor: ActorEntry['key']): { changed(): void } | undefined }
+  }
 }
 
 /** Runs the workflows in the agenda (../workflow/runs.ts). */
@@ -43,6 +46,9 @@ export interface WorkflowRunner {
 
 export const changesWorkflows = (changes: readonly AgendaChange[]): boolean =>
   changes.some(([kind]) => kind === 'workflow' || kind === 'finished')
+
+export const changesAlarms = (changes: readonly AgendaChange[]): boolean =>
+  changes.some(([kind]) => OF_ALARMS.has(kind))
 
 export class AgendaRunner {
   readonly #init: AgendaOwner
@@ -148,19 +154,17 @@ export class AgendaRunner {
     const { log } = this.#init
     const closing = this.#closedBy(changes)
     const result = commit()
-    let alarms = false
     for (const change of changes) {
       if (change[0] === 'send') this.#neededNumbers.openSend(change[1], change[2])
       else if (change[0] === 'begun' || change[0] === 'entered') this.#neededNumbers.openRun(change[2])
       else if (change[0] === 'step' && change[2].n > 0) this.#neededNumbers.openRun(change[2].n)
-      alarms ||= OF_ALARMS.has(change[0])
     }
     void log.whenDurable(log.sequence).then(
       () => this.#acknowledged(changes, closing),
       () => {}, // the actor has ended here
     )
     if (log.agenda.isDeleted) this.#end()
-    if (alarms) this.ring()
+    if (changesAlarms(changes)) this.ring()
     if (changesWorkflows(changes)) this.#followWorkflows()
     return result
   }
@@ -234,7 +238,9 @@ export class AgendaRunner {
   #commit(changes: readonly AgendaChange[]): Promise<void> {
     const { log, entry } = this.#init
     if (this.#stopped) return Promise.reject(new Error(`${entry.key} has left this peer`))
-    return this.record(changes, () => log.commitAgenda(changes))
+    const durable = this.record(changes, () => log.commitAgenda(changes))
+    if (changesAlarms(changes)) this.#init.services.watches.of(entry.key)?.changed()
+    return durable
   }
 
   get #services(): AgendaServices {
@@ -279,7 +285,7 @@ export class AgendaRunner {
   }
 
   /** The alarm's run as a call of the actor to itself. */
-  #frameOf({ n, method, args, trace }: AlarmEntry): CallFrame {
+  #frameOf({ n, firstN, method, args, trace }: AlarmEntry): CallFrame {
     const { key, incarnation, epoch } = this.#init.entry
     const open = this.#neededNumbers
     // Evaluated when the method has its turn: until then, an earlier call may have taken numbers that are not recorded
@@ -290,10 +296,12 @@ export class AgendaRunner {
         return open.lowest()
       },
     }
+    const id = { caller: actorCaller(key, incarnation), n, path: '' }
     return {
       kind: 'call',
       token: '',
-      id: { caller: actorCaller(key, incarnation), n, path: '' },
+      id,
+      ...(firstN !== undefined && { first: nameOfCall({ ...id, n: firstN }) }),
       floors,
       chain: [],
       actor: key,

@@ -14,8 +14,9 @@
 
 import type { ActorLog } from '../../../checkpoint/records/actor-log.ts'
 import type { Agenda, AgendaChange, AlarmEntry } from '../../../checkpoint/records/agenda.ts'
-import type { ActorKey } from '../../../mesh/ids.ts'
+import { type ActorKey, actorCaller } from '../../../mesh/ids.ts'
 import { STEP_MS } from '../../../mesh/membership/clocks.ts'
+import { nameOfCall } from '../call/keys.ts'
 import type { Answer } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
@@ -127,11 +128,15 @@ export class Alarms {
   }
 
   /** An interval would fill the agenda without end while nobody takes its letters. Then the earlier ones speak for it. */
-  #deadLetter({ id, n, every, method, args, failures }: AlarmEntry, error: unknown): readonly AgendaChange[] {
+  #deadLetter(
+    { id, n, firstN = n, every, method, args, failures }: AlarmEntry,
+    error: unknown,
+  ): readonly AgendaChange[] {
     const { services, actor, incarnation, log } = this.#init
     if (every !== 0 && log.agenda.sendCount >= MAX_SENDS) return []
     const call = { target: actor, incarnation, method, args, init: new Uint8Array() }
-    const origin = { from: actor, alarm: id }
+    const first = nameOfCall({ caller: actorCaller(actor, incarnation), n: firstN, path: '' })
+    const origin = { from: actor, alarm: id, first }
     return [services.deadLetter(n, { origin, ...call, attempts: failures + 1, ...causeOf(error) })]
   }
 

@@ -23,6 +23,7 @@ export async function deliverLastSends(
 ): Promise<void> {
   const { agenda } = log
   const actor = entry.key
+  const caller = actorCaller(actor, entry.incarnation)
   while (agenda.sendCount > 0) {
     await log.whenDurable(log.sequence) // outbox S1, S3: a later home must know the same sends
     await deliverForAWhile(entry, log, services)
@@ -31,7 +32,9 @@ export async function deliverLastSends(
       `${actor} was stopped or deleted before this send was answered. Its method may have run, so look at the target before you retry it`,
     )
     const left = [...agenda.sends()].filter(({ target }) => target !== DEAD_LETTERS)
-    const letters = left.map((send) => deadLetterOf({ services, actor }, send, send.failures ?? 0, error))
+    const letters = left.map((send) =>
+      deadLetterOf({ services, actor, caller }, send, send.failures ?? 0, error),
+    )
     if (letters.length > 0) await log.commitAgenda(letters)
   }
 }

@@ -21,6 +21,7 @@ import type { AgendaChange, SendEntry } from '../../../checkpoint/records/agenda
 import type { CallFloors } from '../../../checkpoint/records/call-table.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../timing.ts'
+import { nameOfCall } from '../call/keys.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
 import { causeOf, DEAD_LETTERS, retryInMs } from './failed-work.ts'
 import { DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS, MAX_UNDER_WAY, SETTLE_MS } from './limits.ts'
@@ -170,6 +171,7 @@ export class Outbox {
       onLost,
       trace,
       failures, // S7
+      first: origin?.first ?? (failures ? nameOfCall({ caller, n, path: '' }) : undefined),
       after, // S8
       ...((origin?.alarm ?? origin?.workflow) !== undefined && { alarm: true as const }),
     }
@@ -188,11 +190,21 @@ export class Outbox {
 
 /** The change that replaces the entry by its dead letter (S6). */
 export function deadLetterOf(
-  { services, actor }: Pick<OutboxInit, 'services' | 'actor'>,
+  { services, actor, caller }: Pick<OutboxInit, 'services' | 'actor' | 'caller'>,
   { n, target, incarnation, method, args, init, origin = { from: actor } }: SendEntry,
   attempts: number,
   error: unknown,
 ): AgendaChange {
   const life = (origin.alarm ?? origin.workflow) === undefined ? {} : { incarnation }
-  return services.deadLetter(n, { origin, target, ...life, method, args, init, attempts, ...causeOf(error) })
+  const first = origin.first ?? nameOfCall({ caller, n, path: '' })
+  return services.deadLetter(n, {
+    origin: { ...origin, first },
+    target,
+    ...life,
+    method,
+    args,
+    init,
+    attempts,
+    ...causeOf(error),
+  })
 }

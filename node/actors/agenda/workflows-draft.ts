@@ -35,7 +35,7 @@ export const workflowStatus = ({
   ...(failure && { error: failure.text }),
 })
 
-const withQueued = (head: WorkflowHead): WorkflowStatus[] =>
+export const withQueued = (head: WorkflowHead): WorkflowStatus[] =>
   head.next
     ? [workflowStatus(head), { ...workflowStatus(head.next), status: 'queued' }]
     : [workflowStatus(head)]
@@ -48,11 +48,6 @@ export const endOf = ({ id, next }: WorkflowHead): AgendaChange[] =>
         ['workflow', next],
       ]
     : [['finished', id]]
-
-/** For a read that begins now, and may ask when they have changed. */
-export function listerOf({ workflows: { heads } }: Agenda): () => readonly WorkflowStatus[] {
-  return () => heads.flatMap(withQueued)
-}
 
 export class WorkflowsDraft implements WorkflowsView {
   readonly #init: WorkflowsDraftInit

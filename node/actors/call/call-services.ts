@@ -21,6 +21,12 @@ export interface CallServices {
   readonly closed: () => boolean
   /** Throws if the node is closed. */
   readonly checkOpen: () => void
-  /** A send of the app has failed. `args` are encoded. */
-  readonly sendFailed: (target: Target, method: string, args: Uint8Array, error: unknown) => void
+  /** A send of the app has failed. `args` are encoded, and `first` names the attempt. */
+  readonly sendFailed: (
+    target: Target,
+    method: string,
+    args: Uint8Array,
+    error: unknown,
+    first?: string,
+  ) => void
 }

@@ -28,7 +28,7 @@ import { checkMethod, type How } from '../type/type-info.ts'
 import { about, cancelled, tooDeep, tooManyCalls } from './call-errors.ts'
 import type { CallServices } from './call-services.ts'
 import { anySignal, unlessAborted } from './cancellation.ts'
-import { derivedKey, keyOf, refuseKey } from './keys.ts'
+import { derivedKey, keyOf, nameOfCall, refuseKey } from './keys.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
 import { OutgoingStream } from './outgoing-stream.ts'
@@ -264,14 +264,15 @@ export class Client {
     if (chain.length >= MOST_RETURNS && chain.filter((key) => key === target.key).length >= MOST_RETURNS)
       throw tooDeep(chain, target.key)
     checkDurability(options.durability, 'durability')
-    const signal = anySignal(options.signal, scope?.signal)
+    const bounds = target.isOfNode ? undefined : scope
+    const signal = anySignal(options.signal, bounds?.signal)
     if (signal?.aborted) throw cancelled(target, method, signal, executedBefore(scope))
     const encoded = this.#encode(target, method, args)
     const timeoutMs = timeoutOf(options)
     if (how === 'system')
       refuseKey(options, `restoring or copying ${target.key} is no call of a method`, 'Do it without one')
     const key = keyOf(options, method, encoded)
-    const leftMs = scope === undefined ? timeoutMs : scope.deadline - this.#services.clock.now()
+    const leftMs = bounds === undefined ? timeoutMs : bounds.deadline - this.#services.clock.now()
     // An earlier send that fails now still becomes a dead letter, and a step that ends frees its place.
     const isTooLate = this.#isShut && scope === undefined && !isForRuntime(target.type)
     return {
@@ -316,8 +317,8 @@ export class Client {
       })
     if (this.#isFull(prepared)) throw about(target.key, await this.#refuse())
     const call = { ...prepared, trace: tracing.tracer?.later() }
-    this.#start(undefined, call, nothing, (error) =>
-      this.#services.sendFailed(target, method, call.args, about(target.key, error)),
+    this.#start(undefined, call, nothing, (error, id) =>
+      this.#services.sendFailed(target, method, call.args, about(target.key, error), id && nameOfCall(id)),
     )
   }
 
@@ -401,7 +402,7 @@ export class Client {
         if (scope?.keyed !== undefined && result === undefined && !call.hasThrown)
           // Its repeat needs the same number, to find this call's result (keyed-calls U6).
           scope.keyed.isInterrupted = true
-        if (result === undefined) failed(error)
+        if (result === undefined) failed(error, call.id)
         else done(result)
         ended()
       })
@@ -470,7 +471,7 @@ function throwHere(error: unknown): never {
 }
 
 type Resolve = (result: Result) => void
-type Reject = (error: unknown) => void
+type Reject = (error: unknown, id?: OutgoingCall['id']) => void
 
 /** A read leaves no record, so only keys can make its calls take effect once (keyed-calls U7). */
 const keyOfNested = (

@@ -18,6 +18,9 @@ const SESSION: Readonly<Record<keyof CallSession, true>> = { id: true, n: true, 
 
 export const hashOf = (text: string): string => hash('sha256', text, 'base64url').slice(0, HASH_LENGTH)
 
+/** Stands for a call in later attempts of the same work, which have other IDs. */
+export const nameOfCall = ({ caller, n, path }: CallId): string => hashOf(`${n} ${path} ${caller}`)
+
 const digestOf = (method: string, args: Uint8Array): string =>
   createHash('sha256')
     .update(`${method.length}:${method}`)

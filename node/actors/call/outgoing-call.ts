@@ -105,6 +105,7 @@ export interface OutgoingCallInit extends Outgoing {
   readonly trace?: TraceHeaders | undefined
   /** As in {@link CallFrame}. */
   readonly failures?: number | undefined
+  readonly first?: string | undefined
   /** As in {@link CallFrame}. If the host cannot take such a call, it ends: its outbox sends it again in its turn. */
   readonly after?: number | undefined
   readonly alarm?: true
@@ -210,6 +211,10 @@ export class OutgoingCall implements Waiting, Listener {
     return this.#isFinal || this.#sent?.delivered !== true ? undefined : this.#sent.boot
   }
 
+  /** Undefined until it is sent. */
+  get id(): CallIdentity['id'] | undefined {
+    return this.#identity?.id
+  }
   get to(): ActorKey {
     return this.#init.target.key
   }
@@ -518,6 +523,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(failures ? { failures } : {}),
       ...(after !== undefined && { after }),
       ...(alarm && { alarm }),
+      ...(this.#init.first !== undefined && { first: this.#init.first }),
       ...(entry.mayBeAbsent &&
         target.init.length > 0 && { init: isStandIn(entry) ? target.init : initFor(target) }),
       ...(!isBoot(this.#identity.id.caller) && {

@@ -15,6 +15,7 @@ import {
   runningCall,
   type Strayed,
 } from '../../api/running-call.ts'
+import type { ScheduledCall } from '../../api/schedule-types.ts'
 import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { RunSpan } from '../../tracing.ts'
 import type { FlowRequest } from '../messages/flow-requests.ts'
@@ -53,6 +54,9 @@ export interface AgendaView extends AlarmsView {
   send(target: Target, method: string, args: Uint8Array): void
 }
 
+/** The workflows and alarms that belong to the state which a read sees. */
+export type AgendaLists = Pick<RunningCall, 'workflows' | 'alarms'>
+
 /** For the calls that a step or a call with a key makes (keyed-calls.ts). */
 export interface KeyedScope {
   /** Their IDs follow from this one. */
@@ -73,10 +77,12 @@ export interface FlowScope {
 export interface CallScopeInit {
   /** Undefined in hooks, and in generators, which may run again: the calls that they make get independent IDs. */
   readonly id: CallId | undefined
+  /** In a retry of a send or an alarm: names its first attempt. */
+  readonly first?: string | undefined
   readonly keyed?: KeyedScope
   readonly flow?: FlowScope | undefined
-  /** For a read: the workflows that belong to its state. */
-  readonly workflows?: (() => readonly WorkflowStatus[]) | undefined
+  /** For a read. */
+  readonly lists?: AgendaLists | undefined
   readonly floors: CallFloors
   /** The actors that wait for this call, beginning with the root call's, and its own actor. */
   readonly chain: readonly ActorKey[]
@@ -101,9 +107,10 @@ export class CallScope implements RunningCall {
   /** The state behind `this.state`. Undefined if the method runs in a worker, which has its own. */
   readonly draft: CallState | undefined
   readonly id: CallId | undefined
+  readonly first: string | undefined
   readonly keyed: KeyedScope | undefined
   readonly flow: FlowScope | undefined
-  readonly #workflows: CallScopeInit['workflows']
+  readonly #lists: AgendaLists | undefined
   readonly floors: CallFloors
   readonly chain: readonly ActorKey[]
   readonly deadline: number
@@ -123,9 +130,10 @@ export class CallScope implements RunningCall {
     this.owner = owner
     this.draft = draft
     this.id = init.id
+    this.first = init.first
     this.keyed = init.keyed
     this.flow = init.flow
-    this.#workflows = init.workflows
+    this.#lists = init.lists
     this.floors = init.floors
     this.chain = init.chain
     this.deadline = init.deadline
@@ -154,11 +162,18 @@ export class CallScope implements RunningCall {
   }
 
   workflows(): readonly WorkflowStatus[] {
-    const all = this.#agenda?.workflows.list() ?? this.#workflows?.()
-    if (all !== undefined) return all
-    if (this.flow !== undefined) throw this.outsideTurn('list workflows')
+    return this.#agenda?.workflows.list() ?? this.#listing('workflows').workflows()
+  }
+
+  alarms(): readonly ScheduledCall[] {
+    return this.#agenda?.list() ?? this.#listing('alarms').alarms()
+  }
+
+  #listing(what: keyof AgendaLists): AgendaLists {
+    if (this.#lists !== undefined) return this.#lists
+    if (this.flow !== undefined) throw this.outsideTurn(`list ${what}`)
     throw new StateError(
-      `${this.chain.at(-1)} can't list its workflows in a generator, a local read or onDeactivate. Do it in another method`,
+      `${this.chain.at(-1)} can't list its ${what} in a generator, a local read or onDeactivate. Do it in another method`,
     )
   }
 
@@ -210,7 +225,10 @@ export class CallScope implements RunningCall {
     this.#passed.catch(() => {}) // callers that wait for it get the error
     await (this.waits?.leaving(this.#passed) ?? this.#passed)
     if (this.#goesOn?.() === false)
-      throw new MeshUnavailableError(`${this.chain.at(-1)} has left this peer`, { executed: 'no' })
+      throw new MeshUnavailableError(
+        `${this.chain.at(-1)} has left this peer, or the method or step that made this call has ended. Await the call, or use ref.send`,
+        { executed: 'no' },
+      )
   }
 
   /**

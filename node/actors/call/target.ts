@@ -15,6 +15,11 @@ export interface Target {
   readonly name: string
   readonly info: TypeInfo | undefined
   readonly init: Uint8Array
+  /**
+   * It was named through a node, so by code that many methods may share, such as a batcher. Its calls take neither the
+   * signal nor the time limit of the method that happens to make them.
+   */
+  readonly isOfNode?: true
 }
 
 export const MAX_NAME = 512

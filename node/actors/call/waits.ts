@@ -19,6 +19,11 @@ export type LookForCycle = (waits: Waits) => void
 /** A call that takes longer may be in a cycle. Until then, it costs only a timer. */
 const LOOK_FIRST_MS = 100
 const LOOK_MOST_MS = 2000
+/**
+ * A call of the actor itself may come from background work, and nothing shows whether the method awaits it. So the method
+ * has this long to return. A real deadlock blocks its actor meanwhile.
+ */
+const OWN_CALL_MS = 1000
 
 export class Waits {
   /** The actor whose method runs. */
@@ -27,8 +32,8 @@ export class Waits {
   readonly #run: number
   readonly #clock: Clock
   readonly #look: LookForCycle
-  /** Made on demand, because most methods call nobody. */
-  #calls: Set<Waiting> | undefined
+  /** Made on demand, because most methods call nobody. With the time from which each counts as awaited. */
+  #calls: Map<Waiting, number> | undefined
   #made = 0
   #leaving = 0
   #timer: { cancel(): void } | undefined
@@ -55,13 +60,15 @@ export class Waits {
   /** Undefined if the run can continue by itself. */
   get calls(): readonly Awaited[] | undefined {
     if (this.#leaving > 0) return undefined
-    const awaited = [...(this.#calls ?? [])].map((call) => call.awaited)
+    const awaited = [...(this.#calls ?? [])].map(([call, from]) =>
+      from > this.#clock.now() ? undefined : call.awaited,
+    )
     return awaited.some((each) => each === undefined) ? undefined : (awaited as readonly Awaited[])
   }
 
   /** The actors from which it waits for an answer, each once. */
   get actors(): readonly ActorKey[] {
-    return [...new Set([...(this.#calls ?? [])].map(({ to }) => to))]
+    return [...new Set([...(this.#calls ?? [])].map(([{ to }]) => to))]
   }
 
   /** Until then, the run waits for this peer's own work. */
@@ -77,9 +84,10 @@ export class Waits {
   /** `isLikely`: the call leads back to an actor that waits for this run. Returns the function that ends the wait. */
   add(call: Waiting, isLikely: boolean): () => void {
     this.#made++
-    this.#calls ??= new Set()
-    const calls = this.#calls.add(call)
-    if (isLikely) this.#arm(0)
+    this.#calls ??= new Map()
+    const graceMs = call.to === this.actor ? OWN_CALL_MS : 0
+    const calls = this.#calls.set(call, this.#clock.now() + graceMs)
+    if (isLikely) this.#arm(graceMs)
     else if (this.#timer === undefined) this.#arm(LOOK_FIRST_MS)
     return () => {
       calls.delete(call)

@@ -6,7 +6,7 @@ import type { KeyValueStore } from '../../api/kv.ts'
 import { callFor, OWN_CALL } from '../../api/running-call.ts'
 import { madeThrough } from '../call/ref.ts'
 import { besideCalls, type CallScope } from '../call/scope.ts'
-import { callIdOf, signalOf } from './instance.ts'
+import { idOf, signalOf } from './instance.ts'
 import { callOf, namedCall, writingCall } from './open-calls.ts'
 
 /** The facts about an actor's home, as plain data. */
@@ -95,6 +95,10 @@ export class Context implements ActorContext, ContextData {
   }
 
   get callId(): string {
-    return callIdOf(this, this.meshId)
+    return idOf(this, this.meshId, 'callId')
+  }
+
+  get idempotencyKey(): string {
+    return idOf(this, this.meshId, 'idempotencyKey')
   }
 }

@@ -6,6 +6,7 @@ import type { ActorContext, AnyActor } from '../../api/actor.ts'
 import { construct } from '../../api/actor.ts'
 import { StateError } from '../../api/errors.ts'
 import type { Strayed } from '../../api/running-call.ts'
+import { nameOfCall } from '../call/keys.ts'
 import { besideCalls, type CallScope } from '../call/scope.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import { Draft } from './draft.ts'
@@ -52,23 +53,25 @@ export function signalOf(context: ActorContext): AbortSignal {
   return scopeOf(context, 'signal').signal
 }
 
-/** The ID of the running call, for `this.context.callId`: the same wherever the call runs. */
-export function callIdOf(context: ActorContext, meshId: string): string {
-  const { id, flow } = scopeOf(context, 'callId')
+type IdName = 'callId' | 'idempotencyKey'
+
+/** For `this.context`: the same wherever the call runs. The key is the ID of the first attempt. */
+export function idOf(context: ActorContext, meshId: string, wanted: IdName): string {
+  const { id, first, flow } = scopeOf(context, wanted)
   if (flow !== undefined)
     throw new StateError(
-      "a workflow has no callId. Use the key of a step: flow.step('a name', ({ key }) => …)",
+      `a workflow has no ${wanted}. Use the key of a step: flow.step('a name', ({ key }) => …)`,
     )
   if (id !== undefined) {
-    const parts = JSON.stringify([meshId, id.caller, id.n, id.path])
-    return createHash('sha256').update(parts).digest('hex').slice(0, 32)
+    const name = (wanted === 'idempotencyKey' && first) || nameOfCall(id)
+    return createHash('sha256').update(`${name} ${meshId}`).digest('hex').slice(0, 32)
   }
   throw new StateError(
-    `${context.key} used callId in a generator or a hook, which have none. Use it in a method that returns`,
+    `${context.key} used ${wanted} in a generator or a hook, which have none. Use it in a method that returns`,
   )
 }
 
-function scopeOf(context: ActorContext, wanted: 'signal' | 'callId'): CallScope {
+function scopeOf(context: ActorContext, wanted: 'signal' | IdName): CallScope {
   const scope = callOf(context)
   if (scope !== undefined) return scope
   throw new StateError(

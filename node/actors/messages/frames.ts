@@ -55,6 +55,8 @@ export interface CallFrame extends ActorVersion {
   readonly lost?: number | undefined
   /** How many earlier attempts of this send have thrown; missing if none (outbox S7). */
   readonly failures?: number | undefined
+  /** In a retry of a send or an alarm: names its first attempt. */
+  readonly first?: string | undefined
   /** The number of the caller's send that must have taken effect before this one begins (outbox S8). */
   readonly after?: number | undefined
   /** It comes from the dead letter of an alarm or a workflow, so the method may be one that only the actor itself can call. */
@@ -185,6 +187,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     durability: optional(oneOf('synced')),
     key: optional(callKey),
     failures: optional(count),
+    first: optional(text()),
     after: optional(count),
     alarm: yes,
     init: optional(bytes),

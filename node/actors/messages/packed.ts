@@ -46,12 +46,13 @@ const isUsual = ({
   durability,
   trace,
   failures,
+  first,
   alarm,
   init,
 }: CallFrame): boolean =>
   id.path === '' &&
   chain.length === 0 &&
-  (stream ?? system ?? durability ?? trace ?? failures ?? alarm ?? init) === undefined
+  (stream ?? system ?? durability ?? trace ?? failures ?? first ?? alarm ?? init) === undefined
 
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new FieldReader(bytes)

@@ -53,6 +53,7 @@ export type ToWorker =
       readonly t: 'run'
       readonly run: number
       readonly id: CallId | undefined
+      readonly first: string | undefined
       readonly chain: readonly ActorKey[]
       /** Sequence of the state on which it works. */
       readonly sequence: number

@@ -141,6 +141,10 @@ export class PeerProxy {
     return this.#ask({ t: 'workflows', run }) as readonly WorkflowStatus[]
   }
 
+  alarms(run: number): readonly ScheduledCall[] {
+    return decodeUser(this.#ask({ t: 'list', run }) as Uint8Array, this.makeRef) as readonly ScheduledCall[]
+  }
+
   agenda(run: number): AgendaView {
     const { info } = this.#init
     const ask = (question: Question): unknown => this.#ask(question)
@@ -162,7 +166,7 @@ export class PeerProxy {
       },
       deleteSelf: () => void ask({ t: 'deleteSelf', run }),
       cancel: (id) => ask({ t: 'unset', run, id }) as boolean,
-      list: () => decodeUser(ask({ t: 'list', run }) as Uint8Array, this.makeRef) as readonly ScheduledCall[],
+      list: () => this.alarms(run),
     }
   }
 

@@ -241,6 +241,7 @@ export class WorkerRequests {
       return known === this.#present ? undefined : own(encodeUser(this.#present, 'present'))
     }
     if (question.t === 'workflows') return this.#init.scope(question.run)?.workflows()
+    if (question.t === 'list') return own(encodeUser(this.#init.scope(question.run)?.alarms(), 'list'))
     const agenda = this.#agenda(question.run)
     if (question.t === 'cancel') return agenda.workflows.cancel(question.id)
     if (question.t === 'start')
@@ -251,7 +252,6 @@ export class WorkerRequests {
       )
     if (question.t === 'deleteSelf') return void agenda.deleteSelf()
     if (question.t === 'unset') return agenda.cancel(question.id)
-    if (question.t === 'list') return own(encodeUser(agenda.list(), 'list'))
     const { id, when, method, args } = question
     return agenda.set(id, when, method, decodeUser(args, asReference) as unknown[])
   }

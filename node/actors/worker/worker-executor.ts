@@ -179,6 +179,7 @@ class WorkerExecutor implements Executor {
         t: 'run',
         run,
         id,
+        first: scope.first,
         chain,
         sequence,
         durable,

@@ -143,6 +143,7 @@ export class WorkerSide {
     closure,
     place,
     id,
+    first,
     chain,
   }: ToWorker & { readonly t: 'run' }): void {
     const cancellation = new Cancellation()
@@ -160,13 +161,14 @@ export class WorkerSide {
       // The peer's thread makes the calls of this run, and knows their floors and time limits.
       scope: {
         id,
+        first,
         floors: { own: 0, all: 0 },
         chain: ofThisRun,
         deadline: NO_TIME_LIMIT,
         cancellation,
         gate: () => this.#peer.pass(run),
         agenda: hasAgenda ? this.#peer.agenda(run) : undefined,
-        workflows: () => this.#peer.workflows(run),
+        lists: { workflows: () => this.#peer.workflows(run), alarms: () => this.#peer.alarms(run) },
         flow: place && this.#peer.flow(run, place, cancellation),
       },
     }
