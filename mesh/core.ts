@@ -305,7 +305,9 @@ export class MeshCore {
         return this.#founding?.named(input.peers)
       case 'describe':
         this.#offer = { ...this.#offer, ...input.description }
-        return this.#describe()
+        this.#describe()
+        // At once, because a recovery may be about to choose homes.
+        return this.#leaving.active ? undefined : this.#admission.tick()
       case 'load':
         return this.#member(input)
       case 'leave':

@@ -155,7 +155,7 @@ export interface ActorLogOptions {
 /** Hears of each change before it is written. `method` is empty if only the agenda changes. */
 export type OnChange = (
   actor: ActorLife['actor'],
-  method: string,
+  change: Change,
   onceDurable: (then: () => void) => void,
 ) => void
 
@@ -324,7 +324,7 @@ export class ActorLog implements RecordSource {
     this.wakeAt = undefined // A4
     this.#copies.apply(change.patches, this.#options.makeRef, this.#stateBytes)
     this.#stateBytes += change.patches.length
-    this.#options.onChange?.(this.#options.life.actor, method, (resolve) =>
+    this.#options.onChange?.(this.#options.life.actor, change, (resolve) =>
       this.#waiters.push({ sequence: this.#sequence + 1, resolve, reject: () => {} }),
     )
     this.#push({ sequence: this.#sequence + 1, change, kind: 'delta' }, putOff)

@@ -25,6 +25,7 @@ import { type RuntimeEvents, type RuntimeLogger, silent } from '../runtime-event
 import type { RuntimeLimits } from '../runtime-limits.ts'
 import { defaultLimits } from '../runtime-limits.ts'
 import { pollUntil, sleep } from '../timing.ts'
+import type { Activation } from './activation/activation.ts'
 import type { Saved } from './activation/activation-log.ts'
 import type { Activity } from './activation/activity.ts'
 import { isOver } from './activation/callers.ts'
@@ -80,7 +81,7 @@ export interface Harness {
   /** The type of a class that only other peers have. */
   readonly nameOf: (type: ActorClass) => string | undefined
   readonly holdAlarm: HoldAlarm
-  readonly onChange: OnChange
+  readonly onChange: OnChange | undefined
 }
 
 export interface RuntimeInit {
@@ -460,6 +461,11 @@ export class Runtime {
   /** Why an actor of this host does not answer; empty if nothing is wrong. */
   problemOf(actor: ActorKey): string {
     return this.#home.host.problemOf(actor)
+  }
+
+  /** Lets a test choose the moment at which an actor leaves memory. */
+  awake(actor: ActorKey): Pick<Activation, 'mayRest' | 'passivate'> | undefined {
+    return this.#home.host.awake(actor)
   }
 
   /** For an actor that is in memory here. */

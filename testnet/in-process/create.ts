@@ -1,7 +1,6 @@
 // A test mesh: its peers, and the faults that a test can make.
 
 import { EventEmitter } from 'node:events'
-import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import { type PeerId, peerId } from '../../mesh/ids.ts'
 import { watchStrayErrors } from '../../node/actors/execute/stray-errors.ts'
 import { namesOf } from '../../node/actors/type/type-names.ts'
@@ -18,6 +17,7 @@ import { nameOf, SimMesh, type SimPeer } from './mesh.ts'
 import { checkedOptions, checkPeerOptions, durationOf, type Settings, shown } from './options.ts'
 import { PeerNode } from './peer-node.ts'
 import { isRecovered } from './recovered.ts'
+import type { Saboteur } from './saboteur.ts'
 import { hasFakeTimers, IN_FLIGHT_MS, MeshTime } from './time.ts'
 
 /**
@@ -25,13 +25,10 @@ import { hasFakeTimers, IN_FLIGHT_MS, MeshTime } from './time.ts'
  * clock moves as far as awaited calls need, and by {@link TestMesh.advance}. Rejects with BAD_INPUT.
  */
 export function createTestMesh(options: TestMeshOptions = {}): Promise<TestMesh> {
-  return startTestMesh(options, () => () => {})
+  return startTestMesh(options)
 }
 
-/** Makes the listener for the changes at one peer. `crash` ends that peer at once. It returns when the others have taken over. */
-type Saboteur = (crash: () => void) => OnChange
-
-export async function startTestMesh(options: TestMeshOptions, saboteur: Saboteur): Promise<TestMesh> {
+export async function startTestMesh(options: TestMeshOptions, saboteur?: Saboteur): Promise<TestMesh> {
   if (hasFakeTimers)
     throw new BadInputError(
       'fake timers were on when actor-mesh/test was loaded, and a mesh needs the real ones. Import it before they begin, at the top of your file',
@@ -45,7 +42,7 @@ const RECOVERY_MS = 10_000
 const DISK_SLOWNESS = 0.05
 
 /** Sorts after the IDs of all other peers, so it is the last one that tries to become the head. */
-const OWN_ID = peerId('test')
+export const OWN_ID = peerId('test')
 
 /** A peer through all its starts. */
 interface Machine {
@@ -61,7 +58,7 @@ class InProcessMesh implements TestMesh {
   readonly peers: readonly number[]
   readonly #sim: SimMesh
   readonly #time: MeshTime
-  readonly #saboteur: Saboteur
+  readonly #saboteur: Saboteur | undefined
   readonly #log: (line: LogLine) => void
   /** The last one is the test's own. */
   readonly #machines: readonly Machine[]
@@ -71,13 +68,17 @@ class InProcessMesh implements TestMesh {
   readonly #unwatch = watchStrayErrors()
   #node!: MeshNode
   #sides = 0
-  /** Resolves when a peer that has crashed by itself is back. */
+  /** Peers that take no actors before the first fault. The head is among them, so it hears of their offers before a recovery. */
+  readonly #spare: Set<PeerId>
+  /** Resolves when a peer that the saboteur has ended is back. */
   #returning: Promise<void> | undefined
+  #leaving: Promise<unknown> | undefined
   #closing: Promise<void> | undefined
 
-  private constructor({ peers, own, now, patienceMs, seed, log }: Settings, saboteur: Saboteur) {
+  private constructor({ peers, own, now, patienceMs, seed, log }: Settings, saboteur?: Saboteur) {
     this.#saboteur = saboteur
     this.peers = peers.map((_, index) => index)
+    this.#spare = new Set(saboteur?.isTogether ? this.peers.slice(0, -1).map(nameOf) : [])
     this.#log = (line) => {
       // A mesh that ends in the middle of a fault cannot save everything, and nobody needs it any more.
       const isBroken = this.#machines.some(({ node, side }) => node === undefined || side !== 0)
@@ -95,7 +96,8 @@ class InProcessMesh implements TestMesh {
       abilities: (id) => this.#machineOf(id).node!.runtime.abilities,
       describe: (id) => {
         const { name, node, options } = this.#machineOf(id)
-        const { labels = {}, resources, host: canHost = true, keep: canKeep = true } = options
+        const { labels = {}, resources, host = true, keep: canKeep = true } = options
+        const canHost = host && !this.#spare.has(id)
         return { name, types: node!.runtime.types, labels, ...(resources && { resources }), canHost, canKeep }
       },
       onEvent: (id, event) => this.#machineOf(id).node?.events.mesh(event),
@@ -123,7 +125,7 @@ class InProcessMesh implements TestMesh {
     for (const { id } of this.#machines) this.#sim.diskSlowness.set(id, DISK_SLOWNESS)
   }
 
-  static async start(settings: Settings, saboteur: Saboteur): Promise<TestMesh> {
+  static async start(settings: Settings, saboteur?: Saboteur): Promise<TestMesh> {
     const mesh = new InProcessMesh(settings, saboteur)
     try {
       await mesh.#time.during('fault', mesh.#start())
@@ -207,6 +209,7 @@ class InProcessMesh implements TestMesh {
     if (this.#returning !== undefined) await this.#returning
     const machine = this.#machineAt(peer)
     checkPeerOptions(options, 'options')
+    this.#useSpares()
     if (machine.node !== undefined) await this.#time.during('patient', machine.node.leave())
     this.#checkOpen()
     if (machine.node !== undefined || this.#sim.isStarting(machine.id))
@@ -221,15 +224,23 @@ class InProcessMesh implements TestMesh {
     await this.#afterFault()
   }
 
-  #crashAndReturn(machine: Machine): void {
+  #endAndReturn(machine: Machine, how: 'crash' | 'leave'): void {
     if (this.#closing !== undefined || machine.node === undefined) return
-    machine.node.crash()
+    if (how === 'crash') machine.node.crash()
+    else this.#leaving = machine.node.leave()
+    this.#useSpares()
     const comeBack = async (): Promise<void> => {
+      await this.#leaving
       await this.#recovered()
       if (this.#closing === undefined) await this.#begin(machine)
       this.#returning = undefined
     }
     this.#returning = this.#time.during('fault', comeBack())
+  }
+
+  #useSpares(): void {
+    for (const id of this.#spare) this.#machineOf(id).node?.peer.driver.describe({ canHost: true })
+    this.#spare.clear()
   }
 
   async partition(...peers: number[]): Promise<void> {
@@ -255,6 +266,7 @@ class InProcessMesh implements TestMesh {
 
   /** No peer ends before all have finished, because each needs the others to save what `onDeactivate` changes. */
   async #close(): Promise<void> {
+    if (this.#leaving !== undefined) await this.#leaving // a leave that is cut short would never resolve
     await this.#time.during(
       'fault',
       Promise.all(this.#running().map(({ runtime }) => runtime.finish('closing'))),
@@ -276,7 +288,12 @@ class InProcessMesh implements TestMesh {
       time: this.#time,
       nameOf: (type) => this.#types.get(type),
       log: this.#log,
-      onChange: this.#saboteur(() => outside(() => this.#crashAndReturn(machine))),
+      onChange: this.#saboteur?.onChange({
+        node: () => machine.node,
+        end: (how) => outside(() => this.#endAndReturn(machine, how)),
+        soon: (work) => void this.#time.clock.setTimer(0, work),
+      }),
+      wrap: id === OWN_ID ? this.#saboteur?.invoke : undefined,
       kill: () => {
         machine.node = undefined
         this.#sim.kill(id)
@@ -305,6 +322,7 @@ class InProcessMesh implements TestMesh {
   }
 
   async #afterFault(): Promise<void> {
+    this.#useSpares()
     await this.#time.during('fault', this.#recovered())
     this.#time.faulted()
   }

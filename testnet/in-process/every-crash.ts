@@ -1,86 +1,211 @@
-// Runs a scenario with a crash at each moment that can make a difference. A host leaves nothing behind but records, so
-// these moments are just before a record is written, and just after it is durable.
+// Runs a scenario with a fault at each moment that can make a difference. A host leaves nothing behind but records, so
+// these moments are just before a record is written, and just after it is durable. A run without a fault shows which
+// faults are possible at each record, so that no run is wasted.
 
-import { typeOfActor } from '../../mesh/ids.ts'
+import { types } from 'node:util'
+import type { OnChange } from '../../checkpoint/records/actor-log.ts'
+import { NO_PATCH } from '../../checkpoint/records/codec.ts'
+import { type ActorKey, isBoot, peerOfBoot, typeOfActor } from '../../mesh/ids.ts'
+import type { Invoke } from '../../node/actors/call/ref.ts'
 import { textOf } from '../../node/actors/messages/remote-error.ts'
 import { isReserved } from '../../node/actors/type/reserved.ts'
-import { BadInputError } from '../../node/api/errors.ts'
+import { BadInputError, MeshUnavailableError } from '../../node/api/errors.ts'
 import type { TestMesh, TestMeshOptions } from './api.ts'
-import { startTestMesh } from './create.ts'
+import { OWN_ID, startTestMesh } from './create.ts'
 import { shown } from './options.ts'
+import type { Saboteur, Victim } from './saboteur.ts'
 
-/** A moment in a scenario. The records of all actors are counted together, from 1. */
-export type Crash = `${'before' | 'after'} ${number}`
+/**
+ * A fault at a record. The records of all actors are counted together, from 1.
+ *
+ * - `before`, `after`: its host crashes before it is written, or when it is durable and nobody has heard of that.
+ * - `together`: all actors are on that host.
+ * - `with caller`: the scenario's open calls reject with MESH_UNAVAILABLE, and nobody repeats them.
+ * - `deployment`: its host hands over and restarts. `asleep`: its actor is passivated meanwhile.
+ * - `passivation`: its actor leaves memory.
+ */
+export type Crash =
+  | `${'before' | 'after'} ${number}${'' | ' together'}${'' | ' with caller'}`
+  | `deployment ${number}${'' | ' asleep'}`
+  | `passivation ${number}`
+
+const CRASH = /^((before|after) \d+( together)?( with caller)?|deployment \d+( asleep)?|passivation \d+)$/
 
 /** Options of `everyCrash`. Its `log` is silent by default, and a failure has the lines of its run. */
 export interface EveryCrashOptions extends TestMeshOptions {
-  /** Makes only the run with this crash, as a failure names it. */
-  readonly only?: Crash
+  /** Makes only the run with this fault, as a failure names it, or the runs for which the function returns true. */
+  readonly only?: Crash | ((crash: Crash) => boolean)
 }
 
-/** Gets a new mesh each time, and has to begin afresh with all that it keeps outside. `crash` is undefined in the first run. */
+/** Gets a new mesh each time, and has to begin afresh with all that it keeps outside. `crash` is undefined in a run without a fault. */
 export type Scenario = (mesh: TestMesh, crash: Crash | undefined) => unknown
 
 /**
- * Runs a scenario once without a fault. Then runs it twice for each record that its actors have written: their host
- * crashes before that record leaves it, and after it is durable but before anybody has heard of that. The others take
- * over, and the peer returns. Resolves with a description of each crash.
+ * Runs a scenario without a fault, and then once for each {@link Crash} that is possible at each record that its actors
+ * have written. The others take over, and the peer returns. Resolves with a description of each fault.
  *
- * Rejects at the first run that throws. The error names the crash, and has that of the scenario as its `cause`.
+ * Rejects at the first run that throws. The error names the fault, and has that of the scenario as its `cause`. A scenario
+ * may end with the error of a call whose caller has crashed, unless that call is left half done.
  */
 export async function everyCrash(options: EveryCrashOptions, scenario: Scenario): Promise<readonly string[]> {
   if (typeof scenario !== 'function')
     throw new BadInputError(
       'everyCrash needs options and a scenario: everyCrash({ actors }, async (mesh) => { … })',
     )
-  const { only, ...rest } = { now: Date.now(), ...options }
-  if (only !== undefined && !/^(before|after) [1-9]\d*$/.test(only))
+  const { only = () => true, ...rest } = { now: Date.now(), ...options }
+  if (typeof only !== 'function' && !CRASH.test(only))
     throw new BadInputError(`only is ${shown(only)}: give a crash as a failure names it, such as 'after 3'`)
-  const records = only === undefined ? (await run(rest, scenario, undefined)).records : 0
-  const all = Array.from({ length: records }, (_, n): Crash[] => [`before ${n + 1}`, `after ${n + 1}`]).flat()
+  const all = typeof only === 'function' ? await possibleCrashes(rest, scenario) : [only]
   const crashes: string[] = []
-  for (const crash of only === undefined ? all : [only]) {
+  for (const crash of typeof only === 'function' ? all.filter(only) : all) {
     // Updates that follow real time can make fewer records than in the first run.
-    const { happened } = await run(rest, scenario, crash)
+    const { happened } = await new CrashRun(crash, crash.includes('together')).play(rest, scenario)
     if (happened !== undefined) crashes.push(happened)
   }
   if (crashes.length > 0) return crashes
   throw new BadInputError(
-    only === undefined
+    options.only === undefined
       ? 'the scenario has changed no actor, so nothing could crash. Use the mesh that it gets, and await its calls'
-      : `the scenario has too few records for the crash '${only}'. Leave out only, to try all crashes`,
+      : `the scenario has too few records for only: ${shown(only)}. Leave out only, to try all crashes`,
   )
 }
 
-async function run(options: TestMeshOptions, scenario: Scenario, crash: Crash | undefined) {
-  const lines: string[] = []
-  let records = 0
-  let happened: string | undefined
-  const mesh = await startTestMesh(
-    { log: (line) => lines.push(line), ...options },
-    (kill) => (actor, method, onceDurable) => {
-      if (isReserved(typeOfActor(actor))) return
-      const n = ++records
-      const strike = (when: string) => (): void => {
-        happened = `the host of ${actor} crashed ${when} record ${n} (${method.replace(/^#/, '') || 'its agenda'})`
-        kill()
-      }
-      if (crash === `before ${n}`) queueMicrotask(strike('before'))
-      if (crash === `after ${n}`) onceDurable(strike('after'))
+async function possibleCrashes(options: TestMeshOptions, scenario: Scenario): Promise<readonly Crash[]> {
+  const apart = await new CrashRun(undefined, false).play(options, scenario)
+  const canGather = apart.hosts.size > 1 && !apart.hasPlacement && typeof options.peers !== 'object'
+  const together = canGather ? await new CrashRun(undefined, true).play(options, scenario) : undefined
+  const around = (n: number) => [`before ${n}`, `after ${n}`] as const
+  const where = together ? ' together' : ''
+  return [
+    ...apart.records.flatMap(around),
+    ...(together?.records ?? []).flatMap(around).map((crash) => `${crash} together` as const),
+    ...(together ?? apart).awaited.flatMap(around).map((crash) => `${crash}${where} with caller` as const),
+    ...apart.records.map((n) => `deployment ${n}` as const),
+    ...apart.idle.flatMap((n) => [`passivation ${n}`, `deployment ${n} asleep`] as const),
+  ]
+}
+
+/** One run of the scenario, with one fault at most. */
+class CrashRun implements Saboteur {
+  readonly isTogether: boolean
+  /** The numbers of all records… */
+  readonly records: number[] = []
+  /** …of those that belong to a call for which the scenario waits… */
+  readonly awaited: number[] = []
+  /** …and of those after which their actor has nothing to do. */
+  readonly idle: number[] = []
+  readonly hosts = new Set<Victim>()
+  /** Some actor has rules for its home, which one peer may not fulfil. */
+  hasPlacement = false
+  happened: string | undefined
+  readonly #crash: Crash | undefined
+  /** One for each open call of the scenario. */
+  readonly #calls = new Set<AbortController>()
+  readonly #lost = new MeshUnavailableError('the caller has crashed together with the host', {
+    executed: 'unknown',
+  })
+  /** By the number of a call of the scenario: the first actor that it has changed, at any depth. */
+  readonly #changed = new Map<number, ActorKey>()
+  #halfDone: string | undefined
+  #isOver = false
+
+  constructor(crash: Crash | undefined, isTogether: boolean) {
+    this.#crash = crash
+    this.isTogether = isTogether
+  }
+
+  async play(options: TestMeshOptions, scenario: Scenario): Promise<this> {
+    const lines: string[] = []
+    const mesh = await startTestMesh({ log: (line) => lines.push(line), ...options }, this)
+    try {
+      await scenario(mesh, this.#crash)
+    } catch (cause) {
+      const why = cause === this.#lost ? this.#halfDone : textOf(cause)
+      if (why !== undefined) throw new Error([`${this.#failure}.`, why, ...lines].join('\n'), { cause })
+    } finally {
+      this.#isOver = true
+      await mesh.close()
+    }
+    return this
+  }
+
+  get #failure(): string {
+    if (this.happened !== undefined)
+      return `The scenario failed when ${this.happened}. To run only this crash, add only: '${this.#crash}' to the options`
+    if (this.#crash === undefined && !this.isTogether) return 'The scenario failed without any crash'
+    return `The scenario passed at first, and then failed without any crash${this.#where}. Let it reset what it keeps outside the mesh`
+  }
+
+  get #where(): string {
+    return this.isTogether ? ', with all actors on one peer' : ''
+  }
+
+  /** A call that is aborted once its host is dead leaves the same behind as one whose process has died, and the references stay usable. */
+  readonly invoke = (invoke: Invoke): Invoke => ({
+    ...invoke,
+    call: (method, args, options) => {
+      const life = new AbortController()
+      const signal = options.signal ? AbortSignal.any([options.signal, life.signal]) : life.signal
+      const result = invoke.call(method, args, { ...options, signal })
+      if (!types.isPromise(result)) return result
+      this.#calls.add(life)
+      const answer: Promise<unknown> = result
+        .finally(() => this.#calls.delete(life))
+        .catch((error: unknown) => {
+          if (!life.signal.aborted) throw error
+          answer.catch(() => {}) // the scenario may await it later
+          throw this.#lost
+        })
+      return answer
     },
-  )
-  try {
-    await scenario(mesh, crash)
-    return { records, happened }
-  } catch (cause) {
-    const what =
-      happened !== undefined
-        ? `The scenario failed when ${happened}. To run only this crash, add only: '${crash}' to the options`
-        : crash === undefined
-          ? 'The scenario failed without any crash'
-          : 'The scenario passed at first, and then failed without any crash. Let it reset what it keeps outside the mesh'
-    throw new Error([`${what}.`, textOf(cause), ...lines].join('\n'), { cause })
-  } finally {
-    await mesh.close()
+  })
+
+  onChange(host: Victim): OnChange {
+    return (actor, { method, call, key, patches, agenda }, onceDurable) => {
+      if (this.#isOver || isReserved(typeOfActor(actor))) return
+      const n = this.records.push(this.records.length + 1)
+      const isOwn = call !== undefined && isBoot(call.caller) && peerOfBoot(call.caller) === OWN_ID
+      if (this.#calls.size > 0 && (isOwn || key !== undefined)) this.awaited.push(n)
+      this.hosts.add(host)
+      this.hasPlacement ||= hasPlacement(host)
+      const [kind, at] = this.#crash?.split(' ') ?? []
+      if (isOwn && (patches !== NO_PATCH || agenda.length > 0)) {
+        const first = this.#changed.get(call.n)
+        if (first === undefined) this.#changed.set(call.n, actor)
+        else if (kind === 'before' && Number(at) === n) this.#halfDone = halfDone(first, actor)
+      }
+      const afterwards = (work: () => unknown): void => onceDurable(() => host.soon(work))
+      afterwards(() => host.node()?.runtime.awake(actor)?.mayRest(true) && this.idle.push(n))
+      if (Number(at) !== n) return
+      const record = `record ${n} (${method.replace(/^#/, '') || 'its agenda'})`
+      if (kind === 'before') queueMicrotask(() => this.#kill(host, actor, `before ${record}`))
+      else if (kind === 'after') onceDurable(() => this.#kill(host, actor, `after ${record}`))
+      else afterwards(() => this.#evict(host, actor, `after ${record}`))
+    }
+  }
+
+  #kill(host: Victim, actor: ActorKey, when: string): void {
+    const withCaller = this.#crash!.endsWith('with caller')
+    this.happened = `${withCaller ? 'the caller and ' : ''}the host of ${actor} crashed ${when}${this.#where}`
+    host.end('crash')
+    if (withCaller) for (const call of this.#calls) call.abort()
+  }
+
+  #evict(host: Victim, actor: ActorKey, when: string): void {
+    const leaves = this.#crash!.startsWith('deployment')
+    const sleeps = !leaves || this.#crash!.endsWith('asleep')
+    this.happened = sleeps
+      ? `${actor} was passivated ${when}${leaves ? ', while its host left for a deployment' : ''}`
+      : `the host of ${actor} left for a deployment ${when}`
+    if (leaves) host.end('leave')
+    if (sleeps) void host.node()?.runtime.awake(actor)?.passivate(true)
   }
 }
+
+const hasPlacement = (host: Victim): boolean =>
+  [...(host.node()?.peer.driver.registry?.actors.values() ?? [])].some(
+    ({ key, options }) => !isReserved(typeOfActor(key)) && Object.keys(options.placement ?? {}).length > 0,
+  )
+
+const halfDone = (changed: ActorKey, unchanged: ActorKey): string =>
+  `The call is left half done: its change to ${changed} stays, and that to ${unchanged} is lost. Give it an idempotencyKey, so that the mesh finishes it, or use a send or a workflow. If half is harmless, catch the call's error in the scenario, and check what must hold`

@@ -2,6 +2,7 @@
 
 import type { OnChange } from '../../checkpoint/records/actor-log.ts'
 import { type ActorKey, typeOfActor } from '../../mesh/ids.ts'
+import type { Invoke } from '../../node/actors/call/ref.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import { isReserved } from '../../node/actors/type/reserved.ts'
 import type { ActorClass, ActorClasses, DeactivateReason } from '../../node/api/actor.ts'
@@ -28,7 +29,8 @@ export interface PeerNodeInit {
   readonly time: MeshTime
   readonly nameOf: (type: ActorClass) => string | undefined
   readonly log: (line: LogLine) => void
-  readonly onChange: OnChange
+  readonly onChange: OnChange | undefined
+  readonly wrap: ((invoke: Invoke) => Invoke) | undefined
   /** Ends the simulated process. Called once. */
   readonly kill: () => void
 }
@@ -50,7 +52,17 @@ export class PeerNode extends BaseNode implements MeshNode {
   readonly #kv: KeyValueStore
   #kill: (() => void) | undefined
 
-  constructor({ name, peer, actors, time, nameOf, log, kill, onChange }: PeerNodeInit) {
+  constructor({
+    name,
+    peer,
+    actors,
+    time,
+    nameOf,
+    log,
+    kill,
+    onChange,
+    wrap = (invoke) => invoke,
+  }: PeerNodeInit) {
     const { driver, store, clock } = peer
     const warn = (fields: object, msg: string): void => log({ ...fields, msg })
     const events = new NodeEventSource(peer.id, (other) => peerRef(driver, other), warn)
@@ -70,11 +82,12 @@ export class PeerNode extends BaseNode implements MeshNode {
       statusOf,
       harness: {
         executor: (init) => executorFor(init, time),
-        invoke: (invoke) => ({
-          ...driven(wait, invoke),
-          watch: (...watched) => drivenWatch(wait, invoke.watch(...watched)),
-          presence: (...announced) => drivenPresence(wait, invoke.presence(...announced)),
-        }),
+        invoke: (invoke) =>
+          wrap({
+            ...driven(wait, invoke),
+            watch: (...watched) => drivenWatch(wait, invoke.watch(...watched)),
+            presence: (...announced) => drivenPresence(wait, invoke.presence(...announced)),
+          }),
         nameOf,
         holdAlarm: (at) => time.holdAlarm(at),
         onChange,

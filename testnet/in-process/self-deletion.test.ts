@@ -137,7 +137,7 @@ test.each(['checkOut', 'byAlarm', 'byWorkflow'] as const)(
     await everyCrash(options, async (mesh) => {
       const cart = mesh.actor(Cart, 'ada')
       await cart.add('tea')
-      await cart[how]().catch((error) => expect(error).toMatchObject({ code: 'ACTOR_DIED' }))
+      await cart[how]().catch((error) => error.code === 'ACTOR_DIED' || Promise.reject(error))
       for (const _ of ['its time', 'a recovery']) await mesh.advance('2 minutes')
       expect(await mesh.actor(Shop, 'main').orders()).toEqual([['tea']])
       expect(await mesh.node.hasActor(Cart, 'ada')).toBe(false)

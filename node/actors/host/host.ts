@@ -243,6 +243,10 @@ export class Host {
     return { sends, alarms, late }
   }
 
+  awake(actor: ActorKey): Activation | undefined {
+    return this.#activations.get(actor)
+  }
+
   /** An alarm of the actor is due. */
   wake(actor: ActorKey): void {
     const wake = ({ group, entry, newest }: Resident): unknown =>
