@@ -20,6 +20,7 @@ interface Options {
   readonly stacks?: true
   readonly damage?: true
   readonly sequences?: true
+  readonly workflows?: true
   readonly workers: number
   readonly json?: true
 }
@@ -54,6 +55,9 @@ function parse(argv: readonly string[]): Options {
     .addOption(
       new Option('--sequences', 'each seed is one sequence of events on three peers').conflicts('damage'),
     )
+    .addOption(
+      new Option('--workflows', 'each seed runs generated workflows').conflicts(['damage', 'sequences']),
+    )
     .addOption(new Option('--workers <n>', 'processes to run in').argParser(integer(1)).default(2))
     .addOption(new Option('--json', 'one JSON object at the end, instead of text'))
     .exitOverride()
@@ -70,7 +74,7 @@ async function main(): Promise<number> {
   const { seed, json } = options
   const first = seed ?? options.first
   const last = seed ?? options.first + (options.seeds ?? (options.sequences ? SEQUENCES.length : SEEDS)) - 1
-  const mode = options.sequences ? 'sequences' : options.damage ? 'damage' : 'random'
+  const mode = (['sequences', 'workflows', 'damage'] as const).find((name) => options[name]) ?? 'random'
   const report = new Report(mode === 'random' ? [] : [`--${mode}`])
   const print = (text: string): void => void process.stdout.write(`${text}\n`)
   const say = (text: string): void => {

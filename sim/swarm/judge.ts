@@ -35,7 +35,7 @@ export interface Shown {
 
 interface Run {
   readonly mesh: SimMesh
-  readonly history: LedgerHistory
+  readonly history: Pick<LedgerHistory, 'operations'>
   readonly counts: SeedResult['faults']
   readonly availability?: Availability | undefined
   /** All violations of safety. */

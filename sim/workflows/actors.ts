@@ -1,0 +1,179 @@
+// The actors that run generated workflows, and what the world outside the mesh sees of them.
+
+import { Actor } from '../../node/api/actor.ts'
+import type { ActorOptions } from '../../node/api/actor-options.ts'
+import { PublicError } from '../../node/api/errors.ts'
+import type { Step, Workflow } from '../../node/api/workflow-types.ts'
+import { sleep } from '../../node/timing.ts'
+import type { SimPeer } from '../../testnet/in-process/mesh.ts'
+import type { Payment, Program } from './program.ts'
+
+const LIMIT = { name: 'bank', concurrency: 2 }
+
+/** A change of a balance, with the name that has caused it. */
+export type Booking = readonly [name: string, cents: number]
+
+export interface Witness {
+  readonly wrong: string[]
+  /** Workflows whose cancellation was answered. */
+  readonly cancelled: Set<string>
+  /** By workflow, from its last step: the names that have succeeded. */
+  readonly ended: Map<string, readonly string[]>
+  /** By name: how often it may move its cent. A call without a key is a new one after each throw. */
+  readonly allowed: Map<string, number>
+  /** The attempts that have a place under the limit. */
+  readonly limited: Map<Step, SimPeer>
+  isAlive(peer: SimPeer): boolean
+  /** Code of an actor runs on that peer, which is a good moment for a fault. */
+  saw(peer: SimPeer, what: string): void
+}
+
+/** The classes for one process. */
+export function actorsOf(peer: SimPeer, witness: Witness) {
+  const { wrong, cancelled, ended, allowed, limited } = witness
+
+  class Account extends Actor<{ bookings: Booking[] }> {
+    static readonly options: ActorOptions = { readOnly: ['bookings'] }
+    override state = { bookings: [] as Booking[] }
+
+    /** Takes `cents`, and passes one on if the route goes on. */
+    async pass(name: string, cents: number, [next, ...rest]: readonly string[]): Promise<void> {
+      witness.saw(peer, `${this.context.name} books ${name} as ${this.context.callId}`)
+      this.state.bookings.push([name, cents])
+      if (next === undefined) return
+      this.state.bookings.push([name, -1])
+      await this.context.actor(Account, next).pass(name, 1, rest)
+    }
+    bookings(): Booking[] {
+      return this.state.bookings
+    }
+  }
+
+  class Job extends Actor<{ bookings: Booking[]; begun: string[]; approved: string[] }> {
+    static readonly options: ActorOptions = {
+      readOnly: ['bookings', 'list'],
+      retry: { attempts: Number.POSITIVE_INFINITY, delayMs: 100, maxDelayMs: 1000 },
+    }
+    override state = { bookings: [] as Booking[], begun: [] as string[], approved: [] as string[] }
+
+    begin(id: string, program: Program): void {
+      if (this.state.begun.includes(id)) return
+      this.state.begun.push(id)
+      this.workflows.start(id, this._run, program)
+    }
+    approve(id: string): void {
+      this.state.approved.push(id)
+    }
+    cancel(id: string): void {
+      witness.saw(peer, `${id} is cancelled`)
+      this.workflows.cancel(id)
+    }
+    list() {
+      return this.workflows.list()
+    }
+    bookings(): Booking[] {
+      return this.state.bookings
+    }
+
+    async _run(flow: Workflow, whole: Program): Promise<void> {
+      const done: string[] = []
+      const branches: Promise<unknown>[] = []
+      const run = async (program: Program, cancellable: boolean): Promise<unknown> => {
+        if ('name' in program) {
+          await this.#name(flow, program, cancellable)
+          return done.push(program.name)
+        }
+        if (program.kind === 'try')
+          return run(program.body, cancellable).catch(async (error: unknown) => {
+            await run(program.undo, false)
+            if (program.rethrows) throw error
+          })
+        if (program.kind === 'sequence') {
+          for (const part of program.parts) await run(part, cancellable)
+          return undefined
+        }
+        const parts = program.parts.map((part) => run(part, cancellable))
+        branches.push(...parts)
+        return program.kind === 'all' ? Promise.all(parts) : Promise.allSettled(parts)
+      }
+      try {
+        await run(whole, true)
+      } finally {
+        for (const branch of branches) await branch.catch(() => {}) // `all` leaves some behind when one throws
+        await flow.step('end', () => void ended.set(flow.id, done), { cancellable: false })
+      }
+    }
+
+    #name(
+      flow: Workflow,
+      program: Extract<Program, { name: string }>,
+      cancellable: boolean,
+    ): Promise<unknown> {
+      const { name, ms } = program
+      const noting =
+        <Args extends unknown[], Result>(work: (...args: Args) => Result) =>
+        (...args: Args): Result => {
+          witness.saw(peer, `${name} begins`)
+          if (cancellable && cancelled.has(flow.id))
+            wrong.push(`run F5: ${name} began after its cancellation`)
+          if (ended.has(flow.id)) wrong.push(`run F1: ${name} began after the last step`)
+          if (!allowed.has(name)) allowed.set(name, 1)
+          return work(...args)
+        }
+      switch (program.kind) {
+        case 'sleep':
+          return flow.sleep(name, 2 * ms, { cancellable })
+        case 'until':
+          return flow.until(name, () => this.state.approved.includes(flow.id), {
+            cancellable,
+            ...(ms > 20 && { timeoutMs: ms }),
+          })
+        case 'send':
+          return flow.turn(
+            name,
+            noting(() => this.#send(name)),
+            { cancellable },
+          )
+        case 'refuse':
+          return flow.step(
+            name,
+            noting(() => Promise.reject(new PublicError('REFUSED', 'refused'))),
+            { cancellable },
+          )
+        case 'pay':
+          return flow.step(
+            name,
+            noting((step: Step) => this.#pay(program, step).finally(() => limited.delete(step))),
+            { cancellable, ...(program.hasLimit && { limit: LIMIT }) },
+          )
+      }
+    }
+
+    #send(name: string): void {
+      this.state.bookings.push([name, -1])
+      void this.context.actor(Account, 'a').send.pass(name, 1, ['d'])
+    }
+
+    async #pay(
+      { name, route, ms, failures, failsFirst, hasKey, hasLimit }: Payment,
+      step: Step,
+    ): Promise<void> {
+      if (
+        hasLimit &&
+        [...limited.set(step, peer).values()].filter(witness.isAlive).length > LIMIT.concurrency
+      )
+        wrong.push(`${name} began beyond its limit`)
+      const fails = step.attempt <= failures
+      if (fails && failsFirst) throw new Error('down')
+      const first = this.context.actor(Account, route[0]!).with(hasKey ? { idempotencyKey: step.key } : {})
+      await first.pass(name, 0, route.slice(1))
+      await sleep(peer.clock, ms)
+      witness.saw(peer, `${name} ${fails ? 'throws' : 'returns'}`)
+      if (!fails) return
+      if (!hasKey) allowed.set(name, allowed.get(name)! + 1)
+      throw new Error('down')
+    }
+  }
+
+  return { Account, Job }
+}

@@ -1,0 +1,72 @@
+// Random workflows as data, and a model that says what each of them does if nobody cancels it.
+
+export const ACCOUNTS = ['a', 'b', 'c', 'd']
+
+/** A step that moves a cent along its route. Each account calls the next one. */
+export interface Payment {
+  readonly kind: 'pay'
+  readonly name: string
+  /** In the order of {@link ACCOUNTS}, so that calls make no cycle. */
+  readonly route: readonly string[]
+  /** How long it works after its call. */
+  readonly ms: number
+  /** So many attempts throw, before their call or after it. */
+  readonly failures: number
+  readonly failsFirst: boolean
+  readonly hasKey: boolean
+  readonly hasLimit: boolean
+}
+
+export type Program =
+  | Payment
+  /** `send`: a turn that sends a cent. `refuse`: a step that fails for good. */
+  | { readonly kind: 'send' | 'refuse' | 'sleep' | 'until'; readonly name: string; readonly ms: number }
+  | { readonly kind: 'sequence' | 'all' | 'allSettled'; readonly parts: readonly Program[] }
+  /** `undo` cannot be cancelled. */
+  | { readonly kind: 'try'; readonly body: Program; readonly undo: Program; readonly rethrows: boolean }
+
+export const pick = <Item>(random: () => number, items: readonly Item[]): Item =>
+  items[Math.floor(random() * items.length)]!
+
+/** All its names begin with `name`. */
+export function generate(random: () => number, name: string, depth: number): Program {
+  const oneOf = <const Item>(...items: Item[]): Item => pick(random, items)
+  const part = (n: number): Program => generate(random, `${name}.${n}`, depth - oneOf(1, 1, 2))
+  if (depth > 0) {
+    const kind = oneOf('sequence', 'sequence', 'all', 'allSettled', 'try')
+    if (kind === 'try') return { kind, body: part(0), undo: part(1), rethrows: oneOf(true, false) }
+    return { kind, parts: Array.from({ length: oneOf(2, 3) }, (_, n) => part(n)) }
+  }
+  const kind = oneOf('pay', 'pay', 'pay', 'pay', 'send', 'refuse', 'sleep', 'until')
+  const ms = oneOf(0, 20, 200, 900)
+  if (kind !== 'pay') return { kind, name, ms }
+  const leftOut = [oneOf(...ACCOUNTS), oneOf(...ACCOUNTS)]
+  return {
+    kind,
+    name,
+    ms,
+    route: ACCOUNTS.filter((account) => !leftOut.includes(account)),
+    failures: oneOf(0, 0, 1, 2),
+    failsFirst: oneOf(true, false),
+    hasKey: oneOf(true, false),
+    hasLimit: oneOf(true, false),
+  }
+}
+
+/** Adds the names that succeed to `done`. False if the program throws. */
+export function model(program: Program, done: string[]): boolean {
+  switch (program.kind) {
+    case 'sequence':
+      return program.parts.every((part) => model(part, done))
+    case 'all':
+    case 'allSettled':
+      return program.parts.map((part) => model(part, done)).every(Boolean) || program.kind === 'allSettled'
+    case 'try':
+      return model(program.body, done) || (model(program.undo, done) && !program.rethrows)
+    case 'refuse':
+      return false
+    default:
+      done.push(program.name)
+      return true
+  }
+}

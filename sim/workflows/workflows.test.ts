@@ -1,0 +1,13 @@
+import { expect, test } from 'vitest'
+import { runWorkflows } from './run.ts'
+
+test.each([1, 2, 3, 4, 5, 6, 7, 8, 10, 26])(
+  'the generated workflows of seed %d do what the model says',
+  async (seed) => {
+    expect((await runWorkflows(seed)).problems).toEqual([])
+  },
+)
+
+test('a seed of generated workflows runs in the same way again', async () => {
+  expect(await runWorkflows(9)).toEqual(await runWorkflows(9))
+})
