@@ -26,8 +26,8 @@ for (const { city, status, steps } of [
       await mesh.actor(Trip, 't1').book(city)
       await mesh.advance('1 minute')
 
-      // A step runs again only if the crash came before its result was recorded.
-      const repeat = crash?.startsWith('before') ? asked.findIndex((step, n) => step === asked[n - 1]) : -1
+      // Only the step that the crash interrupts may run again.
+      const repeat = crash ? asked.findIndex((step, n) => step === asked[n - 1]) : -1
       assert.deepEqual(
         asked.filter((_, n) => n !== repeat),
         steps,

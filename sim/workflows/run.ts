@@ -57,6 +57,7 @@ class WorkflowsRun {
         this.#fault ??= outside(() => this.#strike(peer.id))
     },
   }
+  readonly #struck = Promise.withResolvers<void>()
   #faultsLeft = MOST_FAULTS
   #fault: Promise<void> | undefined
 
@@ -118,7 +119,8 @@ class WorkflowsRun {
     const { id, job, program, isCancelled } = order
     this.#say(JSON.stringify(order))
     await this.#call('Job', job, 'begin', id, program)
-    await this.#pause(this.#random() ** 2 * 1500)
+    // A cancellation during a fault meets attempts that were interrupted.
+    await Promise.race([this.#pause(this.#random() ** 2 * 3000), this.#struck.promise])
     if (isCancelled) {
       await this.#call('Job', job, 'cancel', id)
       this.#witness.cancelled.add(id)
@@ -133,6 +135,7 @@ class WorkflowsRun {
     await this.#pause(this.#random() * 20) // about two records
     const kind = pick(this.#random, FAULTS)
     this.#count(kind)
+    this.#struck.resolve()
     const victims = kind === 'crash' ? [first] : [first, ...PEERS.filter((id) => id !== first)]
     if (kind !== 'deployment') for (const id of victims) this.#kill(id)
     for (const id of victims) {
