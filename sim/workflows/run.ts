@@ -11,7 +11,7 @@ import { nameOf, SimMesh } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { actorsOf, type Booking, type Witness } from './actors.ts'
-import { ACCOUNTS, generate, model, type Program, pick } from './program.ts'
+import { ACCOUNTS, generate, model, type Program, pick, withKeys } from './program.ts'
 
 const PEERS = [0, 1, 2].map(nameOf)
 /** The actor of each workflow. Two of them share one. */
@@ -116,8 +116,9 @@ class WorkflowsRun {
   }
 
   async #place(order: Order): Promise<void> {
-    const { id, job, program, isCancelled } = order
-    this.#say(JSON.stringify(order))
+    const { id, job, isCancelled } = order
+    const program = isCancelled ? withKeys(order.program) : order.program
+    this.#say(JSON.stringify({ ...order, program }))
     await this.#call('Job', job, 'begin', id, program)
     // A cancellation during a fault meets attempts that were interrupted.
     await Promise.race([this.#pause(this.#random() ** 2 * 3000), this.#struck.promise])
