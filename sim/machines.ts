@@ -30,6 +30,8 @@ export class Machines {
   readonly #copies: number
   /** What the disks had that were lost since the mesh was last whole. */
   readonly #lost = new Map<PeerId, DiskImage>()
+  /** What each disk had when its files were last cut. */
+  readonly #uncut = new Map<PeerId, DiskImage>()
   #wasWhole = false
 
   constructor(mesh: SimMesh, invariants: Invariants, copies: number) {
@@ -57,6 +59,11 @@ export class Machines {
     if (!this.#lost.has(id)) this.#lost.set(id, this.#mesh.disks.get(id)!.image())
   }
 
+  /** Files of the machine are about to be cut. An answer that rests on their synced blocks may be on its way. */
+  cuts(id: PeerId): void {
+    this.#uncut.set(id, this.#mesh.disks.get(id)!.image())
+  }
+
   /** A person has removed so many peers that nothing is promised until the mesh is whole again. */
   shrunk(): void {
     this.#wasWhole = false
@@ -67,7 +74,10 @@ export class Machines {
     if (!this.#wasWhole) return
     const bytes = encode(text)
     const holders = [...this.#mesh.disks].flatMap(([id, disk]) => {
-      const logs = [...syncedLogs(disk), ...(this.#lost.get(id)?.durable.values() ?? [])]
+      const former = [this.#lost, this.#uncut].flatMap((images) => [
+        ...(images.get(id)?.durable.values() ?? []),
+      ])
+      const logs = [...syncedLogs(disk), ...former]
       return logs.some((blocks) => blocks.findLast(({ block }) => includes(block, bytes))) ? [id] : []
     })
     if (holders.length >= majority(this.#copies) || this.broken.length >= 20) return

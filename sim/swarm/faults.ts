@@ -206,6 +206,7 @@ const FAULTS: Readonly<Record<FaultKind, Inject>> = {
     // The blocks that this disk loses are then often on one other disk only, and that one is away.
     for (const { id: other } of world.live) if (world.random() < 0.5) world.crash(other, processEnds(world))
     world.invariants.remember(disk)
+    world.machines.cuts(id)
     for (const log of world.damageable(id)) {
       const length = someBlock(world, disk.writtenLogs.get(log)!.length)
       disk.shorten(log, length)
