@@ -27,6 +27,14 @@ test('M1 a change must be on two disks, and a longer text does not stand for it'
   expect(machines.broken).toEqual([expect.stringContaining('[]'), expect.stringContaining(`[${A}]`)])
 })
 
+test('M1 a disk counts with what it had synced before its files were cut, and with nothing else', async () => {
+  const { mesh, machines } = await counted(3)
+  machines.cuts(B)
+  for (const id of [B, C]) mesh.wipe(id)
+  for (const token of ['token 12', 'token 13']) machines.answered(token)
+  expect(machines.broken).toEqual([expect.stringContaining('token 13')])
+})
+
 test('M2 a machine that has lost its disk is the one to spare, until the mesh is whole again', async () => {
   const { mesh, machines } = await counted(3)
   const spare = () => [A, B, C].filter((id) => machines.canSpare([id]))
