@@ -13,6 +13,7 @@ import {
   Hollow,
   Isolated,
   Plain,
+  Streaming,
   Working,
 } from './actors/test-support/isolated.ts'
 import { Shape as NewerShape } from './actors/test-support/isolated-newer.ts'
@@ -28,7 +29,7 @@ beforeAll(async () => {
   dataDir = await mkdtemp(join(tmpdir(), 'isolation-'))
   node = await createNode({
     dataDir,
-    actors: [Isolated, Here, Plain, Doomed, Hollow, Fields, FieldsHere, Working],
+    actors: [Isolated, Here, Plain, Doomed, Hollow, Fields, FieldsHere, Working, Streaming],
   })
 })
 afterAll(async () => {
@@ -329,6 +330,16 @@ test('a workflow in a worker is cancelled in all its branches, and survives a st
   await actor.begin()
   for await (const notes of actor.watch.notes()) if (notes.includes('end')) break
   expect(await actor.notes()).toEqual(['attempt 2', 'end'])
+})
+
+test.each([
+  ['stream under a limit', false, { texts: Array(3).fill('x'.repeat(200)), most: 2, open: [] }],
+  ['cannot race', true, { open: [expect.stringContaining('Promise.race')] }],
+])('the steps of a workflow in a worker %s', async (name, races, seen) => {
+  const actor = node.actor(Streaming, name)
+  await actor.begin(races)
+  for await (const { open } of actor.watch.look()) if (!open.includes(undefined)) break
+  expect(await actor.look()).toMatchObject(seen)
 })
 
 test('a class that its module does not have, and one without a module', async () => {

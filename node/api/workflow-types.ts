@@ -111,10 +111,10 @@ export interface Step {
   /** Aborted at a cancellation, at the time limit, and when the actor leaves this peer. */
   readonly signal: AbortSignal
   /**
-   * Runs a synchronous function that changes the state, for progress or tokens.
-   * It runs later, so give it constants, not variables that change meanwhile.
-   * Updates run in order and before the step's
-   * outcome, and those of 50 ms share a turn. They are dropped once the attempt is over, and not undone if it fails.
+   * Runs a synchronous function at once, which changes `this.state` and nothing else: for progress or tokens.
+   * The change is stored within 50 ms or after the running method, and before the step's outcome. If that method has changed
+   * the same fields, the function runs again, and the workflow fails with BAD_STATE_CHANGE if it then does something else.
+   * Its error ends the attempt. Updates are dropped once the attempt is over, and not undone if it fails.
    */
   readonly update: (change: () => void) => void
 }

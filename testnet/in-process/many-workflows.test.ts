@@ -16,7 +16,10 @@ function release(steps: readonly string[], done: Map<string, string[]>) {
       const { name } = this.context
       for (const step of steps)
         if (step === 'wait') await flow.sleep(step, WEEK)
-        else await flow.step(step, () => void done.set(name, [...(done.get(name) ?? []), step]))
+        else
+          await flow.step(step, () => void done.set(name, [...(done.get(name) ?? []), step]), {
+            added: step === 'check',
+          })
     }
   }
 }

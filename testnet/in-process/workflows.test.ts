@@ -193,7 +193,7 @@ test('`until` drops its change while it waits, wakes from passivation, and has a
 test('`until` sees that another workflow has ended', async () => {
   const { mesh, job } = await begin(async (flow, job) => {
     if (flow.id === 'child') return flow.sleep('rest', 10_000)
-    await flow.step('begin', ({ update }) => update(() => job.start('child')))
+    await flow.turn('begin', () => job.start('child'))
     await flow.until('alone', () => job.open().length === 1)
   })
   await mesh.advance('1m')
@@ -273,6 +273,21 @@ test.each<[string, Code]>([
   answer()
   await mesh.advance('2s')
   expect([world.slice(-2), await job.open()]).toEqual([['booked', 'undone'], []])
+})
+
+test('run F7: a leave waits for an attempt that undoing waits for', async () => {
+  const { mesh, job } = await begin((flow) =>
+    flow
+      .step('a', slowly, { timeoutMs: 100, attempts: 1 })
+      .catch(() => flow.step('undo', does('undone'), ALWAYS)),
+  )
+  await mesh.advance('1s')
+  const left = mesh.peer(mesh.hostOf(job)).leave()
+  await mesh.advance('3s')
+  answer()
+  await left
+  await mesh.advance('2s')
+  expect(world).toEqual(['booked', 'undone'])
 })
 
 describe('run F5', () => {
@@ -497,6 +512,31 @@ test.each<[string, Code]>([
     'losers of a Promise.race',
     (flow) => Promise.race([(async () => flow.step('s', does('x')))(), flow.sleep('z', 1).then(() => 0)]),
   ],
+  [
+    'For a time limit',
+    (flow, job) => {
+      const approval = async () => await flow.until('u', () => job.state.inbox.shift())
+      const timeout = async () => await flow.sleep('s', 1)
+      return Promise.race([approval(), timeout()])
+    },
+  ],
+  [
+    'For one of several states',
+    async (flow) => {
+      const waits = ['a', 'b'].map(async (name) => await flow.sleep(name, DAY))
+      await flow.step('s', () => {})
+      for (let n = 0; n < 20; n++) await undefined
+      await Promise.any(waits)
+    },
+  ],
+  [
+    '() => …) before or after the step',
+    (flow, job) => flow.step('s', ({ update }) => update(() => job.start('child'))),
+  ],
+  [
+    'keep plain data there',
+    (flow, job) => flow.step('s', ({ update }) => update(() => job.post(new URL('a:b') as never))),
+  ],
   ['Promise.any would', (flow) => Promise.any([flow.step('s', does('x'))])],
   ['returned while "s" was waiting', async (flow) => void flow.sleep('s', 1)],
   [
@@ -558,20 +598,6 @@ test('new code that has lost the method, or changed the kind of a name, loses no
   await retryAll(mesh)
   await mesh.advance('25h')
   expect([await job.open(), world]).toEqual([[], ['first']])
-})
-
-test('updates that find their buffer emptied are reported', async () => {
-  const { lines } = await begin((flow, job) =>
-    flow.step('tokens', ({ update }) => {
-      const buffer: string[] = []
-      for (const token of 'ab') {
-        buffer.push(token)
-        update(() => job.state.notes.push(...buffer))
-        buffer.length = 0
-      }
-    }),
-  )
-  expect(lines.join()).toContain('no update of the step')
 })
 
 test('a workflow may change its own values, and copies that it stores again', async () => {

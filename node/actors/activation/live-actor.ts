@@ -110,10 +110,8 @@ export class LiveActor {
   }
 
   #makeWorkflows(resumed: readonly WorkflowHead[]): WorkflowRuns {
-    const { entry, info, services, lost } = this.#init
-    const failed = (error: unknown): void => {
-      if (this.#accepts === 'everything') lost(`a workflow could not go on: ${textOf(error)}`)
-    }
+    const { entry, info, services } = this.#init
+    const failed = (error: unknown): void => this.#workflowFailed(error)
     this.workflows = new WorkflowRuns(
       {
         ...this.#init,
@@ -131,6 +129,10 @@ export class LiveActor {
       resumed,
     )
     return this.workflows
+  }
+
+  #workflowFailed(error: unknown): void {
+    if (this.#accepts === 'everything') this.#init.lost(`a workflow could not go on: ${textOf(error)}`)
   }
 
   get restored(): boolean {
@@ -412,6 +414,15 @@ export class LiveActor {
   }
 
   #next(): Later {
+    const writing = this.workflows?.updates.write()
+    if (writing === undefined) return this.#nextTurn()
+    return writing.then(
+      () => this.#nextTurn(),
+      (error) => this.#workflowFailed(error),
+    )
+  }
+
+  #nextTurn(): Later {
     const between = this.#isCallNext && this.#jobs.queued > 0 ? undefined : this.#between?.shift()
     this.#isCallNext = between !== undefined
     if (between !== undefined) return between()

@@ -69,7 +69,7 @@ export interface KeyedScope {
 
 /** For the code of a workflow: its method, or a function that it has given to a step or a turn. */
 export interface FlowScope {
-  readonly place: 'workflow' | 'step' | 'turn'
+  readonly place: 'workflow' | 'step' | 'turn' | 'update'
   /** Settles with the outcome of a name, whose result is encoded. Never settles if the workflow goes on elsewhere. */
   readonly ask: (request: FlowRequest) => Promise<Uint8Array>
 }
@@ -182,7 +182,7 @@ export class CallScope implements RunningCall {
     const instead =
       this.flow?.place === 'step'
         ? "Write const value = await flow.turn('a name', () => …) before or after the step, or update(() => …) inside it"
-        : "Write await flow.turn('a name', () => …)"
+        : `Write await flow.turn('a name', () => …)${this.flow?.place === 'update' ? ' before or after the step' : ''}`
     return this.mistake(new StateError(`a workflow can ${what} only in a turn. ${instead}`))
   }
 

@@ -30,7 +30,7 @@ export type ToPlain = (value: unknown) => unknown
 export abstract class Part<Stored extends object = object> {
   readonly stored: Stored
   protected readonly whole: Whole
-  readonly #parent: Part | undefined
+  readonly parent: Part | undefined
   readonly #key: unknown
   /** The stored keys whose values were assigned, or changed inside. Undefined while nothing at all has changed. */
   protected touched: Set<unknown> | undefined
@@ -39,13 +39,13 @@ export abstract class Part<Stored extends object = object> {
   constructor(stored: Stored, whole: Whole, parent: Part | undefined, key: unknown) {
     this.stored = stored
     this.whole = whole
-    this.#parent = parent
+    this.parent = parent
     this.#key = key
   }
 
   /** Where the call found it. */
   get path(): string {
-    return this.#parent === undefined ? 'state' : pathTo(this.#parent.path, this.#parent.stored, this.#key)
+    return this.parent === undefined ? 'state' : pathTo(this.parent.path, this.parent.stored, this.#key)
   }
 
   get isTouched(): boolean {
@@ -54,7 +54,7 @@ export abstract class Part<Stored extends object = object> {
 
   /** Call it for every change. Returns {@link touched}. */
   touch(): Set<unknown> {
-    if (this.touched === undefined) this.#parent?.touch().add(this.#key)
+    if (this.touched === undefined) this.parent?.touch().add(this.#key)
     this.touched ??= new Set()
     return this.touched
   }
@@ -90,8 +90,8 @@ export const lasting: ToPlain = (value) => new Unviewing(true).value(value)
 
 let gathered: Set<object> | undefined
 
-/** The method's own objects that `look` comes across while it reads the changes of a draft. */
-export function madeByMethodIn(look: () => unknown): ReadonlySet<object> {
+/** What the method has put into the state or moved in it, as `look` finds it while it reads the changes of a draft. */
+export function putByMethodIn(look: () => unknown): ReadonlySet<object> {
   gathered = new Set()
   try {
     look()
@@ -119,6 +119,7 @@ class Unviewing {
 
   readonly value: ToPlain = (value) => {
     if (!isObject(value)) return value
+    gathered?.add(value)
     const part = partOf(value)
     part?.checkOpen()
     if (part?.isTouched === false) return part.stored
@@ -135,7 +136,6 @@ class Unviewing {
 
   /** Copies it if it has a view inside. */
   #madeByMethod(value: object): object {
-    gathered?.add(value)
     if (value instanceof Map || value instanceof Set) {
       const old = [...value]
       const entries = this.value(old) as [unknown, unknown][]

@@ -1,38 +1,45 @@
 // Finds JavaScript that looks right, but does something else in a workflow: races, and changes of copies.
 
 import { types } from 'node:util'
+import { promiseHooks } from 'node:v8'
 import { isPlain } from '../../../checkpoint/records/patches.ts'
 import { BadInputError, StateError } from '../../api/errors.ts'
+import { outside } from '../../api/running-call.ts'
 import { currentScope } from '../call/scope.ts'
 import { isObject } from './diff.ts'
 import type { Draft } from './draft.ts'
-import { madeByMethodIn, partOf } from './draft-part.ts'
+import { type Part, partOf, plain, putByMethodIn } from './draft-part.ts'
 
-/** `await` passes by this `then`, but `Promise.race` calls it. Only the stack tells that from `Promise.all`. */
-// biome-ignore lint/suspicious/noThenProperty: it is the prototype of promises
-const UNRACED = Object.create(Promise.prototype, { then: { value: thenUnlessRaced } })
+let isWatching = false
 
-function thenUnlessRaced(
-  this: Promise<unknown>,
-  ...handlers: Parameters<Promise<unknown>['then']>
-): Promise<unknown> {
-  const scope = currentScope()
-  if (scope?.flow?.place === 'workflow' && handlers[0] && handlers[1]) {
-    const caller = { stack: '' }
-    Error.captureStackTrace(caller, thenUnlessRaced)
-    const [, how] = /^.*\n\s*at (?:Promise|Function)\.(race|any) /.exec(caller.stack) ?? []
-    if (how !== undefined)
-      scope.mistake(
-        new BadInputError(
-          `the losers of a Promise.${how} would go on, and take messages or do work. For a time limit, give { timeoutMs } to flow.until or flow.step. For one of several states, write flow.until('a name', () => a ?? b). Race other things inside one step`,
-        ),
-      )
-  }
-  return unraced(Promise.prototype.then.apply(this, handlers))
+/**
+ * Makes a race in a workflow's method a mistake, until no microtask is left. Call it whenever such code goes on.
+ * Only a hook sees a race of the app's own promises, and only the stack tells it from `Promise.all`.
+ */
+export function refuseRaces(): void {
+  if (isWatching) return
+  isWatching = true
+  const stop = promiseHooks.onInit(refuseRace)
+  queueMicrotask(() =>
+    process.nextTick(() => {
+      isWatching = false
+      stop()
+    }),
+  )
 }
 
-/** It is a mistake to race this promise, or one that is derived from it. */
-export const unraced = <T>(promise: Promise<T>): Promise<T> => Object.setPrototypeOf(promise, UNRACED)
+function refuseRace(_: Promise<unknown>, parent: Promise<unknown> | undefined): void {
+  const scope = parent === undefined ? currentScope() : undefined
+  if (scope?.flow?.place !== 'workflow') return
+  const maker = { stack: '' }
+  Error.captureStackTrace(maker, refuseRace)
+  const [, how] = /^\s*at (?:Promise|Function)\.(race|any) /m.exec(maker.stack) ?? []
+  if (how === undefined) return
+  const error = new BadInputError(
+    `the losers of a Promise.${how} would go on, and take messages or do work. For a time limit, give { timeoutMs } to flow.until or flow.step. For one of several states, write flow.until('a name', () => a ?? b). To run a few steps at a time, give them a { limit }. Race other things inside one step`,
+  )
+  outside(() => scope.mistake(error))
+}
 
 /** Each turn compares this many members at most, those of the newest copies. */
 const MOST_MEMBERS = 2000
@@ -47,6 +54,8 @@ interface Copy {
 
 /** The containers that one workflow holds although they were stored: results, and what it has put into the state. */
 export class Copies {
+  /** The turns for which the code waits. Any of them may store a changed copy. */
+  readonly openTurns = new Set<string>()
   readonly #all = new Map<object, Copy>()
   /** Turns that have returned a part of the state. */
   readonly #ofState = new Set<string>()
@@ -66,24 +75,27 @@ export class Copies {
 
   /** Throws StateError if the code has changed what it took for the state. */
   check(): void {
+    if (this.openTurns.size > 0) return
     for (const [, copy] of this.#changed()) if (copy.isOfState) throw changedCopy(copy)
   }
 
   /** Runs a function in the present turn. Throws StateError if it changes a copy without putting that into the state. */
-  during(name: string, kind: 'turn' | 'until' | 'update', work: () => unknown): unknown {
+  during<T>(name: string, kind: 'turn' | 'until' | 'update', work: () => T): T {
     // The code between the names may change its values, because it does so again in each run.
+    const forOthers = new Set<object>()
     for (const [value, copy] of this.#changed())
       if (!copy.isOfState) this.#keep(value, { ...copy, members: membersOf(value)! })
+      else if (kind !== 'turn' || this.openTurns.size > 1) forOthers.add(value)
     const result = work()
-    const put = madeByMethodIn(() => (currentScope()!.draft as Draft).isChanged)
-    for (const [value, copy] of this.#changed()) if (!put.has(value)) throw changedCopy(copy)
+    const put = putByMethodIn(() => (currentScope()!.draft as Draft).isChanged)
+    for (const [value, copy] of this.#changed())
+      if (!put.has(value) && !forOthers.has(value)) throw changedCopy(copy)
     const of = `an object that "${name}" has put into the state`
     for (const value of put) {
-      const members = membersOf(value)
+      const members = partOf(value) ? undefined : membersOf(value)
       if (members !== undefined) this.#keep(value, { of, isOfState: false, members })
     }
-    if (kind === 'turn' && (partOf(result) !== undefined || put.has(result as object)))
-      this.#ofState.add(name)
+    if (kind === 'turn' && (put.has(result as object) || isInPlace(partOf(result)))) this.#ofState.add(name)
     return result
   }
 
@@ -109,6 +121,12 @@ export class Copies {
   }
 }
 
+/** False for what a turn has taken out of the state, such as the next job of a queue. */
+function isInPlace(part: Part | undefined): boolean {
+  if (part?.parent?.isTouched !== true || part.isTouched) return part !== undefined
+  return membersOf(plain(part.parent.view))!.includes(part.stored)
+}
+
 /** Undefined if it is no container. */
 function membersOf(value: unknown): readonly unknown[] | undefined {
   if (!isObject(value)) return undefined
@@ -120,5 +138,5 @@ function membersOf(value: unknown): readonly unknown[] | undefined {
 
 const changedCopy = ({ of }: Copy): Error =>
   new StateError(
-    `${of} was changed later, but it is a copy by then, and nothing stores the change. Reach it through this.state in each turn or update: this.state.messages.at(-1).text += word. To change a value of your own, copy it first with structuredClone`,
+    `${of} was changed later, but it is a copy by then, and nothing stores the change. Reach it through this.state in each turn or update: this.state.messages.at(-1).text += word. To change a value of your own, copy it first with structuredClone, or use toSorted`,
   )

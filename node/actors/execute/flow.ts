@@ -6,31 +6,41 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import { BadInputError, StateError } from '../../api/errors.ts'
 import { checkNames } from '../../api/option-names.ts'
+import { outside } from '../../api/running-call.ts'
 import type { Step, StepOptions, TurnOptions, UntilOptions, Workflow } from '../../api/workflow-types.ts'
 import { MAX_AHEAD_MS, MAX_TIMEOUT_MS } from '../../timing.ts'
 import { type CallScope, currentScope } from '../call/scope.ts'
-import type { NameMarks, NameOptions } from '../messages/flow-requests.ts'
+import { type NameMarks, type NameOptions, STORE_UPDATES } from '../messages/flow-requests.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type RetryPolicy, retryPolicyOf } from '../type/retry-policy.ts'
-import { Copies, unraced } from './flow-checks.ts'
+import type { Draft } from './draft.ts'
+import { Copies, refuseRaces } from './flow-checks.ts'
 import { limitOf } from './step-limit.ts'
+import type { Updates } from './updates.ts'
 
 /** Longer than a model takes for an answer. */
 const STEP_MS = 10 * 60_000
 const MAX_NAME_LENGTH = 256
 
 type Closure = (...args: never[]) => unknown
+/** Throws if the arguments of a name are wrong. */
+type Check = () => readonly [Closure, NameOptions]
 
 /** The flows of one object. */
 export class Flows {
+  readonly updates: Updates
   readonly #retry: RetryPolicy
   readonly #makeRef: MakeRef
   readonly #closures = new Map<number, Closure>()
   #numbers = 0
 
-  constructor(retry: RetryPolicy, makeRef: MakeRef) {
+  constructor(retry: RetryPolicy, makeRef: MakeRef, updates: Updates) {
     this.#retry = retry
     this.#makeRef = makeRef
+    this.updates = updates
+    this.#closures.set(STORE_UPDATES, (wanted: ReadonlySet<string>) =>
+      this.updates.store(currentScope()!.draft as Draft, wanted),
+    )
   }
 
   run(closure: number, args: readonly unknown[]): unknown {
@@ -45,6 +55,7 @@ export class Flows {
     const copies = new Copies()
     let error: ErrorFrame | undefined
     try {
+      refuseRaces()
       await method(this.#make(id, scope, copies))
     } catch (thrown) {
       error = toFrame(thrown)
@@ -60,31 +71,38 @@ export class Flows {
     scope.signal.addEventListener('abort', () => {
       for (const closure of closures.values()) this.#closures.delete(closure)
     })
-    const ask = async (name: string, check: () => readonly [Closure, NameOptions]): Promise<never> => {
+    const askFrom = async (inside: CallScope, name: string, check: Check): Promise<never> => {
       const closure = ++this.#numbers
-      const inside = currentScope()?.owner === scope.owner ? currentScope()! : scope
       let checked: ReturnType<typeof check>
       try {
         checkName(name, closures, inside)
         checked = check()
-        // A turn may store the changed copy.
-        if (checked[1].kind !== 'turn') copies.check()
+        if (checked[1].kind === 'turn') copies.openTurns.add(name)
+        copies.check()
       } catch (error) {
         ;(inside.flow ? inside : scope).mistake(error)
         return never()
       }
       if (!scope.open || scope.signal.aborted) return never()
+      refuseRaces()
       closures.set(name, closure)
       this.#closures.set(closure, checked[0])
       try {
-        const result = decodeUser(await scope.flow!.ask({ name, closure, ...checked[1] }), this.#makeRef)
+        const outcome = scope.flow!.ask({ name, closure, ...checked[1] })
+        const result = decodeUser(await outcome, this.#makeRef)
         copies.gets(name, result)
         return result as never
       } finally {
+        refuseRaces()
+        copies.openTurns.delete(name)
         this.#closures.delete(closure)
       }
     }
-    const reach: typeof ask = (name, check) => unraced(ask(name, check))
+    const ask = (name: string, check: Check): Promise<never> => {
+      const inside = currentScope()?.owner === scope.owner ? currentScope()! : scope
+      // In the workflow's scope, each promise costs a look at the stack (refuseRaces).
+      return outside(() => askFrom(inside, name, check))
+    }
     const inTurn = (name: string, kind: 'turn' | 'until', work: () => unknown): (() => unknown) => {
       const checked = atOnce(name, work)
       return () => copies.during(name, kind, checked)
@@ -92,24 +110,24 @@ export class Flows {
     return {
       id,
       step: (name, work, options = {}) =>
-        reach(name, () => [
-          attemptsOf(name, functionOf(name, work), copies),
+        ask(name, () => [
+          attemptsOf(name, functionOf(name, work), copies, this.updates),
           stepOptions(name, options, this.#retry),
         ]),
       turn: (name, work, options = {}) =>
-        reach(name, () => {
+        ask(name, () => {
           checkNames(options, MARKS, 'options')
           return [inTurn(name, 'turn', work), { kind: 'turn', ms: undefined, ...marksOf(options) }]
         }),
       until: (name: string, look: () => unknown, options: UntilOptions = {}) =>
-        reach(name, () => {
+        ask(name, () => {
           checkNames(options, { ...MARKS, timeoutMs: true }, 'options')
           const ms = options.timeoutMs === undefined ? undefined : durationOf(name, options.timeoutMs)
           const looking = inTurn(name, 'until', look)
           return [() => unlessMissing(looking()), { kind: 'until', ms, ...marksOf(options) }]
         }),
       sleep: (name, ms, options = {}) =>
-        reach(name, () => {
+        ask(name, () => {
           checkNames(options, MARKS, 'options')
           return [() => {}, { kind: 'sleep', ms: durationOf(name, ms), ...marksOf(options) }]
         }),
@@ -125,20 +143,17 @@ const unlessMissing = (found: unknown): unknown => (found === false || found ===
 const MARKS = { cancellable: true, added: true } as const
 const marksOf = ({ cancellable, added }: TurnOptions): NameMarks => ({ cancellable, isAdded: added === true })
 
-/** With a key and a number, the closure makes an attempt. Without, it runs the updates of the last one, and counts them. */
-function attemptsOf(name: string, work: (step: Step) => unknown, copies: Copies): Closure {
-  let waiting: (() => unknown)[] = []
-  return (key?: string, attempt?: number) => {
-    if (key === undefined || attempt === undefined)
-      return copies.during(name, 'update', () => waiting.splice(0).map((change) => change()).length)
+function attemptsOf(name: string, work: (step: Step) => unknown, copies: Copies, updates: Updates): Closure {
+  return (key: string, attempt: number, id: string) => {
     const scope = currentScope()!
-    const { signal } = scope
-    const own: typeof waiting = []
-    waiting = own
+    const updater = { id, name, scope, copies, isOver: false }
     const update: Step['update'] = (change) => {
-      if (scope.open && own.push(atOnce('update', change)) === 1) void scope.flow!.ask({ kind: 'update' })
+      const checked = atOnce('update', change)
+      const inside = currentScope()
+      if (inside?.flow?.place === 'update' && inside.owner === scope.owner) checked()
+      else updates.add(updater, checked)
     }
-    return work({ key, attempt, signal, update })
+    return work({ key, attempt, signal: scope.signal, update })
   }
 }
 
@@ -170,7 +185,7 @@ function checkName(name: string, used: ReadonlyMap<string, unknown>, { flow }: C
     )
   if (flow?.place !== 'workflow')
     throw new BadInputError(
-      `"${name}" is inside a ${flow?.place ?? 'call'}. Use flow only in the workflow's method itself, and update(() => …) to change the state from a step`,
+      `"${name}" is inside a ${flow?.place === 'update' ? 'step' : (flow?.place ?? 'call')}. Use flow only in the workflow's method itself, and update(() => …) to change the state from a step`,
     )
   if (used.has(name))
     throw new BadInputError(

@@ -31,6 +31,7 @@ import { type Instance, makeInstance } from './instance.ts'
 import { explain, refuseChange, tooLarge } from './method-errors.ts'
 import { closeCall, openCall } from './open-calls.ts'
 import { loadOwn, OwnCallState } from './own-state.ts'
+import { Updates } from './updates.ts'
 
 /** Limits that all executors of a peer share. */
 export interface ExecutorLimits {
@@ -148,8 +149,9 @@ export class LocalExecutor implements Executor {
     })
   }
 
-  /** Each run gets its state from the log. */
-  changed(): void {}
+  changed({ copy }: Version): void {
+    this.#flows?.updates.changed(copy)
+  }
 
   notify(isEnding: boolean): void {
     ;(this.#instance as BuiltInActor)[CHANGED]?.(isEnding)
@@ -191,7 +193,7 @@ export class LocalExecutor implements Executor {
     return call()
   }
 
-  #call({ kind, method, args, closure }: Invocation): unknown {
+  #call({ kind, method, args, closure, base }: Invocation): unknown {
     const call = (this.#instance as unknown as Methods)[method]
     const values = decodeUser(args, this.#limits.makeRef) as unknown[]
     if (closure !== undefined) return this.#flows?.run(closure, values)
@@ -204,13 +206,15 @@ export class LocalExecutor implements Executor {
     const { makeRef } = this.#limits
     const [id, own] = values as [string, Uint8Array]
     const scope = currentScope()!
-    this.#flows ??= new Flows(this.#info.retry, makeRef)
-    const given = decodeUser(own, makeRef) as unknown[]
-    return unlessAborted(
-      scope.signal,
-      this.#flows.start(id, scope, (flow) => call.call(this.#instance, flow, ...given)),
-      () => scope.signal.reason,
+    this.#flows ??= new Flows(
+      this.#info.retry,
+      makeRef,
+      new Updates(base.copy, makeRef, (error) => this.#thrown('update', error)),
     )
+    const given = decodeUser(own, makeRef) as unknown[]
+    const ending = this.#flows.start(id, scope, (flow) => call.call(this.#instance, flow, ...given))
+    // This is a race, which the scope of a workflow refuses.
+    return besideCalls(() => unlessAborted(scope.signal, ending, () => scope.signal.reason))
   }
 
   #refuseChange({ method }: Invocation, draft: Draft): void {

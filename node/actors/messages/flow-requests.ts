@@ -24,9 +24,12 @@ export type NameOptions = NameMarks &
     | { readonly kind: 'turn' | 'until' | 'sleep'; readonly ms: number | undefined }
   )
 
+/** The closure that puts the updates of all steps into the state. */
+export const STORE_UPDATES = -1
+
 export type FlowRequest =
   | NameRequest
-  /** An attempt has updates. Its step's closure runs them when it is called without arguments. */
+  /** An attempt has updates. The closure {@link STORE_UPDATES} takes them. */
   | { readonly kind: 'update' }
   /** The method has returned, or thrown its cancellation. Its other branches may still ask for names. */
   | { readonly kind: 'end'; readonly error: ErrorFrame | undefined }

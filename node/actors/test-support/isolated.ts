@@ -3,7 +3,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { ActorRef, OwnState } from '../../api/actor.ts'
 import type { ActorOptions } from '../../api/actor-options.ts'
-import { Actor, type Workflow, wait } from '../../index.ts'
+import { Actor, type Step, type Workflow, wait } from '../../index.ts'
 
 const isolation = { worker: import.meta.url, unresponsiveMs: 500, memoryMb: 64 }
 
@@ -273,6 +273,35 @@ export class Fields extends Actor implements OwnState<Saved> {
 /** The same class in the peer's own thread, which it cannot end alone. */
 export class FieldsHere extends Fields {
   static override readonly options: ActorOptions = { readOnly: ['look'] }
+}
+
+/** Its steps stream through buffers, two at a time. */
+export class Streaming extends Actor<{ texts: string[]; most: number }> {
+  static readonly options: ActorOptions = { isolation: { worker: import.meta.url }, readOnly: ['look'] }
+  override state = { texts: ['', '', ''], most: 0 }
+  begin(races: boolean): void {
+    this.workflows.start('work', this._work, races)
+  }
+  look() {
+    return { ...this.state, open: this.workflows.list().map(({ error }) => error) }
+  }
+  async _work(flow: Workflow, races: boolean): Promise<void> {
+    let running = 0
+    const stream = async (n: number, { update }: Step): Promise<void> => {
+      running++
+      update(() => (this.state.most = Math.max(this.state.most, running)))
+      for (let left = 200; left > 0; left--) {
+        let buffer = 'x'
+        update(() => (this.state.texts[n] += buffer))
+        buffer = ''
+        await new Promise((resolve) => setTimeout(resolve, 1))
+      }
+      running--
+    }
+    const limit = { name: 'streams', concurrency: 2 }
+    const all = [0, 1, 2].map(async (n) => await flow.step(`${n}`, (step) => stream(n, step), { limit }))
+    await (races ? Promise.race(all) : Promise.all(all))
+  }
 }
 
 /** Its workflow is cancelled from the start, and then has a step that ends its thread once. */

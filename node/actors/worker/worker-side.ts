@@ -117,6 +117,7 @@ export class WorkerSide {
     this.#copies.apply(change.patches, this.#peer.makeRef, change.bytes)
     this.#sequence = change.sequence
     this.#bytes = change.bytes
+    this.#executor.changed(this.#version())
     if (this.#durable !== undefined) this.#later.push(change)
     this.#follow(change.durable)
   }

@@ -6,7 +6,6 @@ import { encode } from '../../../checkpoint/records/codec.ts'
 import type { StepEntry, WorkflowHead } from '../../../checkpoint/records/workflows.ts'
 import { actorCaller } from '../../../mesh/ids.ts'
 import { StepTimeoutError } from '../../api/errors.ts'
-import { Debounce } from '../../timing.ts'
 import { type RunSpan, tracing } from '../../tracing.ts'
 import type { Place } from '../agenda/places.ts'
 import { Cancellation } from '../call/cancellation.ts'
@@ -15,8 +14,6 @@ import type { FlowRequest } from '../messages/flow-requests.ts'
 import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { invoke, NOTED, type WorkflowParts } from './parts.ts'
 
-/** Tokens look fluent at this pace, and cost twenty records a second at most. */
-const UPDATE_MS = 50
 /** Undoing waits this long for a function that goes on after its time limit. Most clients of HTTP give up within it. */
 const OVERTIME_MS = 60_000
 
@@ -30,27 +27,26 @@ export class Attempt {
   readonly #wake: () => void
   readonly #place: Place | undefined
   readonly #cancellation = new Cancellation()
-  readonly #updating: Debounce
+  readonly #updated: () => void
   #timer: { cancel(): void } | undefined
   #span: RunSpan | undefined
-  #updates: 'none' | 'gathering' | 'due' = 'none'
   #isOver = false
   ending: Ending | undefined
   /** Its function has begun and not returned, and is still worth waiting for. */
   isAtWork = false
   /** False once its function has ended in time, unless the mesh has failed its last call (run F4). */
   isInterrupted = true
-  /** How many updates it has made, as long as none has changed anything. */
-  idleUpdates: number | undefined = 0
+  /** No other attempt of this object has it. */
+  id = ''
+  /** Some are not stored yet. */
+  hasUpdates = false
+  isAborted = false
 
-  constructor(parts: WorkflowParts, wake: () => void, place: Place | undefined) {
+  constructor(parts: WorkflowParts, wake: () => void, updated: () => void, place: Place | undefined) {
     this.#place = place
     this.#parts = parts
     this.#wake = wake
-    this.#updating = new Debounce(parts.services.clock, UPDATE_MS, () => {
-      this.#updates = 'due'
-      wake()
-    })
+    this.#updated = updated
   }
 
   /** Call it in the turn that has recorded `step`. Rejects if the actor ends here. */
@@ -62,6 +58,7 @@ export class Attempt {
   ): Promise<void> {
     const { entry, info, log, agenda, services, waits } = this.#parts
     const { name, attempts: attempt } = step
+    this.id = `${closure} ${attempt}`
     const { n, floor } = agenda.numberOf(step)
     await log.whenDurable(log.sequence) // run F2: the next host has to know of this attempt
     if (this.#isOver) return
@@ -69,7 +66,7 @@ export class Attempt {
     this.#timer = services.clock.setTimer(limitMs, () =>
       this.fail({ error: toFrame(tooLong(name, limitMs)) }),
     )
-    const args = encode([hash('sha256', `${key} ${name}`).slice(0, 32), attempt])
+    const args = encode([hash('sha256', `${key} ${name}`).slice(0, 32), attempt, this.id])
     const id = { caller: actorCaller(entry.key, entry.incarnation), n, path: '' }
     const keyed = { root: id, isInterrupted: false }
     this.isAtWork = true
@@ -95,21 +92,6 @@ export class Attempt {
     this.#end(outcome)
   }
 
-  get hasUpdates(): boolean {
-    return this.#updates !== 'none'
-  }
-
-  /** Whether updates have to run now. The caller then runs them. */
-  takeUpdates(): boolean {
-    if (this.#updates === 'none' || (this.#updates === 'gathering' && this.ending === undefined)) return false
-    this.#updates = 'none'
-    return true
-  }
-
-  updated(count: number, hasChanged: boolean): void {
-    if (this.idleUpdates !== undefined) this.idleUpdates = hasChanged ? undefined : this.idleUpdates + count
-  }
-
   /** Ends it with an error, whatever its function does or has returned. */
   fail(ending: Ending): void {
     this.#end(ending)
@@ -129,7 +111,8 @@ export class Attempt {
     this.#close('INTERRUPTED')
     if (this.isAtWork) this.#place?.freeWithin(OVERTIME_MS)
     else this.#place?.free()
-    this.#updates = 'none'
+    this.isAborted = true
+    this.hasUpdates = false
     this.#cancellation.cancel()
   }
 
@@ -140,12 +123,11 @@ export class Attempt {
   }
 
   #hear(request: FlowRequest): Promise<Uint8Array> {
-    if (this.#isOver) return NOTED
-    if (request.kind === 'mistake') this.fail({ error: request.error, isMistake: true })
-    else if (this.#updates === 'none') {
-      this.#updates = 'gathering'
-      this.#updating.ask()
-    }
+    if (request.kind === 'update') {
+      this.hasUpdates = !this.isAborted
+      this.#updated() // Also if they are dropped, which the executor learns in that turn.
+    } else if (request.kind === 'mistake' && !this.#isOver)
+      this.fail({ error: request.error, isMistake: true })
     return NOTED
   }
 
@@ -159,7 +141,6 @@ export class Attempt {
     if (!this.#isOver) this.#span?.end(error)
     this.#isOver = true
     this.#timer?.cancel()
-    this.#updating.stop()
   }
 }
 

@@ -79,6 +79,7 @@ export class WorkflowRun {
   readonly #parts: WorkflowParts
   readonly #steps: WorkflowEntry['steps']
   readonly #mayBeginSteps: () => boolean
+  readonly #updated: () => void
   readonly #fit: Fit
   #isUnfit = false
   readonly #open = new Set<Open>()
@@ -107,12 +108,18 @@ export class WorkflowRun {
   readonly #changedSteps = new Map<string, StepEntry>()
   #change: Change | undefined
 
-  constructor(parts: WorkflowParts, { head, steps }: WorkflowEntry, mayBeginSteps: () => boolean) {
+  constructor(
+    parts: WorkflowParts,
+    { head, steps }: WorkflowEntry,
+    mayBeginSteps: () => boolean,
+    updated: () => void,
+  ) {
     this.#parts = parts
     this.#head = head
     this.#steps = steps
     this.#fit = new Fit(steps)
     this.#mayBeginSteps = mayBeginSteps
+    this.#updated = updated
     this.#names = steps.size
     this.#ticks = Math.max(0, ...[...steps.values()].map(({ tick, end }) => end?.tick ?? tick))
   }
@@ -121,6 +128,12 @@ export class WorkflowRun {
   get isQuiet(): boolean {
     if (this.#wanted().some((open) => this.#stored(open) === undefined)) return false
     return this.#phase === 'waiting' && this.#open.size > 0 && this.attempts.size === 0
+  }
+
+  /** Attempts that were given up, and that undoing waits for. The next host would not know of them (F7). */
+  get awaited(): readonly Attempt[] {
+    const undoes = this.#open.values().some(({ after, request }) => after && request.cancellable === false)
+    return undoes ? this.#overdue.filter(({ isAtWork }) => isAtWork) : []
   }
 
   get waitsForPlace(): boolean {
@@ -288,7 +301,6 @@ export class WorkflowRun {
     // The first name has asked for this turn, and those beside it may be on their way (F1, F5).
     if (this.#turns++ === 0) await this.#letCodeRun()
     await this.#replay()
-    await this.#update()
     await this.#endNames()
     if (this.#isOver) return
     const { id } = this.#head
@@ -340,22 +352,6 @@ export class WorkflowRun {
     await invoke(this.#parts, { kind: 'read', method: this.#head.method, closure: 0, args: NO_ARGUMENTS }, {})
   }
 
-  /** Runs the updates that are due, with a record for those of each step. */
-  async #update(): Promise<void> {
-    for (const open of this.#open) {
-      const { attempt } = open
-      if (attempt?.takeUpdates() !== true) continue
-      const ending = await this.#runInTurn(open)
-      if (this.#isOver) return
-      if ('error' in ending) attempt.fail(ending)
-      else {
-        const { patches, agenda } = this.#change!
-        attempt.updated(decode(ending.result) as number, patches !== undefined || agenda.length > 0)
-        this.#commit([])
-      }
-    }
-  }
-
   /** Ends the first name that can end now, or all that are cancelled. */
   async #endNames(): Promise<void> {
     const cancelled = this.#wanted().filter(
@@ -363,7 +359,7 @@ export class WorkflowRun {
     )
     for (const { attempt, request } of cancelled) attempt?.cancel(this.#cancellationAt(request.name))
     const ended = [...this.#open].find(({ attempt }) => attempt?.ending !== undefined)
-    if (ended?.attempt?.hasUpdates) return // It has ended just now. They come first, in the next turn.
+    if (ended?.attempt?.hasUpdates) return this.wake() // It has ended just now. They come first, in the next turn.
     if (ended !== undefined) return this.#attempted(ended, ended.attempt!.ending!) // F5
     if (cancelled.length > 0 && cancelled.every(({ attempt }) => attempt === undefined)) {
       for (const open of cancelled)
@@ -431,9 +427,6 @@ export class WorkflowRun {
     const { request, attempt } = open
     const { attempts } = this.#stored(open)!
     open.attempt = undefined
-    // A single one may only have reset something.
-    if ((attempt?.idleUpdates ?? 0) > 1)
-      this.#parts.warn(`no update of the step "${request.name}" has changed anything`, readTooLate())
     if (attempt?.isAtWork) this.#overdue = [...this.#overdue.filter(({ isAtWork }) => isAtWork), attempt]
     if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
     if (this.#isCancelled(open)) return this.#noteError(open, ending.error, undefined)
@@ -507,7 +500,7 @@ export class WorkflowRun {
 
   #attempt(open: Open): void {
     const { closure, ms = 0 } = open.request
-    open.attempt = new Attempt(this.#parts, () => this.wake(), open.place)
+    open.attempt = new Attempt(this.#parts, () => this.wake(), this.#updated, open.place)
     open.place = undefined
     this.attempts.add(open.attempt)
     open.attempt.run(this.#head, this.#stored(open)!, closure, ms).catch(() => {}) // The next object repeats it.
@@ -628,11 +621,6 @@ const skipped = (name: string): Error =>
 const notAwaited = (name: string): Error =>
   new BadInputError(
     `the workflow has returned while "${name}" was waiting. Await every name and branch, with Promise.all and not with forEach or Promise.race`,
-  )
-
-const readTooLate = (): Error =>
-  new BadInputError(
-    'an update runs later, and may find its buffer emptied. Give it a constant: const text = buffer; update(() => { this.state.text += text })',
   )
 
 const otherKind = ({ name, kind }: NameRequest, before: string): Error =>

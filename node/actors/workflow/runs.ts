@@ -3,13 +3,16 @@
 import { outside } from '../../api/running-call.ts'
 import { pollUntil } from '../../timing.ts'
 import type { WorkflowRunner } from '../agenda/agenda-runner.ts'
+import type { Attempt } from './attempt.ts'
 import type { WorkflowParts } from './parts.ts'
 import { WorkflowRun } from './run.ts'
+import { UpdateWriter } from './update-writer.ts'
 
 /** An actor that has to move waits this long for its steps. Moves that are only suggested do not begin during one. */
 const LAST_STEPS_MS = 5000
 
 export class WorkflowRuns implements WorkflowRunner {
+  readonly updates: UpdateWriter
   readonly #parts: WorkflowParts
   readonly #runs = new Map<string, WorkflowRun>()
   /** The keys of the workflows from before this object. */
@@ -20,6 +23,7 @@ export class WorkflowRuns implements WorkflowRunner {
 
   constructor(parts: WorkflowParts, resumed: readonly { readonly key: string }[]) {
     this.#parts = parts
+    this.updates = new UpdateWriter(parts, () => this.attempts)
     this.#resumed = new Set(resumed.map(({ key }) => key))
   }
 
@@ -34,8 +38,8 @@ export class WorkflowRuns implements WorkflowRunner {
     return this.#isHeld ? Infinity : Math.min(...[...this.#runs.values()].map(({ dueAt }) => dueAt))
   }
   /** The running attempts of steps. */
-  get attempts(): readonly object[] {
-    return [...this.#runs.values()].flatMap(({ attempts }) => [...attempts])
+  get attempts(): readonly Attempt[] {
+    return [...this.#runs.values()].flatMap(({ attempts, awaited }) => [...attempts, ...awaited])
   }
 
   follow(): void {
@@ -46,9 +50,14 @@ export class WorkflowRuns implements WorkflowRunner {
       else if (this.#runs.delete(id)) run.stop()
     }
     for (const workflow of log.agenda.workflows.all()) {
-      const { id, key, failure } = workflow.head
+      const { id, key, method, failure } = workflow.head
       if (failure !== undefined || this.#runs.has(id)) continue
-      const run = new WorkflowRun(this.#parts, workflow, () => !this.#isMoving && !services.isLeaving())
+      const run = new WorkflowRun(
+        this.#parts,
+        workflow,
+        () => !this.#isMoving && !services.isLeaving(),
+        () => this.updates.heard(method),
+      )
       this.#runs.set(id, run)
       outside(() => run.start(this.#resumed.has(key)).catch(() => {})) // The next object continues it.
     }
@@ -82,5 +91,6 @@ export class WorkflowRuns implements WorkflowRunner {
   stop(isLost = false): void {
     for (const run of this.#runs.values()) run.stop(isLost)
     this.#runs.clear()
+    this.updates.stop()
   }
 }

@@ -1,0 +1,61 @@
+// Makes records of the updates that the steps of one actor have made in its executor (../execute/updates.ts).
+
+import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
+import { Debounce } from '../../timing.ts'
+import { STORE_UPDATES } from '../messages/flow-requests.ts'
+import type { ErrorFrame } from '../messages/remote-error.ts'
+import type { Attempt } from './attempt.ts'
+import { invoke, type WorkflowParts } from './parts.ts'
+
+/** Tokens look fluent at this pace, and cost twenty records a second. */
+const UPDATE_MS = 50
+
+export class UpdateWriter {
+  readonly #parts: WorkflowParts
+  readonly #attempts: () => readonly Attempt[]
+  readonly #soon: Debounce
+  /** That of a workflow with updates, if there is one. */
+  #method: string | undefined
+  #isStopped = false
+
+  constructor(parts: WorkflowParts, attempts: () => readonly Attempt[]) {
+    this.#parts = parts
+    this.#attempts = attempts
+    this.#soon = new Debounce(parts.services.clock, UPDATE_MS, () => parts.takeTurn(async () => this.write()))
+  }
+
+  heard(method: string): void {
+    if (this.#isStopped) return
+    this.#method = method
+    this.#soon.ask()
+  }
+
+  /** Call it at the beginning of every turn, so that the turn sees them. Undefined if there are none. */
+  write(): Promise<void> | undefined {
+    return this.#method === undefined ? undefined : this.#write(this.#method)
+  }
+
+  stop(): void {
+    this.#isStopped = true
+    this.#method = undefined
+    this.#soon.stop()
+  }
+
+  async #write(method: string): Promise<void> {
+    this.#method = undefined
+    this.#soon.stop()
+    const wanted = this.#attempts().filter(({ isAborted }) => !isAborted)
+    const heard = wanted.filter(({ hasUpdates }) => hasUpdates)
+    for (const attempt of heard) attempt.hasUpdates = false
+    const args = encodeUser([new Set(wanted.map(({ id }) => id))], 'arguments')
+    const outcome = await invoke(this.#parts, { kind: 'write', method, closure: STORE_UPDATES, args }, {})
+    if (this.#isStopped) return
+    if ('error' in outcome) {
+      for (const attempt of wanted) if (attempt.hasUpdates || heard.includes(attempt)) attempt.fail(outcome)
+      return
+    }
+    if (outcome.patches !== undefined) this.#parts.commit(outcome.patches, [], `#workflow ${method}`)
+    const errors = decodeUser(outcome.result, this.#parts.services.makeRef) as Map<string, ErrorFrame>
+    for (const attempt of wanted) if (errors.has(attempt.id)) attempt.fail({ error: errors.get(attempt.id)! })
+  }
+}
