@@ -2,6 +2,7 @@
 // Nobody calls an actor to find out whether its workflows have ended, because that would wake it.
 
 import type { PeerId } from '../../mesh/ids.ts'
+import { MOST_LOST } from '../../mesh/registry/trials.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import { outside } from '../../node/api/running-call.ts'
@@ -20,7 +21,7 @@ const FAULTS = ['crash', 'crash', 'crash of all', 'deployment', 'deployment'] as
 const MOST_FAULTS = 3
 /** The share of the moments in actors' code that a fault follows. */
 const FAULT_CHANCE = 0.12
-/** Enough for work that was set aside because it ran on each host that crashed. */
+/** Several times as long as the longest workflow takes with its faults. */
 const END_MS = 180_000
 
 interface Order {
@@ -58,6 +59,7 @@ class WorkflowsRun {
     },
   }
   readonly #struck = Promise.withResolvers<void>()
+  #crashes = 0
   #faultsLeft = MOST_FAULTS
   #fault: Promise<void> | undefined
 
@@ -134,7 +136,9 @@ class WorkflowsRun {
     const { mesh } = this
     this.#faultsLeft--
     await this.#pause(this.#random() * 20) // about two records
-    const kind = pick(this.#random, FAULTS)
+    const drawn = pick(this.#random, FAULTS)
+    // Work that meets that many crashes is blamed for them and fails, whatever it has done so far (trials B2).
+    const kind = drawn !== 'deployment' && ++this.#crashes < MOST_LOST ? drawn : 'deployment'
     this.#count(kind)
     this.#struck.resolve()
     const victims = kind === 'crash' ? [first] : [first, ...PEERS.filter((id) => id !== first)]
@@ -181,16 +185,10 @@ class WorkflowsRun {
       ...ACCOUNTS.map((name) => this.#call<Booking[]>('Account', name, 'bookings')),
       ...new Set(JOBS).values().map((name) => this.#call<Booking[]>('Job', name, 'bookings')),
     ])
-    // A send that has met three crashes is blamed for them, and waits for a person.
-    const letters = await this.#ask(({ deadLetters }) => deadLetters.list())
-    const listed = letters.flatMap(({ kind, code, args }) =>
-      kind === 'send' && code === 'SET_ASIDE' ? [args[0]] : [],
-    )
     const done = [...ended.values()].flat()
     return [...allowed].flatMap(([name, most]) => {
       const own = books.map((book) => book.flatMap(([by, cents]) => (by === name ? cents : [])))
       const times = Math.max(...own.map((cents) => cents.filter((each) => each > 0).length))
-      if (listed.includes(name) && times <= most) return []
       if (own.flat().reduce((sum, cents) => sum + cents, 0) !== 0)
         return `the money of ${name} does not add up: ${JSON.stringify(own)}`
       return times > most || (times === 0 && done.includes(name)) ? `${name} has paid ${times} times` : []
