@@ -26,6 +26,7 @@ import {
   tuple,
   where,
 } from '../shapes.ts'
+import { type CallId, callId } from './call-table.ts'
 import { kept } from './kept.ts'
 import { type CallKey, callKey } from './key-table.ts'
 import { type StepEntry, stepEntry, type WorkflowHead, WorkflowTable, workflowHead } from './workflows.ts'
@@ -95,15 +96,17 @@ export interface AlarmEntry extends AlarmExtras {
   readonly failures: number
 }
 
-/** A call with a key that has begun to call others, and has not ended. Those calls have its number. */
+/** A call with a key, or below a step, that has begun to call others, and has not ended. Those calls have its number. */
 export interface CallEntry {
   readonly id: string
   readonly n: number
-  readonly key: CallKey
+  readonly key: CallKey | undefined
+  /** Its own ID, if it stems from a step. */
+  readonly by: CallId | undefined
   readonly method: string
   /** Encoded. */
   readonly args: Uint8Array
-  /** When its key expires, in wall-clock milliseconds. */
+  /** When it expires, in wall-clock milliseconds. */
   readonly until: number
   /** It runs again only if somebody repeats it. */
   readonly isInterrupted: boolean
@@ -123,7 +126,7 @@ export type AgendaChange =
   | readonly ['failed', id: string, at: number]
   /** The alarm has run, or was cancelled. */
   | readonly ['gone', id: string]
-  /** Adds a call with a key, and replaces any other with its ID. */
+  /** Adds a call, and replaces any other with its ID. */
   | readonly ['entered', ...entry: CallLine]
   | readonly ['interrupted', id: string]
   | readonly ['ended', id: string]
@@ -139,10 +142,11 @@ export type AgendaChange =
 type CallLine = readonly [
   id: string,
   n: number,
-  key: CallKey,
+  key: CallKey | undefined,
   method: string,
   args: Uint8Array,
   until: number,
+  by?: CallId | undefined,
 ]
 type SendLine = readonly [
   n: number,
@@ -203,7 +207,7 @@ const calendar = tuple<[string, string]>(name, name)
 const rhythm: Reader<Rhythm> = (value) => (typeof value === 'number' ? value : calendar(value))
 const send = [number, name, number, name, bytes, bytes, sendExtras]
 const alarm = [name, time, rhythm, name, bytes, number]
-const call = [name, number, callKey, name, bytes, time]
+const call = [name, number, optional(callKey), name, bytes, time, optional(callId)]
 export const agendaData = tuple<AgendaData>(
   number,
   list(tuple(...send)),
@@ -294,8 +298,8 @@ export class Agenda {
     if (this.#last === 0 && this.alarmCount === 0 && workflows.length === 0 && !this.#isDeleted)
       return undefined
     const calls = [...this.calls()].map(
-      ({ isInterrupted, id, n, key, method, args, until }) =>
-        [isInterrupted, id, n, key, method, args, until] as const,
+      ({ isInterrupted, id, n, key, method, args, until, by }) =>
+        [isInterrupted, id, n, key, method, args, until, by] as const,
     )
     return [
       this.#last,
@@ -454,10 +458,10 @@ export class Agenda {
     }
   }
 
-  #call([id, n, key, method, args, until]: CallLine, isInterrupted: boolean): void {
+  #call([id, n, key, method, args, until, by]: CallLine, isInterrupted: boolean): void {
     this.#calls ??= new Map()
     this.#calls.delete(id) // the newest comes last
-    this.#calls.set(id, { id, n, key, method, args: kept(args), until, isInterrupted })
+    this.#calls.set(id, { id, n, key, method, args: kept(args), until, by, isInterrupted })
     this.#raise(n)
   }
 

@@ -12,7 +12,7 @@
 // root caller has open.
 
 import type { CallerId } from '../mesh-types.ts'
-import { bytes, list, number, text, tuple } from '../shapes.ts'
+import { bytes, count, list, number, object, text, tuple } from '../shapes.ts'
 import { kept } from './kept.ts'
 
 export interface CallId {
@@ -22,6 +22,8 @@ export interface CallId {
   /** Empty for the root call itself; otherwise identifies the nested call within it. */
   readonly path: string
 }
+
+export const callId = object<CallId>({ caller: text<CallerId>(), n: count, path: text() })
 
 export interface CallFloors {
   /** The caller's lowest unanswered number among direct calls to this actor; 0 in nested calls, which do not know it. */

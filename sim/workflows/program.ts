@@ -53,16 +53,6 @@ export function generate(random: () => number, name: string, depth: number): Pro
   }
 }
 
-/**
- * The same with keys in all payments that a cancellation can end. A cancelled step is not repeated, so only a key has a
- * call finished that a crash has interrupted (ADR 0051).
- */
-export function withKeys(program: Program): Program {
-  if (program.kind === 'pay') return { ...program, hasKey: true }
-  if (program.kind === 'try') return { ...program, body: withKeys(program.body) }
-  return 'parts' in program ? { ...program, parts: program.parts.map(withKeys) } : program
-}
-
 /** Adds the names that succeed to `done`. False if the program throws. */
 export function model(program: Program, done: string[]): boolean {
   switch (program.kind) {

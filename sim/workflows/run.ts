@@ -2,7 +2,6 @@
 // Nobody calls an actor to find out whether its workflows have ended, because that would wake it.
 
 import type { PeerId } from '../../mesh/ids.ts'
-import { MOST_LOST } from '../../mesh/registry/trials.ts'
 import { Runtime } from '../../node/actors/runtime.ts'
 import { ActorError, MeshError } from '../../node/api/errors.ts'
 import { outside } from '../../node/api/running-call.ts'
@@ -12,7 +11,7 @@ import { nameOf, SimMesh } from '../../testnet/in-process/mesh.ts'
 import { seededRandom } from '../../testnet/random.ts'
 import { judge, type SeedResult, type Shown } from '../swarm/judge.ts'
 import { actorsOf, type Booking, type Witness } from './actors.ts'
-import { ACCOUNTS, generate, model, type Program, pick, withKeys } from './program.ts'
+import { ACCOUNTS, generate, model, type Program, pick } from './program.ts'
 
 const PEERS = [0, 1, 2].map(nameOf)
 /** The actor of each workflow. Two of them share one. */
@@ -21,7 +20,7 @@ const FAULTS = ['crash', 'crash', 'crash of all', 'deployment', 'deployment'] as
 const MOST_FAULTS = 3
 /** The share of the moments in actors' code that a fault follows. */
 const FAULT_CHANCE = 0.12
-/** Several times as long as the longest workflow takes with its faults. */
+/** Enough for work that was set aside because it ran on each host that crashed. */
 const END_MS = 180_000
 
 interface Order {
@@ -59,7 +58,6 @@ class WorkflowsRun {
     },
   }
   readonly #struck = Promise.withResolvers<void>()
-  #crashes = 0
   #faultsLeft = MOST_FAULTS
   #fault: Promise<void> | undefined
 
@@ -118,9 +116,8 @@ class WorkflowsRun {
   }
 
   async #place(order: Order): Promise<void> {
-    const { id, job, isCancelled } = order
-    const program = isCancelled ? withKeys(order.program) : order.program
-    this.#say(JSON.stringify({ ...order, program }))
+    const { id, job, program, isCancelled } = order
+    this.#say(JSON.stringify(order))
     await this.#call('Job', job, 'begin', id, program)
     // A cancellation during a fault meets attempts that were interrupted.
     await Promise.race([this.#pause(this.#random() ** 2 * 3000), this.#struck.promise])
@@ -136,9 +133,7 @@ class WorkflowsRun {
     const { mesh } = this
     this.#faultsLeft--
     await this.#pause(this.#random() * 20) // about two records
-    const drawn = pick(this.#random, FAULTS)
-    // Work that meets that many crashes is blamed for them and fails, whatever it has done so far (trials B2).
-    const kind = drawn !== 'deployment' && ++this.#crashes < MOST_LOST ? drawn : 'deployment'
+    const kind = pick(this.#random, FAULTS)
     this.#count(kind)
     this.#struck.resolve()
     const victims = kind === 'crash' ? [first] : [first, ...PEERS.filter((id) => id !== first)]
@@ -185,10 +180,16 @@ class WorkflowsRun {
       ...ACCOUNTS.map((name) => this.#call<Booking[]>('Account', name, 'bookings')),
       ...new Set(JOBS).values().map((name) => this.#call<Booking[]>('Job', name, 'bookings')),
     ])
+    // A send that has met three crashes is blamed for them, and waits for a person.
+    const letters = await this.#ask(({ deadLetters }) => deadLetters.list())
+    const listed = letters.flatMap(({ kind, code, args }) =>
+      kind === 'send' && code === 'SET_ASIDE' ? [args[0]] : [],
+    )
     const done = [...ended.values()].flat()
     return [...allowed].flatMap(([name, most]) => {
       const own = books.map((book) => book.flatMap(([by, cents]) => (by === name ? cents : [])))
       const times = Math.max(...own.map((cents) => cents.filter((each) => each > 0).length))
+      if (listed.includes(name) && times <= most) return []
       if (own.flat().reduce((sum, cents) => sum + cents, 0) !== 0)
         return `the money of ${name} does not add up: ${JSON.stringify(own)}`
       return times > most || (times === 0 && done.includes(name)) ? `${name} has paid ${times} times` : []

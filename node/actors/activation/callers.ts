@@ -10,6 +10,7 @@ import type { CallId } from '../../../checkpoint/records/call-table.ts'
 import { actorOfCaller, type CallerId, isBoot } from '../../../mesh/ids.ts'
 import { isReplaced } from '../../../mesh/registry/life-numbers.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
+import { FROM_AGENDA } from '../agenda/finisher.ts'
 import type { CallFrame } from '../messages/frames.ts'
 
 export type Standing = 'live' | 'over' | 'unknown'
@@ -32,9 +33,10 @@ export function standingOf(registry: RegistryState, caller: CallerId): Standing 
 /** A call from an actor's agenda itself, not one that it caused. Nobody waits for its result. */
 export const isSend = ({ caller, path }: CallId): boolean => path === '' && !isBoot(caller)
 
-/** The path of a keyed call that its actor finishes by itself (keyed-calls U4). No nested call has such a path. */
-export const FROM_AGENDA = 'agenda'
 export const isFromAgenda = ({ path }: CallId): boolean => path === FROM_AGENDA
+
+/** The table of calls has the error of a call under this ID (keyed-calls U8). */
+export const errorIdOf = (id: CallId): CallId => ({ ...id, path: `${id.path}!` })
 
 /** The ID of one attempt of a call. Unrecorded answers, and the calls that its method makes, go by it (outbox S7). */
 export const attemptOf = ({ id, failures = 0 }: Pick<CallFrame, 'id' | 'failures'>): CallId =>

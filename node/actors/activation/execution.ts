@@ -22,7 +22,7 @@ import {
 } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { withNewFields } from '../execute/new-fields.ts'
-import { type Answer, errorAnswer } from '../messages/frames.ts'
+import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
 import { BECOME, RESOLVE_WORKFLOW, STATE, TERMINATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
@@ -193,7 +193,8 @@ export class Execution {
     // A send always gets a record. If it is delivered again, the next home must find that, too. So does a call with
     // a key (keyed-calls U1).
     const { id, key } = job.frame
-    if (patches !== undefined || agenda.changes.length > 0 || isSend(id) || key)
+    const isEntered = job.keyed !== undefined && this.#init.keyed().isEntered(job)
+    if (patches !== undefined || agenda.changes.length > 0 || isSend(id) || key || isEntered)
       return this.#commit(job, outcome, agenda.changes)
     const passed = left ? gate.confirmed(base) : gate.unchanged(job.frame, base)
     this.#answerUnrecorded(job, { kind: 'result', result }, base, once(passed))
@@ -251,7 +252,7 @@ export class Execution {
   ): Outcome | Promise<Outcome> {
     const { isOver, services, executor, info, log } = this.#init
     const { deadline, cancellation } = job
-    const { floors, method, args, chain: callers, actor, key } = job.frame
+    const { floors, method, args, chain: callers, actor, key, ofStep } = job.frame
     const id = attemptOf(job.frame)
     const chain = [...callers, actor]
     const goesOn = (): boolean => !isOver() && job.runsSince !== undefined
@@ -273,15 +274,12 @@ export class Execution {
       waits,
       span,
       lists,
+      ofStep,
       first: job.frame.first,
     }
-    if (key !== undefined) {
-      const keyed = this.#init.keyed()
-      Object.assign(
-        scope,
-        kind === 'write' ? keyed.scopeOfWrite(job, key, goesOn, isOver) : keyed.scopeOfRead(job, key),
-      )
-    }
+    if (kind === 'write' && (key || ofStep))
+      Object.assign(scope, this.#init.keyed().scopeOfWrite(job, goesOn, isOver))
+    else if (key) Object.assign(scope, this.#init.keyed().scopeOfRead(job, key))
     const since = services.clock.now()
     job.runsSince = since
     const run = (): Outcome | Promise<Outcome> => {
@@ -394,7 +392,7 @@ export class Execution {
     const call = hasCaller(job)
       ? { caller: id.caller, n: id.n, path: id.path, floors, result: kept }
       : undefined
-    const ending = key && this.#init.keyed().returned(key, result)
+    const ending = (key ?? job.keyed) && this.#init.keyed().returned(job, result)
     const changes = [...agenda.settled(), ...added]
     if (ending !== undefined) changes.push(...ending.changes)
     log.keys?.forget(this.#init.services.agenda.clock.wall())
@@ -403,7 +401,7 @@ export class Execution {
     const relaxed = isKnown ? undefined : gate.relaxed(job.frame)
     const putOff = relaxed !== undefined
     this.#record(changes, patches, () => {
-      log.commit(patches, call, changes, putOff, did, ending?.line)
+      log.commit(patches, ending?.call ?? call, changes, putOff, did, ending?.line)
       job.isRecorded = true
     })
     executor.notify(false)
@@ -429,15 +427,25 @@ export class Execution {
     this.spoil() // own-state O2: the method may have left its fields half changed
     const answer = { kind: 'error', error } as const
     const { key, id, actor, method } = job.frame
-    // Running out of time is an interruption, so the error is not kept for the next run of its caller (ADR 0051).
-    if (key === undefined && id.path !== '' && this.#init.services.clock.now() >= job.deadline) {
+    const { jobs, keyed, gate: output, services } = this.#init
+    const isLate = services.clock.now() >= job.deadline
+    const timeout = (): ErrorFrame => {
       const message = `${actor}.${method} did not end in time. Give the call a larger timeoutMs`
-      return this.#answer(job, errorAnswer(new CallTimeoutError(message, { executed: 'unknown' })), gate)
+      return toFrame(new CallTimeoutError(message, { executed: 'unknown' }))
     }
-    if (key === undefined) return this.#answerUnrecorded(job, answer, base, gate)
-    const { jobs, keyed, gate: output } = this.#init
-    const ending = keyed().threw(job, key, error)
+    if (job.keyed && keyed().postpones(job, error, isLate)) {
+      const cause = isLate || job.cancellation.isCancelled ? timeout() : error
+      return this.#answer(
+        job,
+        { kind: 'error', error: { ...cause, executed: 'unknown' }, isPostponed: true },
+        gate,
+      )
+    }
+    const ending = job.keyed && keyed().threw(job, error, isLate)
     const record = ending === undefined ? base : this.#recordError(job, ending)
+    // Running out of time is an interruption, so the error is not kept for the next run of its caller (ADR 0051).
+    if (key === undefined && id.path !== '' && isLate)
+      return this.#answer(job, { kind: 'error', error: timeout() }, gate)
     // A repeat that came too late to prevent the cancellation runs by itself (keyed-calls U2).
     const repeats = job.cancellation.isCancelled ? [] : jobs.takeRepeats(job)
     for (const each of [job, ...repeats])
@@ -445,10 +453,10 @@ export class Execution {
   }
 
   /** Returns the record. */
-  #recordError(job: Job, { line, changes }: Ending): number {
+  #recordError(job: Job, { line, call, changes }: Ending): number {
     const { log } = this.#init
     const did = `#threw ${job.frame.method}`
-    this.#record(changes, undefined, () => log.commit(undefined, undefined, changes, false, did, line))
+    this.#record(changes, undefined, () => log.commit(undefined, call, changes, false, did, line))
     return log.sequence
   }
 

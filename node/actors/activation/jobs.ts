@@ -60,7 +60,7 @@ export interface Job {
   endTrial?: EndTrial
   /** The calls for which its run waits, once it has begun. */
   waits?: Waits
-  /** Set once it runs as a write with a key. */
+  /** Set once it runs as a write with a key, or below a step. */
   keyed?: KeyedScope
   /** It is in the agenda, so its callers cannot cancel it any more (keyed-calls U4). */
   isEntered?: true

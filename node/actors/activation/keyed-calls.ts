@@ -14,8 +14,13 @@
 //  U6 A call that was interrupted keeps its number for its repeat: it was cancelled. So does one with a key if the
 //     mesh has failed the last of its calls, or nobody waits for its error.
 //  U7 A read leaves nothing, and its repeat reads again. The calls that it makes get keys that follow from its own.
+//  U8 U3 and U4 also hold for a write without a key that stems from a step, which may get no further attempt. If it
+//     has entered, the table of calls gets its result or its error, whoever has run it. It has no line.
+//  U9 An entered call that stems from a step is postponed if its caller's time ends, or it fails for an outage. Later
+//     calls from steps of the same caller wait for it.
 
 import type { AgendaChange, CallEntry } from '../../../checkpoint/records/agenda.ts'
+import type { CallId, SettledCall } from '../../../checkpoint/records/call-table.ts'
 import { decode, encode } from '../../../checkpoint/records/codec.ts'
 import {
   type CallKey,
@@ -29,11 +34,12 @@ import {
 import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
 import { CallExpiredError, KeyReusedError, TooManyKeysError } from '../../api/errors.ts'
 import type { AgendaRunner } from '../agenda/agenda-runner.ts'
-import { hashOf } from '../call/keys.ts'
+import { FINISH_MS, Finisher, type Receive } from '../agenda/finisher.ts'
+import { hashOf, nameOfCall } from '../call/keys.ts'
 import type { CallScopeInit, KeyedScope } from '../call/scope.ts'
 import { type Answer, type CallFrame, errorAnswer, type Reply, refusal } from '../messages/frames.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
-import { attemptOf, FROM_AGENDA, isFromAgenda } from './callers.ts'
+import { attemptOf, errorIdOf, isFromAgenda } from './callers.ts'
 import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { type OutputGate, once } from './output-gate.ts'
@@ -44,12 +50,21 @@ const KEY_MS = 24 * 60 * MINUTE_MS
 const SESSION_MS = 15 * MINUTE_MS
 /** Lines are kept this much longer, because the clock of the next home may be ahead. */
 const CLOCKS_DIFFER_MS = 5 * MINUTE_MS
-/** A call that has entered the agenda has at least this long (U4). Without a limit, it could block its actor for ever. */
-const FINISH_MS = 5 * MINUTE_MS
+/** Failures of a call that pass by themselves (U9). */
+const OUTAGES: ReadonlySet<string | undefined> = new Set([
+  'ACTOR_UNAVAILABLE',
+  'CALL_TIMEOUT',
+  'MAILBOX_FULL',
+  'MESH_UNAVAILABLE',
+  'OVERLOADED',
+  'SET_ASIDE',
+])
 
 /** What the end of a keyed write adds to the log. */
 export interface Ending {
-  readonly line: SettledKey | undefined
+  readonly line?: SettledKey
+  /** In place of a line (U8). */
+  readonly call?: SettledCall
   readonly changes: readonly AgendaChange[]
 }
 
@@ -62,20 +77,29 @@ function errorNameOf(frame: CallFrame): string {
 }
 
 export class KeyedCalls {
+  readonly finisher: Finisher
   readonly #init: LiveActorInit
   readonly #gate: OutputGate
   readonly #agenda: AgendaRunner
 
-  constructor(init: LiveActorInit, gate: OutputGate, agenda: AgendaRunner) {
+  constructor(init: LiveActorInit, gate: OutputGate, agenda: AgendaRunner, receive: Receive) {
+    this.finisher = new Finisher(init, receive)
     this.#init = init
     this.#gate = gate
     this.#agenda = agenda
   }
 
-  /** The calls that had entered the agenda when the last object ended (U4). */
-  unfinished(): readonly CallFrame[] {
-    const entries = [...this.#init.log.agenda.calls()]
-    return entries.filter(({ isInterrupted }) => !isInterrupted).map((entry) => this.#frameOf(entry))
+  isEntered({ frame }: Job): boolean {
+    return this.#entryOf(frame) !== undefined
+  }
+
+  /** Why a call that has its turn must not run now. Undefined if it may. */
+  obstacleOf(frame: CallFrame): string | undefined {
+    if (this.#entryOf(frame) !== undefined) return undefined
+    if (isFromAgenda(frame.id)) return 'a repeat has finished it'
+    return this.finisher.holdsBack(frame)
+      ? 'an earlier call of its caller has to be finished first'
+      : undefined
   }
 
   /** False if the call is new. */
@@ -111,50 +135,87 @@ export class KeyedCalls {
   }
 
   /** The same for a write. Call it before the method can take numbers: they must not be below the floor of its calls. */
-  scopeOfWrite(
-    job: Job,
-    key: CallKey,
-    goesOn: () => boolean,
-    isGivenUp: () => boolean,
-  ): Partial<CallScopeInit> {
+  scopeOfWrite(job: Job, goesOn: () => boolean, isGivenUp: () => boolean): Partial<CallScopeInit> {
     const { log, services } = this.#init
-    const { method, args } = job.frame
-    const id = entryIdOf(key)
-    const { n, floor } = this.#agenda.numberOf(log.agenda.call(id)) // U3
-    const deadline = Math.max(job.deadline, services.clock.now() + FINISH_MS)
+    const { frame } = job
+    const { method, args, key } = frame
+    const entry = this.#entryOf(frame)
+    const by = entry?.by ?? (frame.ofStep && frame.id)
+    const { n, floor } = this.#agenda.numberOf(entry) // U3
+    const deadline = key ? Math.max(job.deadline, services.clock.now() + FINISH_MS) : job.deadline
     const keyed: KeyedScope = { root: { caller: this.#self, n, path: '' }, isInterrupted: false }
     job.keyed = keyed
     const gate = async (): Promise<void> => {
       if (!goesOn()) return
       job.isEntered = true // U4
       job.deadline = Math.max(job.deadline, deadline)
-      const changes = [['entered', id, n, key, method, args, this.#until(key)] as const]
+      const id = key ? entryIdOf(key) : nameOfCall(by!)
+      const changes = [['entered', id, n, key, method, args, this.#until(key), by] as const]
       await this.#agenda.record(changes, () => log.commitAgenda(changes)) // which proves that this is still its home
     }
     // A run that ends without a record may be repeated by this very object (U6).
     const isOver = (): boolean => !goesOn() && (!job.isRecorded || isGivenUp())
-    return { id: this.#idOf(key), keyed, floors: { own: 0, all: floor }, deadline, gate, isOver }
+    return { id: key ? this.#idOf(key) : by, keyed, floors: { own: 0, all: floor }, deadline, gate, isOver }
   }
 
-  /** U1 */
-  returned(key: CallKey, result: Uint8Array): Ending {
+  /** U1, U8. Undefined if it needs no record. */
+  returned({ frame }: Job, result: Uint8Array): Ending | undefined {
+    const { key } = frame
+    if (key === undefined) return this.#settle(frame, (id) => ({ ...id, result }))
     const line = { ...key, until: this.#until(key), result, isError: false }
-    return { line, changes: this.#change('ended', key) }
+    return { line, changes: this.#change('ended', frame) }
+  }
+
+  /** True if the call has not ended with this error, and will run again (U9). */
+  postpones({ frame, keyed, cancellation }: Job, error: ErrorFrame, isLate: boolean): boolean {
+    const entry = this.#entryOf(frame)
+    if (entry?.by === undefined || entry.isInterrupted) return false
+    // A method for which even the time of the agenda is too short would block its actor again and again.
+    const goesOn =
+      isLate || cancellation.isCancelled
+        ? !isFromAgenda(frame.id)
+        : keyed?.isInterrupted === true && isOutage(error)
+    if (goesOn) this.finisher.postpone(entry)
+    return goesOn
   }
 
   /** Undefined if it needs no record. */
-  threw(job: Job, key: CallKey, error: ErrorFrame): Ending | undefined {
-    const { keyed, cancellation } = job
+  threw(job: Job, error: ErrorFrame, isLate: boolean): Ending | undefined {
+    const { keyed, cancellation, frame } = job
+    const { key } = frame
     if (keyed === undefined) return undefined
+    if (key === undefined)
+      return isLate || cancellation.isCancelled
+        ? this.#interrupt(frame)
+        : this.#settle(frame, (id) => ({ ...errorIdOf(id), result: encode({ kind: 'error', error }) }))
     const hearer = [job, ...this.#init.jobs.repeatsOf(job)].find((each) => this.#isAwaited(each))
-    if (cancellation.isCancelled || (!key.isSession && (keyed.isInterrupted || hearer === undefined))) {
-      const changes = this.#change('interrupted', key) // U6
-      return changes.length === 0 ? undefined : { line: undefined, changes }
-    }
-    const changes = this.#change('ended', key) // U5
+    if (cancellation.isCancelled || (!key.isSession && (keyed.isInterrupted || hearer === undefined)))
+      return this.#interrupt(frame)
+    const changes = this.#change('ended', frame) // U5
     if (changes.length === 0 && !key.isSession) return undefined
     const own = key.isSession ? key : { ...key, name: errorNameOf(hearer!.frame), isSession: true }
     return { line: { ...own, until: this.#until(own), result: encode(error), isError: true }, changes }
+  }
+
+  /** U6 */
+  #interrupt(frame: CallFrame): Ending | undefined {
+    const changes = this.#change('interrupted', frame)
+    return changes.length === 0 ? undefined : { changes }
+  }
+
+  /** U8 */
+  #settle(frame: CallFrame, answerTo: (id: CallId) => Omit<SettledCall, 'floors'>): Ending | undefined {
+    const entry = this.#entryOf(frame)
+    return (
+      entry?.by && { call: { ...answerTo(entry.by), floors: frame.floors }, changes: [['ended', entry.id]] }
+    )
+  }
+
+  #entryOf({ id, key }: CallFrame): CallEntry | undefined {
+    const { agenda } = this.#init.log
+    if (agenda.callCount === 0) return undefined
+    if (isFromAgenda(id)) return this.finisher.entryOf(id.n)
+    return agenda.call(key ? entryIdOf(key) : nameOfCall(id))
   }
 
   #isAwaited({ frame, replies, arrivedAt }: Job): boolean {
@@ -171,9 +232,9 @@ export class KeyedCalls {
     return known !== 'new' || key.isSession ? known : keys.lookup({ name: errorNameOf(frame), n: 0 })
   }
 
-  #change(kind: 'ended' | 'interrupted', key: CallKey): readonly AgendaChange[] {
-    const id = entryIdOf(key)
-    return this.#init.log.agenda.call(id) === undefined ? [] : [[kind, id]]
+  #change(kind: 'ended' | 'interrupted', frame: CallFrame): readonly AgendaChange[] {
+    const entry = this.#entryOf(frame)
+    return entry === undefined ? [] : [[kind, entry.id]]
   }
 
   /** `callId` is made of this. */
@@ -181,27 +242,8 @@ export class KeyedCalls {
     return { caller: `${name} ${digest} ${this.#init.entry.key}` as CallerId, n, path: '' }
   }
 
-  #frameOf({ n, key, method, args }: CallEntry): CallFrame {
-    const { key: actor, incarnation, epoch } = this.#init.entry
-    return {
-      kind: 'call',
-      token: '',
-      id: { caller: this.#self, n, path: FROM_AGENDA },
-      floors: { own: 0, all: 0 },
-      chain: [],
-      actor,
-      incarnation,
-      epoch,
-      method,
-      args,
-      key,
-      lost: 1, // it may have ended its last host
-      leftMs: FINISH_MS,
-    }
-  }
-
-  #until({ isSession }: CallKey): number {
-    return this.#wall + (isSession ? SESSION_MS : KEY_MS) + CLOCKS_DIFFER_MS
+  #until(key: CallKey | undefined): number {
+    return this.#wall + (key?.isSession ? SESSION_MS : KEY_MS) + CLOCKS_DIFFER_MS
   }
 
   get #wall(): number {
@@ -213,6 +255,9 @@ export class KeyedCalls {
     return actorCaller(key, incarnation)
   }
 }
+
+const isOutage = ({ code, cause }: ErrorFrame): boolean =>
+  OUTAGES.has(code) || (cause !== undefined && isOutage(cause))
 
 const answerOf = ({ result, isError }: KeptAnswer): Answer =>
   isError ? { kind: 'error', error: decode(result) as ErrorFrame } : { kind: 'result', result }

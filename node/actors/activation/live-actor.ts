@@ -38,6 +38,7 @@ import { checkMethod } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
 import { WorkflowRuns } from '../workflow/runs.ts'
 import { AnsweredCalls } from './answered-calls.ts'
+import { isFromAgenda } from './callers.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookLife } from './hooks.ts'
 import { HostedStream } from './hosted-stream.ts'
@@ -105,7 +106,9 @@ export class LiveActor {
   }
 
   get #keyed(): KeyedCalls {
-    this.#knownKeyed ??= new KeyedCalls(this.#init, this.#gate, this.agenda)
+    this.#knownKeyed ??= new KeyedCalls(this.#init, this.#gate, this.agenda, (frame, reply) =>
+      this.receive(frame, reply),
+    )
     return this.#knownKeyed
   }
 
@@ -177,6 +180,7 @@ export class LiveActor {
 
   /** Nothing has happened since then, and nothing is going on. Only alarms may be left, which wake the actor in time. */
   isIdleSince(time: number): boolean {
+    if (this.#knownKeyed?.finisher.isQuiet === false) return false
     const isBusy = this.#jobs.size > 0 || this.#execution.running > 0 || this.#pumping
     return this.#jobs.usedAt <= time && !isBusy && this.agenda.isQuiet
   }
@@ -191,7 +195,7 @@ export class LiveActor {
     const waiting = jobs.takeAll()
     if (this.log.agenda.callCount > 0)
       // These have called others already, so they run first, on the same state (keyed-calls U4).
-      for (const frame of this.#keyed.unfinished()) this.receive(frame, () => {})
+      this.#keyed.finisher.resume()
     for (const job of waiting) {
       const reply: Reply = (answer) => jobs.answer(job, answer)
       // It was queued before the answered calls were loaded (jobs J1).
@@ -273,6 +277,7 @@ export class LiveActor {
     this.#accepts = 'nothing'
     this.workflows?.stop(isLost)
     this.agenda.stop()
+    this.#knownKeyed?.finisher.stop()
     this.#gate.stop()
     this.#jobs.answerAll(answer, begun, isLost)
     this.executor.notify(true)
@@ -440,8 +445,14 @@ export class LiveActor {
 
   #run(job: Job): Later {
     const { frame } = job
-    if (frame.key && this.#keyed.answerInTurn(frame, frame.key, (answer) => this.#jobs.answer(job, answer)))
-      return undefined
+    const reply: Reply = (answer) => this.#jobs.answer(job, answer)
+    if (frame.key && this.#keyed.answerInTurn(frame, frame.key, reply)) return undefined
+    if (frame.ofStep || isFromAgenda(frame.id)) {
+      // A run from the agenda may have finished it while it waited (keyed-calls U8).
+      if (this.#answeredCalls.answer(frame, reply)) return undefined
+      const why = this.#keyed.obstacleOf(frame)
+      if (why !== undefined) return void reply({ kind: 'retry', why })
+    }
     if (this.log.agenda.isDeleted) return void this.#jobs.answer(job, DELETED) // self-deletion X2
     if (this.#answeredCalls.isInTurn(job.frame))
       return isSuspect(this.#init, job) ? this.#runSuspect(job) : this.#execution.run(job)

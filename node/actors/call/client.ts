@@ -374,7 +374,7 @@ export class Client {
   async #startNested(scope: CallScope, init: OutgoingCallInit, done: Resolve, failed: Reject): Promise<void> {
     const { target, method, args } = init
     // Hooks and generators have no ID from which their calls could derive theirs.
-    const { keyed, isOver: isOrphan } = scope
+    const { keyed, ofStep, isOver: isOrphan } = scope
     const id = scope.id && scope.nestedId(keyed?.root ?? scope.id, target.key, method, args, init.key)
     const floors = { own: 0, all: scope.floors.all }
     const key = init.key ?? (id && !init.system ? keyOfNested(scope, id.path, init) : undefined)
@@ -382,7 +382,7 @@ export class Client {
     await pass(scope, init)
     this.#start(
       scope,
-      id ? { ...init, key, isOrphan, identity: { id, floors: () => floors } } : init,
+      id ? { ...init, key, isOrphan, ofStep, identity: { id, floors: () => floors } } : init,
       done,
       failed,
     )

@@ -105,6 +105,7 @@ export interface OutgoingCallInit extends Outgoing {
   readonly trace?: TraceHeaders | undefined
   /** As in {@link CallFrame}. */
   readonly failures?: number | undefined
+  readonly ofStep?: true | undefined
   readonly first?: string | undefined
   /** As in {@link CallFrame}. If the host cannot take such a call, it ends: its outbox sends it again in its turn. */
   readonly after?: number | undefined
@@ -519,6 +520,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(system && { system }),
       ...(durability && { durability }),
       ...(key && { key }),
+      ...(this.#init.ofStep && { ofStep: true }),
       ...(trace && { trace }),
       ...(failures ? { failures } : {}),
       ...(after !== undefined && { after }),
@@ -583,7 +585,7 @@ export class OutgoingCall implements Waiting, Listener {
         throw this.#outage.timedOut(this.#init, this.#executed)
       this.#isFinal = true
       if (answer.isRefusal === true) return this.#refused(answer.error)
-      this.#hasThrown = true
+      this.#hasThrown = answer.isPostponed !== true
       throw fromFrame(answer.error, this.#services.makeRef)
     }
     if (answer.kind === 'expired') return this.#expire(answer.why, answer.executed)

@@ -57,7 +57,7 @@ export interface AgendaView extends AlarmsView {
 /** The workflows and alarms that belong to the state which a read sees. */
 export type AgendaLists = Pick<RunningCall, 'workflows' | 'alarms'>
 
-/** For the calls that a step or a call with a key makes (keyed-calls.ts). */
+/** For the calls that a step, a write below it, or a call with a key makes (keyed-calls.ts). */
 export interface KeyedScope {
   /** Their IDs follow from this one. */
   readonly root: CallId
@@ -80,6 +80,8 @@ export interface CallScopeInit {
   /** In a retry of a send or an alarm: names its first attempt. */
   readonly first?: string | undefined
   readonly keyed?: KeyedScope
+  /** It is a step, or a call that stems from one. */
+  readonly ofStep?: true | undefined
   readonly flow?: FlowScope | undefined
   /** For a read. */
   readonly lists?: AgendaLists | undefined
@@ -109,6 +111,7 @@ export class CallScope implements RunningCall {
   readonly id: CallId | undefined
   readonly first: string | undefined
   readonly keyed: KeyedScope | undefined
+  readonly ofStep: true | undefined
   readonly flow: FlowScope | undefined
   readonly #lists: AgendaLists | undefined
   readonly floors: CallFloors
@@ -132,6 +135,7 @@ export class CallScope implements RunningCall {
     this.id = init.id
     this.first = init.first
     this.keyed = init.keyed
+    this.ofStep = init.ofStep
     this.flow = init.flow
     this.#lists = init.lists
     this.floors = init.floors

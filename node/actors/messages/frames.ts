@@ -1,6 +1,6 @@
 // The messages that peers exchange about calls. Decoding never throws, and returns undefined for any other frame.
 
-import type { CallFloors, CallId } from '../../../checkpoint/records/call-table.ts'
+import { type CallFloors, type CallId, callId as id } from '../../../checkpoint/records/call-table.ts'
 import { type CallKey, callKey } from '../../../checkpoint/records/key-table.ts'
 import {
   amount,
@@ -18,7 +18,7 @@ import {
   variants,
   where,
 } from '../../../checkpoint/shapes.ts'
-import type { ActorKey, BootId, CallerId } from '../../../mesh/ids.ts'
+import type { ActorKey, BootId } from '../../../mesh/ids.ts'
 import type { Executed } from '../../api/errors.ts'
 import type { TraceHeaders } from '../../tracing.ts'
 import { type AwaitedRun, type Edge, MAX_LINKS, type ProbeFrame, type RefuseFrame } from './cycle-frames.ts'
@@ -51,6 +51,8 @@ export interface CallFrame extends ActorVersion {
   readonly durability?: 'synced' | undefined
   /** Calls with the same one are repeats of each other (keyed-calls.ts). */
   readonly key?: CallKey | undefined
+  /** It stems from a step, so it is finished once it has called others (keyed-calls U8). */
+  readonly ofStep?: true | undefined
   /** How many hosts or threads were lost with the call; missing if none. */
   readonly lost?: number | undefined
   /** How many earlier attempts of this send have thrown; missing if none (outbox S7). */
@@ -76,8 +78,16 @@ export interface CallFrame extends ActorVersion {
 
 export type Answer =
   | { readonly kind: 'result'; readonly result: Uint8Array }
-  /** `isRefusal`: the call was not executed here, and no copy of this attempt will be. */
-  | { readonly kind: 'error'; readonly error: ErrorFrame; readonly isRefusal?: true }
+  /**
+   * `isRefusal`: the call was not executed here, and no copy of this attempt will be. `isPostponed`: it was interrupted,
+   * and will run again (keyed-calls U9).
+   */
+  | {
+      readonly kind: 'error'
+      readonly error: ErrorFrame
+      readonly isRefusal?: true
+      readonly isPostponed?: true
+    }
   /** Items of a generator. `first`: number of the first one. */
   | { readonly kind: 'items'; readonly first: number; readonly items: readonly Uint8Array[] }
   /** The generator has ended after `count` items. `error`: it threw. */
@@ -132,7 +142,6 @@ export const MAX_HEADER = 8192
 const name = text()
 const yes = optional(oneOf(true))
 const actor = text<ActorKey>()
-const id = object<CallId>({ caller: text<CallerId>(), n: count, path: name })
 
 /** The causes and inner errors of an error have some, too. */
 function errorAt(depth: number): Reader<ErrorFrame> {
@@ -158,7 +167,7 @@ export const errorFrame = errorAt(0)
 
 const answer = variants<Answer, 'kind'>('kind', {
   result: { result: bytes },
-  error: { error: errorFrame, isRefusal: yes },
+  error: { error: errorFrame, isRefusal: yes, isPostponed: yes },
   items: { first: count, items: list(bytes) },
   end: { count, error: optional(errorFrame) },
   moved: { incarnation: count, epoch: count },
@@ -186,6 +195,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     system: yes,
     durability: optional(oneOf('synced')),
     key: optional(callKey),
+    ofStep: yes,
     failures: optional(count),
     first: optional(text()),
     after: optional(count),

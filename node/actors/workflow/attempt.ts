@@ -77,6 +77,7 @@ export class Attempt {
       {
         id,
         keyed,
+        ofStep: true,
         floors: { own: 0, all: floor },
         cancellation: this.#cancellation,
         goesOn: () => !this.#isOver,

@@ -1,0 +1,111 @@
+// A call below a step is finished once it has called others, although no attempt follows (keyed-calls U8, U9).
+
+import { expect, onTestFinished, test } from 'vitest'
+import { Actor } from '../../node/api/actor.ts'
+import type { Step, Workflow } from '../../node/api/workflow-types.ts'
+import { createTestMesh, everyCrash } from './index.ts'
+
+/** Runs in each account, after it has paid the next one. */
+let halfway: (name: string) => unknown
+
+class Account extends Actor<{ book: string[] }> {
+  static readonly options = { readOnly: ['book'] }
+  override state = { book: [] as string[] }
+  book(): string[] {
+    return this.state.book
+  }
+  async pay([next, ...rest]: string[]): Promise<void> {
+    if (next !== undefined) await this.context.actor(Account, next).pay(rest)
+    await halfway(this.context.name)
+    this.state.book.push('paid')
+  }
+  undo(): void {
+    this.state.book.push('undone')
+  }
+  begin(attempts: number, hasKey = false): void {
+    this.workflows.start('order', this._run, attempts, hasKey)
+  }
+  async _run(flow: Workflow, attempts: number, hasKey: boolean): Promise<void> {
+    const ada = this.context.actor(Account, 'ada')
+    const pay = ({ key }: Step) =>
+      ada
+        .with({ timeoutMs: 20_000, ...(hasKey && { idempotencyKey: key }) })
+        .pay(['bank', 'shop'])
+        .catch(unlessDeclined)
+    try {
+      await flow.step('pay', pay, { attempts })
+    } catch {
+      await flow.step('undo', () => ada.undo(), { cancellable: false, attempts: Infinity })
+    }
+  }
+}
+
+function unlessDeclined(error: Error): void {
+  if (error.message !== 'declined') throw error
+}
+
+type Mesh = Awaited<ReturnType<typeof createTestMesh>>
+const options = { actors: { Account }, log() {} }
+const FINISHED = ['paid,undone', 'paid', 'paid']
+
+async function books(mesh: Mesh): Promise<string[]> {
+  await mesh.advance('2 minutes')
+  return Promise.all(['ada', 'bank', 'shop'].map(async (name) => `${await mesh.actor(Account, name).book()}`))
+}
+
+/** Begins the only attempt of a payment, whose first runs hang in that account. */
+async function hangingIn(account: string, times: number, hasKey = false) {
+  const mesh = await createTestMesh(options)
+  onTestFinished(() => mesh.close())
+  let runs = 0
+  halfway = (name) => name === account && ++runs <= times && new Promise(() => {})
+  await mesh.actor(Account, 'ada').begin(1, hasKey)
+  const crashIn = async (run: number): Promise<void> => {
+    for (let calls = 0; runs < run && calls < 2000; calls++) await mesh.actor(Account, 'clock').undo()
+    expect(runs).toBe(run)
+    const host = mesh.hostOf(mesh.actor(Account, account))
+    await mesh.crash(host)
+    await mesh.restart(host)
+  }
+  return { mesh, crashIn, runs: () => runs }
+}
+
+test('a crash in the last attempt leaves no call half done, and the undoing comes after it', async () => {
+  const { mesh, crashIn } = await hangingIn('ada', 1)
+  await crashIn(1)
+  expect(await books(mesh)).toEqual(FINISHED)
+})
+
+test('nor does a time limit', async () => {
+  const { mesh } = await hangingIn('ada', 1)
+  expect(await books(mesh)).toEqual(FINISHED)
+})
+
+test.each([
+  ['ada', true],
+  ['ada', false],
+  ['bank', false],
+])('a call that is set aside is finished after its pause: in %s, key %s', async (account, hasKey) => {
+  const { mesh, crashIn } = await hangingIn(account, 3, hasKey)
+  for (const run of [1, 2, 3]) await crashIn(run)
+  expect(await books(mesh)).toEqual(FINISHED)
+})
+
+test('it is finished after a termination and a deployment, without a call that wakes its actor', async () => {
+  const { mesh, crashIn, runs } = await hangingIn('ada', 3)
+  for (const run of [1, 2, 3]) await crashIn(run)
+  await mesh.node.terminateWorkflow(Account, 'ada', 'order')
+  for (const peer of mesh.peers) await mesh.restart(peer)
+  expect(runs()).toBe(3)
+  await mesh.advance('2 minutes')
+  expect(runs()).toBe(4)
+  expect(await books(mesh)).toEqual(['paid', 'paid', 'paid'])
+})
+
+test('the next attempt gets the error of a call that has ended without it', async () => {
+  halfway = (name) => name === 'ada' && Promise.reject(new Error('declined'))
+  await everyCrash(options, async (mesh) => {
+    await mesh.actor(Account, 'ada').begin(5)
+    expect(await books(mesh)).toEqual(['', 'paid', 'paid'])
+  })
+})
