@@ -20,9 +20,9 @@ export function isPlainCall(peer: PeerId, frame: CallFrame): boolean {
   return typeOfActor(actor) !== DEAD_LETTERS_TYPE || isFailedSend(frame)
 }
 
-/** With an origin, it would be retried as an alarm. */
+/** Its origin names only its first attempt. With more, it would be retried as an alarm. */
 const failedSend = object({
-  origin: where((value) => JSON.stringify(value) === '{}', 'that of an app'),
+  origin: where((value) => /^\{("first":"[^"]*")?\}$/.test(JSON.stringify(value)), 'that of an app'),
   target: where(
     (value) => typeof value === 'string' && /^[^/]+\/./s.test(value) && !isReserved(value),
     'an actor of an app',
