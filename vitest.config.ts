@@ -36,7 +36,7 @@ const LONG_MESHES = [
   'cli/{membership,node-http,process,rescue,testnet,testnet-background}.test.ts',
   'examples/{basket,chat,examples,tutorial,workflows}.test.ts',
   'node/{backup,hostile-workers,isolation,type-names}.test.ts',
-  'node/trust/{roles,trust}.test.ts',
+  'node/net/trust/{roles,trust}.test.ts',
   'testnet/{agenda,backup,faults,history,isolation,kv,missing-links,testnet,upgrade}.test.ts',
   'testnet/{disk,packets}/*.test.ts',
 ]

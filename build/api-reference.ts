@@ -11,8 +11,8 @@ export const API_PATH = 'docs/reference/api.md'
 const GROUPS: readonly (readonly [title: string, modules: RegExp])[] = [
   ['Node', /^node\/(on-demand|api\/(node|logger))$/],
   ['Actors', /^node\/api\/(?!errors$|node$|logger$)/],
-  ['Gateway', /^node\/http\//],
-  ['Client', /^node\/(client|react)\//],
+  ['Gateway', /^node\/web\/http\//],
+  ['Client', /^node\/web\/(client|react)\//],
   ['Errors', /^node\/api\/errors$/],
   ['Mesh', /^mesh\//],
   ['Tests', /^testnet\//],

@@ -20,5 +20,7 @@ const reference = join(target, API_PATH)
 mkdirSync(dirname(reference), { recursive: true })
 writeFileSync(
   reference,
-  apiText(readApi(dist, ['node', 'node/http', 'node/client', 'node/react', 'testnet/in-process'])),
+  apiText(
+    readApi(dist, ['node', 'node/web/http', 'node/web/client', 'node/web/react', 'testnet/in-process']),
+  ),
 )

@@ -1,7 +1,7 @@
 // `mesh dash`: a web page for the mesh of a running node.
 
 import { once } from 'node:events'
-import { serveDash } from '../node/dash/serve-dash.ts'
+import { serveDash } from '../node/ops/dash/serve-dash.ts'
 import type { CommandSpec, CommonOptions } from './helpers/command.ts'
 import { parseCount } from './helpers/parse.ts'
 

@@ -1,6 +1,6 @@
 // `mesh dead-letters`: lists the sends, alarms and workflows that have failed for good, and retries or drops them.
 
-import type { AnswerOf } from '../node/control/routes.ts'
+import type { AnswerOf } from '../node/ops/control/routes.ts'
 import type { CommandSpec, CommonOptions, Run } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'
 import { UsageError } from './helpers/errors.ts'

@@ -5,12 +5,12 @@ import { existsSync, mkdtempSync, rmSync, statfsSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 import { defaultMeshSettings } from '../mesh/settings.ts'
 import type { NodeStatus } from '../node/api/node.ts'
-import type { ControlClient } from '../node/control/client.ts'
-import type { ControlError } from '../node/control/wire.ts'
-import { timeSync, watchDisk } from '../node/directory/disk-probe.ts'
-import { inSentences, relaysInSentences } from '../node/observe/link-sentences.ts'
-import { importNative } from '../node/platform/native.ts'
-import { glibcProblem, thisSystem } from '../node/platform/system.ts'
+import type { ControlClient } from '../node/ops/control/client.ts'
+import type { ControlError } from '../node/ops/control/wire.ts'
+import { inSentences, relaysInSentences } from '../node/ops/observe/link-sentences.ts'
+import { timeSync, watchDisk } from '../node/peer/directory/disk-probe.ts'
+import { importNative } from '../node/peer/platform/native.ts'
+import { glibcProblem, thisSystem } from '../node/peer/platform/system.ts'
 import { printable } from '../node/printable.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { EXIT } from './helpers/exit-codes.ts'
@@ -138,7 +138,7 @@ async function checkSync(directory: string, dataDir: string): Promise<Check> {
 async function checkFiles(dataDir: string): Promise<readonly Check[]> {
   const name = 'files'
   try {
-    const { findingsIn } = await import('../node/directory/findings.ts')
+    const { findingsIn } = await import('../node/peer/directory/findings.ts')
     return (await findingsIn(dataDir)).map(({ heals, text }) => ({
       name,
       state: heals ? 'warning' : 'problem',

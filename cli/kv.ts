@@ -1,8 +1,8 @@
 // `mesh kv`: reads and writes the key-value store that all peers share.
 
 import type { KvEntry } from '../node/api/kv.ts'
-import type { ControlClient } from '../node/control/client.ts'
-import type { KvWatchLine } from '../node/control/wire.ts'
+import type { ControlClient } from '../node/ops/control/client.ts'
+import type { KvWatchLine } from '../node/ops/control/wire.ts'
 import { printable } from '../node/printable.ts'
 import { argument, type CommandSpec, type CommonOptions, type Run } from './helpers/command.ts'
 import { confirm } from './helpers/confirm.ts'

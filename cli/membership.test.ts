@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
 import { createNode, type MeshNode } from '../node/index.ts'
-import { Counter, isWhole, start } from '../node/trust/test-support/nodes.ts'
+import { Counter, isWhole, start } from '../node/net/trust/test-support/nodes.ts'
 import { cli } from './test-support/run-cli.ts'
 
 test('a peer is invited, the secret is changed, and a peer is expelled', async () => {

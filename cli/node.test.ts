@@ -4,7 +4,7 @@ import { chmodSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { NodeOptions } from '../node/api/node.ts'
-import { FAKE_MEMBERS, FakeNode } from '../node/control/test-support/fake-node.ts'
+import { FAKE_MEMBERS, FakeNode } from '../node/ops/control/test-support/fake-node.ts'
 import { type CliRun, type CliSetup, cli, startCli, tempDir } from './test-support/run-cli.ts'
 
 async function started(

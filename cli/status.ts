@@ -2,7 +2,7 @@
 
 import { withNames } from '../mesh/peer-names.ts'
 import type { NodeStatus } from '../node/api/node.ts'
-import { measuredPeers } from '../node/observe/summary.ts'
+import { measuredPeers } from '../node/ops/observe/summary.ts'
 import type { CommandSpec } from './helpers/command.ts'
 import { count, duration, facts, megabytes, usage, wrap } from './helpers/output.ts'
 import { type NameOf, peerNames } from './helpers/peers.ts'

@@ -3,7 +3,7 @@
 import { closeSync, openSync, readSync, statSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { shortId, withNames } from '../mesh/peer-names.ts'
-import { ControlError } from '../node/control/wire.ts'
+import { ControlError } from '../node/ops/control/wire.ts'
 import { printable } from '../node/printable.ts'
 import { peerLog, readTestnet } from '../testnet/background/state.ts'
 import type { CommandSpec, CommonOptions } from './helpers/command.ts'

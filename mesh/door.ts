@@ -1,5 +1,5 @@
 // What the core has to know about who belongs, and cannot find out by itself: it has no keys, and after a start it has
-// no registry. node/trust/ provides it.
+// no registry. node/net/trust/ provides it.
 
 import { type PeerId, peerOfBoot } from './ids.ts'
 import type { Successor } from './log-types.ts'

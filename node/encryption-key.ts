@@ -11,8 +11,8 @@ import type { RegistryState } from '../mesh/registry/types.ts'
 import { BadInputError, WrongKeyError } from './api/errors.ts'
 import type { EncryptionStatus, NodeOptions } from './api/node.ts'
 import type { MeshHandle } from './driver/mesh-handle.ts'
-import { readOrDiscard, writeCheckedFile } from './transport/checked-file.ts'
-import { MAX_PREVIOUS_KEYS } from './transport/limits.ts'
+import { readOrDiscard, writeCheckedFile } from './net/transport/checked-file.ts'
+import { MAX_PREVIOUS_KEYS } from './net/transport/limits.ts'
 
 /** 64 hex digits, or 43 or 44 characters of base64 or base64url. Undefined for anything else. */
 function parseKey(text: string): Uint8Array | undefined {

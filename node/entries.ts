@@ -1,14 +1,14 @@
 // Where the package finds its own files. A clone runs its sources, and an installed package their build in dist/.
 
-import { IN_A_BUNDLE } from './platform/system.ts'
+import { IN_A_BUNDLE } from './peer/platform/system.ts'
 
 /** The modules that are loaded by name: by an app, or as the program of a process or a thread. */
 export const ENTRIES = {
   index: 'node/index.ts',
-  http: 'node/http/index.ts',
-  client: 'node/client/index.ts',
-  react: 'node/react/index.ts',
-  otel: 'node/otel/index.ts',
+  http: 'node/web/http/index.ts',
+  client: 'node/web/client/index.ts',
+  react: 'node/web/react/index.ts',
+  otel: 'node/ops/otel/index.ts',
   test: 'testnet/in-process/index.ts',
   testnet: 'testnet/index.ts',
   worker: 'node/actors/worker/main.ts',

@@ -2,7 +2,7 @@
 // actors is imported at once.
 
 import type { MeshNode, NodeOptions, RestoreOutcome } from './api/node.ts'
-import { importNative } from './platform/native.ts'
+import { importNative } from './peer/platform/native.ts'
 
 /**
  * Starts a peer. Resolves when the peer takes part in the mesh: a founder when its mesh exists, a joiner when it is

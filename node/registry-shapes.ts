@@ -20,7 +20,7 @@ import type { Placement } from '../mesh/placement/occupancy.ts'
 import { ROLES } from '../mesh/registry/roles.ts'
 import type { GroupOptions, ShardMember } from '../mesh/registry/types.ts'
 import { MAX_AMOUNT } from '../mesh/resources.ts'
-import { MAX_TEXT } from './transport/limits.ts'
+import { MAX_TEXT } from './net/transport/limits.ts'
 
 export const MAX_ID = 256
 

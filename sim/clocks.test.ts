@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { meshTroubles } from '../node/observe/mesh-troubles.ts'
+import { meshTroubles } from '../node/ops/observe/mesh-troubles.ts'
 import type { ActorMeshOptions } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { type LogKey, type PeerId, peerOfBoot } from '../mesh/ids.ts'
-import { meshTroubles } from '../node/observe/mesh-troubles.ts'
+import { meshTroubles } from '../node/ops/observe/mesh-troubles.ts'
 import { recoverBoot } from '../node/peer/giving-up.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { code, meshOf } from './actor-stage.ts'

@@ -9,9 +9,9 @@ import { journalsToEnd } from '../mesh/registry/recover.ts'
 import { emptyRegistry, encodeRegistry, type RegistryTable } from '../mesh/registry/state.ts'
 import { MAX_COMMAND_BYTES, sizeOrRefusal } from '../mesh/registry/storable.ts'
 import type { Command, CommandResult, IssuedCommand } from '../mesh/registry/types.ts'
-import { decodeMeshMessage, registryCodec } from '../node/transport/codec.ts'
-import { commands as readers } from '../node/transport/schemas.ts'
-import { boot, commands, log, peer, shardOptions } from '../node/transport/test-support/samples.ts'
+import { decodeMeshMessage, registryCodec } from '../node/net/transport/codec.ts'
+import { commands as readers } from '../node/net/transport/schemas.ts'
+import { boot, commands, log, peer, shardOptions } from '../node/net/transport/test-support/samples.ts'
 import { meshOf } from './actor-stage.ts'
 
 const MOST = Number.MAX_SAFE_INTEGER

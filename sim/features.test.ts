@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import type { MeshDriver } from '../node/driver/driver.ts'
-import { meshTroubles } from '../node/observe/mesh-troubles.ts'
+import { meshTroubles } from '../node/ops/observe/mesh-troubles.ts'
 import { meshOf } from './actor-stage.ts'
 
 test('every peer names those that hold a feature back, until the last one has it', async () => {

@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { Readiness } from '../node/observe/readiness.ts'
-import { risksOf } from '../node/observe/risks.ts'
+import { Readiness } from '../node/ops/observe/readiness.ts'
+import { risksOf } from '../node/ops/observe/risks.ts'
 import { meshOf } from './actor-stage.ts'
 
 /** With an actor on the first peer, which says that the mesh is ready. */

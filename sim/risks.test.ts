@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
-import { groupStatuses, memberStatuses } from '../node/observe/node-status.ts'
-import { risksOf, unsoundCopiesOf } from '../node/observe/risks.ts'
+import { groupStatuses, memberStatuses } from '../node/ops/observe/node-status.ts'
+import { risksOf, unsoundCopiesOf } from '../node/ops/observe/risks.ts'
 import { notWhole } from '../testnet/view.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'

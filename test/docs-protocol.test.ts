@@ -5,8 +5,8 @@ import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { isRelayable, type MeshMessage } from '../mesh/messages.ts'
-import { PROTOCOL_VERSION } from '../node/transport/handshake.ts'
-import { commands, messages } from '../node/transport/schemas.ts'
+import { PROTOCOL_VERSION } from '../node/net/transport/handshake.ts'
+import { commands, messages } from '../node/net/transport/schemas.ts'
 import { rulesIn } from './rule-codes.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
@@ -61,7 +61,7 @@ const unionIn = (path: string, name: string): string =>
   read(path).split(`type ${name} =`)[1]!.split('\n\n')[0]!
 
 test.each([
-  ['handshake message', read('node/transport/handshake.ts'), /^ {2}(\w+): \{.*\},$/gm],
+  ['handshake message', read('node/net/transport/handshake.ts'), /^ {2}(\w+): \{.*\},$/gm],
   ['answer', unionIn('node/actors/messages/frames.ts', 'Answer'), KINDS],
   ['question', sourcesIn('node').join('\n'), /= question\(\s*'(\w+)'/g],
   ['agenda change', read('checkpoint/records/agenda.ts'), /readonly \['(\w+)'/g],

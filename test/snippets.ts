@@ -42,9 +42,9 @@ const PACKAGES: Readonly<Record<string, string>> = {
   'actor-mesh': 'node/index.ts',
   'actor-mesh/test': 'testnet/in-process/index.ts',
   'actor-mesh/testnet': 'testnet/index.ts',
-  'actor-mesh/http': 'node/http/index.ts',
-  'actor-mesh/client': 'node/client/index.ts',
-  'actor-mesh/otel': 'node/otel/index.ts',
+  'actor-mesh/http': 'node/web/http/index.ts',
+  'actor-mesh/client': 'node/web/client/index.ts',
+  'actor-mesh/otel': 'node/ops/otel/index.ts',
 }
 
 /** `path` of the document and `from` of its programs' folders are relative to the root of the project. */

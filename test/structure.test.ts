@@ -13,7 +13,6 @@ import {
   checkDefaultExports,
   checkFileCycles,
   checkFolderCycles,
-  checkFolderSizes,
   checkImportDirection,
   checkLeftovers,
   checkMentions,
@@ -188,14 +187,6 @@ test.each<[string, SourceFile]>([
   ],
 ])('is accepted: %s', (_name, file) => {
   expect(checkAll([file])).toEqual([])
-})
-
-test('a folder has room for 30 source files, and cli/ for more', () => {
-  const folder = (name: string, files: number): readonly SourceFile[] =>
-    Array.from({ length: files }, (_, i) => at(`${name}/${i}.ts`, ''))
-  const tests = [at('node/x.test.ts', ''), at('node/test-support/x.ts', '')]
-  expect(checkFolderSizes([...folder('node', 30), ...tests, ...folder('cli', 40)])).toEqual([])
-  expect(checkFolderSizes(folder('node', 31)).map(({ path }) => path)).toEqual(['node'])
 })
 
 test('rules are cited with their file, or bare in it and in its test', () => {

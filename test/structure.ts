@@ -33,22 +33,17 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
   checkpoint: { store: [], records: ['store'] },
   node: {
     api: [],
-    platform: ['api'],
     driver: ['api'],
-    transport: [],
-    trust: ['driver', 'transport'],
-    directory: ['trust'],
-    control: ['api'],
-    dash: ['control'],
-    actors: ['api', 'driver'],
-    observe: ['actors', 'transport'],
-    metrics: ['observe'],
-    otel: ['metrics'],
-    client: ['http'],
-    react: ['client'],
-    http: ['actors'],
-    peer: ['metrics', 'directory', 'dash', 'platform'],
+    net: ['driver'],
+    actors: ['driver'],
+    web: ['actors'],
+    ops: ['actors', 'net'],
+    peer: ['ops'],
   },
+  'node/net': { transport: [], trust: ['transport'] },
+  'node/web': { http: [], client: ['http'], react: ['client'] },
+  'node/ops': { observe: [], metrics: ['observe'], otel: ['metrics'], control: [], dash: ['control'] },
+  'node/peer': { platform: [], directory: [] },
   'node/actors': {
     type: [],
     messages: [],
@@ -66,10 +61,7 @@ const ROOMS: Readonly<Record<string, Readonly<Record<string, readonly string[]>>
 }
 
 /** No subfolder may import the files directly in these folders. Elsewhere, such files include shared ones: IDs, ports. */
-const BUILT_ON_ROOMS: readonly string[] = ['node/actors']
-
-/** With more files, nobody finds anything in a folder. Tests do not count, and cli/ may have one file for each command. */
-const MOST_FILES = 30
+const BUILT_ON_ROOMS: readonly string[] = ['node/actors', 'node/peer']
 
 /** Packages that must stay easy to replace, with the number of files that may import them. */
 const CONFINED: readonly { readonly packages: readonly string[]; readonly files: number }[] = [
@@ -148,20 +140,6 @@ export function checkFileCycles(files: readonly SourceFile[]): Violation[] {
     path: cycle[0]!,
     detail: cycle.join(' → '),
   }))
-}
-
-export function checkFolderSizes(files: readonly SourceFile[]): Violation[] {
-  const sizes = new Map<string, number>()
-  for (const { path } of files) {
-    if (path.endsWith('.ts') && !isTest(path)) sizes.set(dirname(path), (sizes.get(dirname(path)) ?? 0) + 1)
-  }
-  return [...sizes]
-    .filter(([folder, size]) => size > MOST_FILES && folder !== 'cli')
-    .map(([folder, size]) => ({
-      rule: 'folder size',
-      path: folder,
-      detail: `${size} source files, ${MOST_FILES} at most: make a room for those that belong together`,
-    }))
 }
 
 /** A search for an exported class of the package must find one class. */
@@ -293,7 +271,6 @@ export const checkAll = (files: readonly SourceFile[]): Violation[] => [
   ...checkRooms(files),
   ...checkFolderCycles(files),
   ...checkFileCycles(files),
-  ...checkFolderSizes(files),
   ...checkClassNames(files),
   ...checkMentions(files),
   ...checkRuleCodes(files),

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
-import { ControlClient } from '../node/control/client.ts'
+import { ControlClient } from '../node/ops/control/client.ts'
 import { restoreBackup } from '../node/peer/restoring.ts'
 import { machineNow, type Operation, type Recorded } from './chaos/workload.ts'
 import { bank } from './chaos/workloads/bank.ts'

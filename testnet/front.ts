@@ -4,8 +4,8 @@
 import { createServer, request as httpRequest, type IncomingMessage, type ServerResponse } from 'node:http'
 import { type AddressInfo, connect } from 'node:net'
 import { type Duplex, pipeline } from 'node:stream'
-import { servePage } from '../node/http/page.ts'
 import { listenAt } from '../node/http-listening.ts'
+import { servePage } from '../node/web/http/page.ts'
 import type { Peer } from './peer.ts'
 
 export interface FrontOptions {

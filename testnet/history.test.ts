@@ -1,7 +1,7 @@
 // Real processes: histories, restores and forks through the control socket, while the host is killed.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { ControlClient } from '../node/control/client.ts'
+import { ControlClient } from '../node/ops/control/client.ts'
 import { createTestnet } from './testnet.ts'
 
 test('the host is killed: the history continues, and an earlier state can be restored and copied', async () => {

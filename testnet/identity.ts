@@ -7,6 +7,6 @@ import { join } from 'node:path'
 export async function chooseIdentity(dataDir: string, fits: (peerId: string) => boolean): Promise<void> {
   const file = join(dataDir, 'identity.key')
   // Loaded only here: it takes longer than all that `mesh` commands need otherwise.
-  const { loadIdentity, peerIdOf } = await import('../node/transport/identity.ts')
+  const { loadIdentity, peerIdOf } = await import('../node/net/transport/identity.ts')
   while (!fits(peerIdOf(await loadIdentity(file)))) await rm(file)
 }

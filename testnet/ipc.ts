@@ -6,7 +6,7 @@ import type { DeleteOptions } from '../node/api/actor-options.ts'
 import { BadInputError, type Executed } from '../node/api/errors.ts'
 import type { MemberStatus, NodeEvents, NodeOptions, NodeStatus } from '../node/api/node.ts'
 import type { GroupStatus } from '../node/api/status.ts'
-import type { WireError } from '../node/control/wire.ts'
+import type { WireError } from '../node/ops/control/wire.ts'
 import type { DrivePlan, OperationEvent } from './chaos/workload.ts'
 import type { Route } from './links/redirect.ts'
 

@@ -2,7 +2,7 @@
 // one per actor at a time. So an actor that is away delays only its own calls.
 
 import type { MeshNode } from '../node/api/node.ts'
-import { errorToWire } from '../node/control/wire.ts'
+import { errorToWire } from '../node/ops/control/wire.ts'
 import type { Ack, LoadPlan, LoadReport } from './ipc.ts'
 
 const TICK_MS = 10

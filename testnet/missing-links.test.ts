@@ -1,7 +1,7 @@
 // The reports of real peers about links that are cut: of the two ends, of a third peer, and in the log.
 
 import { expect, onTestFinished, test } from 'vitest'
-import { inSentences } from '../node/observe/link-sentences.ts'
+import { inSentences } from '../node/ops/observe/link-sentences.ts'
 import { canLosePackets } from './packets/available.ts'
 import { createTestnet } from './testnet.ts'
 import { answering } from './view.ts'

@@ -7,10 +7,10 @@ import { flushCompileCache } from 'node:module'
 import { pino } from 'pino'
 import { importActors } from '../node/actors-module.ts'
 import type { MeshNode, NodeEvents } from '../node/api/node.ts'
-import { errorToWire } from '../node/control/wire.ts'
 import { listenAt, placeOf } from '../node/http-listening.ts'
-import { exitNow } from '../node/platform/exit.ts'
-import { importNative } from '../node/platform/native.ts'
+import { errorToWire } from '../node/ops/control/wire.ts'
+import { exitNow } from '../node/peer/platform/exit.ts'
+import { importNative } from '../node/peer/platform/native.ts'
 import { Clients } from './chaos/clients.ts'
 import { surviveFullDisk } from './disk/full.ts'
 import { slowDisk } from './disk/slow.ts'
@@ -89,7 +89,7 @@ async function start({ actors, routes, ...options }: PeerOptions): Promise<PeerS
 }
 
 async function serve({ actors }: { readonly actors: string }): Promise<number> {
-  const { createGateway } = await import('../node/http/gateway.ts')
+  const { createGateway } = await import('../node/web/http/gateway.ts')
   const server = createServer()
   createGateway(running(), (await import(actors)).gateway).attach(server)
   return Number(new URL(await listenAt(server, placeOf('the gateway', '0'))).port)

@@ -6,9 +6,9 @@ import { closeSync, copyFileSync, existsSync, mkdirSync, openSync, readFileSync,
 import { basename, join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { UnsupportedPlatformError } from '../node/api/errors.ts'
-import { ControlError } from '../node/control/wire.ts'
 import { entryUrl } from '../node/entries.ts'
-import { IN_A_BUNDLE } from '../node/platform/system.ts'
+import { ControlError } from '../node/ops/control/wire.ts'
+import { IN_A_BUNDLE } from '../node/peer/platform/system.ts'
 import type { OperationEvent } from './chaos/workload.ts'
 import {
   type LoadReport,

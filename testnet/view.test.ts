@@ -1,6 +1,11 @@
 import { expect, test } from 'vitest'
 import type { MemberStatus } from '../node/api/node.ts'
-import { FAKE_ACTORS, FAKE_MEMBERS, FAKE_STATUS, groupOfOne } from '../node/control/test-support/fake-node.ts'
+import {
+  FAKE_ACTORS,
+  FAKE_MEMBERS,
+  FAKE_STATUS,
+  groupOfOne,
+} from '../node/ops/control/test-support/fake-node.ts'
 import type { PeerSnapshot } from './ipc.ts'
 import { dumpView, isSettled, isWhole, type PeerView } from './view.ts'
 

@@ -1,7 +1,7 @@
 // The cost of strangers for the peer that they pester. Everybody has the same address here, which is the worst case.
 
 import { setTimeout as sleep } from 'node:timers/promises'
-import { decodeInvite, encodeInvite } from '../../node/transport/invite.ts'
+import { decodeInvite, encodeInvite } from '../../node/net/transport/invite.ts'
 import type { Case, FigureRow } from '../harness/case.ts'
 import { spread } from '../harness/statistics.ts'
 import { Worker } from '../harness/worker.ts'

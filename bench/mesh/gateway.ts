@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'
 import type { MeshNode } from '../../node/api/node.ts'
-import { createGateway, expose } from '../../node/http/index.ts'
+import { createGateway, expose } from '../../node/web/http/index.ts'
 import { Counter, Wall } from './actors.ts'
 
 /** Resolves with the port. `/direct/<name>` makes the same call as the gateway, without any check. */

@@ -2,8 +2,8 @@
 
 import { connect, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
-import { parseAddress, tcpTarget } from '../../node/transport/addresses.ts'
-import { Peers } from '../../node/transport/test-support/peers.ts'
+import { parseAddress, tcpTarget } from '../../node/net/transport/addresses.ts'
+import { Peers } from '../../node/net/transport/test-support/peers.ts'
 
 const MOST_MS = 60_000
 const GREETING = Buffer.from('\x13/multistream/1.0.0\n')

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { Agent, request } from 'node:http'
 import { connect } from 'node:http2'
 import { WebSocket } from 'ws'
-import { decodeGatewayMessage, encodeBody, encodeMessage, SUBPROTOCOL } from '../../node/http/protocol.ts'
+import { decodeGatewayMessage, encodeBody, encodeMessage, SUBPROTOCOL } from '../../node/web/http/protocol.ts'
 import { drive, each, type Plan } from '../harness/drive.ts'
 import type { Measured } from '../harness/statistics.ts'
 

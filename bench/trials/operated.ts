@@ -1,6 +1,6 @@
 // A testnet as its operator sees it: peers with `/readyz`, and a steady load whose answers are checked at the end.
 
-import { ReservedPorts } from '../../node/platform/reserved-ports.ts'
+import { ReservedPorts } from '../../node/peer/platform/reserved-ports.ts'
 import { Tally } from '../../testnet/demo/tally.ts'
 import type { LoadReport } from '../../testnet/ipc.ts'
 import type { Testnet } from '../../testnet/testnet.ts'

@@ -2,7 +2,7 @@
 
 import { availabilityTable } from '../../cli/helpers/chaos-text.ts'
 import { withoutDump } from '../../cli/helpers/testnet-errors.ts'
-import { messageOf } from '../../node/transport/errors.ts'
+import { messageOf } from '../../node/net/transport/errors.ts'
 import type { JudgedFault } from '../../testnet/chaos/availability.ts'
 import { runChaos } from '../../testnet/chaos/chaos.ts'
 import { figuresOf } from '../../testnet/chaos/figures.ts'

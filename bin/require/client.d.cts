@@ -1,1 +1,1 @@
-export * from '../../dist/node/client/index.js'
+export * from '../../dist/node/web/client/index.js'

@@ -1,1 +1,1 @@
-export * from '../../dist/node/http/index.js'
+export * from '../../dist/node/web/http/index.js'

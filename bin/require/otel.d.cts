@@ -1,1 +1,1 @@
-export * from '../../dist/node/otel/index.js'
+export * from '../../dist/node/ops/otel/index.js'

@@ -1,1 +1,1 @@
-export * from '../../dist/node/react/index.js'
+export * from '../../dist/node/web/react/index.js'

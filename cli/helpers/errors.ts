@@ -1,6 +1,6 @@
 // Errors as people see them: one line that says what to do, and with --verbose also the stack.
 
-import { ControlError, errorToWire, type WireError } from '../../node/control/wire.ts'
+import { ControlError, errorToWire, type WireError } from '../../node/ops/control/wire.ts'
 
 /** A wrong flag, argument or value. */
 export class UsageError extends Error {

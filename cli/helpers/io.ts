@@ -3,8 +3,8 @@
 import { createInterface } from 'node:readline'
 import { isatty } from 'node:tty'
 import type { MeshNode, NodeOptions } from '../../node/api/node.ts'
-import type { ControlClient } from '../../node/control/client.ts'
-import { exitNow } from '../../node/platform/exit.ts'
+import type { ControlClient } from '../../node/ops/control/client.ts'
+import { exitNow } from '../../node/peer/platform/exit.ts'
 import { printableLines } from '../../node/printable.ts'
 
 /** The terminal and the process. */

@@ -6,9 +6,9 @@ import { dirname, join, resolve, sep } from 'node:path'
 import { pathToFileURL } from 'node:url'
 import type { Logger } from '../../node/api/logger.ts'
 import type { MeshNode } from '../../node/api/node.ts'
-import { settingsOf } from '../../node/http/options.ts'
-import { servePage } from '../../node/http/page.ts'
 import { listenAt, placeOf } from '../../node/http-listening.ts'
+import { settingsOf } from '../../node/web/http/options.ts'
+import { servePage } from '../../node/web/http/page.ts'
 import { ActorsModuleError, UsageError } from './errors.ts'
 
 type Serve = (node: MeshNode, log: Logger) => Promise<{ readonly url: string; close(): Promise<void> }>
@@ -47,7 +47,7 @@ export async function loadGateway(
       `--http: ${module} describes no gateway; write: export const gateway = defineGateway({ user, actors })`,
     )
   const { path } = settingsOf(options)
-  const { createGateway } = await import('../../node/http/gateway.ts')
+  const { createGateway } = await import('../../node/web/http/gateway.ts')
   return async (node, log) => {
     const onError = (err: unknown): void => log.error({ err }, 'a request to the gateway has failed')
     const gateway = createGateway(node, { onError, ...options })

@@ -2,7 +2,7 @@
 
 import { withNames } from '../../mesh/peer-names.ts'
 import type { BusyActor, MeasuredPeer, MethodFigures, PeerFigures } from '../../node/api/figures.ts'
-import { errorsOf, measuredPeers, methodsOf, quantileMs } from '../../node/observe/summary.ts'
+import { errorsOf, measuredPeers, methodsOf, quantileMs } from '../../node/ops/observe/summary.ts'
 import { type Column, count, duration, megabytes, table, wrap } from './output.ts'
 import type { NameOf } from './peers.ts'
 

@@ -1,5 +1,5 @@
 // Who belongs to the mesh, and in which role (docs/adr/0044). The registry has neither the secret nor an invite, only
-// their public keys. node/trust/ turns this table into decisions about links.
+// their public keys. node/net/trust/ turns this table into decisions about links.
 //
 // X1 An invite admits as many peers as it has uses, in its role, and none after its end. A repeated attempt of a peer
 //    counts once. The present secret admits any number of admins.

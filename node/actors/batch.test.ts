@@ -2,11 +2,11 @@
 
 import { expect, test } from 'vitest'
 import { runtimeMesh } from '../../testnet/in-process/test-support/runtime-mesh.ts'
+import { ChunkReader, Lane } from '../net/transport/chunks.ts'
+import { encodeService } from '../net/transport/codec.ts'
+import { BATCH_BYTES } from '../net/transport/limits.ts'
+import { FrameQueue } from '../net/transport/links/frame-queue.ts'
 import type { ServiceFrame } from '../ports.ts'
-import { ChunkReader, Lane } from '../transport/chunks.ts'
-import { encodeService } from '../transport/codec.ts'
-import { BATCH_BYTES } from '../transport/limits.ts'
-import { FrameQueue } from '../transport/links/frame-queue.ts'
 import { Counter } from './test-support/types.ts'
 
 const CALLS = 100

@@ -12,15 +12,15 @@ import type { KeyValueStore } from '../api/kv.ts'
 import type { Daemon, LeaveOutcome, MemberStatus, NodeEvents, NodeStatus } from '../api/node.ts'
 import { checkNames } from '../api/option-names.ts'
 import type { GroupStatus } from '../api/status.ts'
-import { actorPage } from '../observe/actor-pages.ts'
-import type { ActorView } from '../observe/actor-view.ts'
+import { actorPage } from '../ops/observe/actor-pages.ts'
+import type { ActorView } from '../ops/observe/actor-view.ts'
 import {
   groupStatuses,
   memberStatuses,
   nodeStatus,
   peerRef,
   type StatusParts,
-} from '../observe/node-status.ts'
+} from '../ops/observe/node-status.ts'
 import { leave } from './leave.ts'
 import type { NodeEventSource } from './node-events.ts'
 

@@ -10,10 +10,10 @@ import { afterEach, expect, onTestFinished, test, vi } from 'vitest'
 import { JournalReader } from '../actors/journal/journal-reader.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
 import { Actor, createNode, MeshError } from '../index.ts'
-import { ReservedPorts } from '../platform/reserved-ports.ts'
-import { decodeInvite } from '../transport/index.ts'
-import { LibP2pNetwork } from '../transport/network.ts'
+import { decodeInvite } from '../net/transport/index.ts'
+import { LibP2pNetwork } from '../net/transport/network.ts'
 import { SPREAD_MS } from './joining.ts'
+import { ReservedPorts } from './platform/reserved-ports.ts'
 
 class Counter extends Actor<{ count: number }> {
   override state = { count: 0 }

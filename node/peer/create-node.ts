@@ -12,32 +12,32 @@ import { fileOf } from '../actors/type/modules.ts'
 import { checkLabels, checkResources } from '../actors/type/placement.ts'
 import type { Audit } from '../api/membership.ts'
 import type { MeshNode, NodeOptions } from '../api/node.ts'
-import { openDataDirectory } from '../directory/data-directory.ts'
-import { watchDisk } from '../directory/disk-probe.ts'
-import { storeIn } from '../directory/own-store.ts'
-import { identityIn, meshOf, PeerFile } from '../directory/peer-file.ts'
 import { MeshDriver } from '../driver/driver.ts'
 import { live } from '../driver/presence.ts'
 import { isHost } from '../driver/rights.ts'
 import { checkKeyOf, ciphersOf, describeKeys, rememberKeys } from '../encryption-key.ts'
-import { offerMetrics } from '../metrics/offer.ts'
-import { countHeadChanges, peerState } from '../metrics/peer-state.ts'
-import { ActorView } from '../observe/actor-view.ts'
-import { diskUse, freeBytes, inTime, keptLogs } from '../observe/disk-use.ts'
-import { Figures } from '../observe/figures.ts'
-import { meshTroubles } from '../observe/mesh-troubles.ts'
-import { actorStatusOf, missingLinksOf, peerRef } from '../observe/node-status.ts'
-import { relayTroubles } from '../observe/relayed-links.ts'
-import { risksOf } from '../observe/risks.ts'
-import { Warnings } from '../observe/warnings.ts'
+import { registryCodec } from '../net/transport/codec.ts'
+import { peerIdOf, startNetwork } from '../net/transport/index.ts'
+import { auditOf } from '../net/trust/audit.ts'
+import { Credentials } from '../net/trust/credentials.ts'
+import { Doorkeeper } from '../net/trust/doorkeeper.ts'
+import { offerMetrics } from '../ops/metrics/offer.ts'
+import { countHeadChanges, peerState } from '../ops/metrics/peer-state.ts'
+import { ActorView } from '../ops/observe/actor-view.ts'
+import { diskUse, freeBytes, inTime, keptLogs } from '../ops/observe/disk-use.ts'
+import { Figures } from '../ops/observe/figures.ts'
+import { meshTroubles } from '../ops/observe/mesh-troubles.ts'
+import { actorStatusOf, missingLinksOf, peerRef } from '../ops/observe/node-status.ts'
+import { relayTroubles } from '../ops/observe/relayed-links.ts'
+import { risksOf } from '../ops/observe/risks.ts'
+import { Warnings } from '../ops/observe/warnings.ts'
 import { realClock, realHeapUsed, realPause, realRandom } from '../real-world.ts'
-import { registryCodec } from '../transport/codec.ts'
-import { peerIdOf, startNetwork } from '../transport/index.ts'
-import { auditOf } from '../trust/audit.ts'
-import { Credentials } from '../trust/credentials.ts'
-import { Doorkeeper } from '../trust/doorkeeper.ts'
 import { checkOptions, settingsOf } from './checked-options.ts'
 import { defaultLog } from './default-log.ts'
+import { openDataDirectory } from './directory/data-directory.ts'
+import { watchDisk } from './directory/disk-probe.ts'
+import { storeIn } from './directory/own-store.ts'
+import { identityIn, meshOf, PeerFile } from './directory/peer-file.ts'
 import { join, onlyCalls, planJoining } from './joining.ts'
 import { DEFAULT_LISTEN, listenAgain } from './listening.ts'
 import { Node } from './node.ts'
@@ -297,13 +297,13 @@ export async function createNode(options: NodeOptions): Promise<MeshNode> {
     started = true
     for (const [code, text] of early) logger.warn({ code }, text)
     if (options.control === true || options.dashboard === true) {
-      const { startControlServer } = await import('../control/server.ts')
+      const { startControlServer } = await import('../ops/control/server.ts')
       const control = await startControlServer(node, fileOf(options.actors ?? {}))
       undo.push(() => control.close())
       node.controlledBy(control)
     }
     if (options.dashboard === true) {
-      const { serveDash } = await import('../dash/serve-dash.ts')
+      const { serveDash } = await import('../ops/dash/serve-dash.ts')
       const page = await serveDash({ dataDir: node.dataDir, changed: (text) => logger.warn(text) })
       undo.push(() => page.close())
       node.shownOn(page)

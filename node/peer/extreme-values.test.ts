@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { Actor, createNode, type NodeOptions } from '../index.ts'
-import { writeCheckedFile } from '../transport/checked-file.ts'
+import { writeCheckedFile } from '../net/transport/checked-file.ts'
 
 class Counter extends Actor {
   override state = { n: 0 }

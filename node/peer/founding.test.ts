@@ -7,7 +7,7 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import { expect, onTestFinished, test } from 'vitest'
 import { createNode, type MeshNode, type NodeOptions } from '../index.ts'
-import { ReservedPorts } from '../platform/reserved-ports.ts'
+import { ReservedPorts } from './platform/reserved-ports.ts'
 
 /** Machines behind the same addresses, of which the first `listed` are known. */
 async function group(size: number) {

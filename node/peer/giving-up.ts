@@ -14,7 +14,7 @@ import type { MeshDriver } from '../driver/driver.ts'
 import { Fenced } from '../driver/mesh-handle.ts'
 import { missingRegistryKeepers } from '../driver/presence.ts'
 import { checkHost } from '../driver/rights.ts'
-import { peerRef } from '../observe/node-status.ts'
+import { peerRef } from '../ops/observe/node-status.ts'
 import { until } from '../real-world.ts'
 
 /** Without a majority, a recovery first gives every keeper time to answer. After this long, the result is left to `reports`. */

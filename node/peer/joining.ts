@@ -14,21 +14,21 @@ import { isReserved } from '../actors/type/reserved.ts'
 import { BadInputError, DataDirectoryError, JoinFailedError, WrongSecretError } from '../api/errors.ts'
 import type { Logger } from '../api/logger.ts'
 import type { NodeOptions } from '../api/node.ts'
-import type { DataDirectory } from '../directory/data-directory.ts'
-import { storeIsGone, WITHOUT_ANY_STORE } from '../directory/own-store.ts'
 import type { MeshDriver } from '../driver/driver.ts'
-import { until } from '../real-world.ts'
-import { readAddress } from '../transport/addresses.ts'
-import { lostIdentity } from '../transport/identity.ts'
+import { readAddress } from '../net/transport/addresses.ts'
+import { lostIdentity } from '../net/transport/identity.ts'
 import {
   createSecret,
   decodeInvite,
   type LibP2pNetwork,
   parseSecret,
   TransportError,
-} from '../transport/index.ts'
-import { SigningKey } from '../transport/secret.ts'
-import type { Credentials } from '../trust/credentials.ts'
+} from '../net/transport/index.ts'
+import { SigningKey } from '../net/transport/secret.ts'
+import type { Credentials } from '../net/trust/credentials.ts'
+import { until } from '../real-world.ts'
+import type { DataDirectory } from './directory/data-directory.ts'
+import { storeIsGone, WITHOUT_ANY_STORE } from './directory/own-store.ts'
 
 export interface Joining {
   readonly kind: 'found' | 'join' | 'vote' | 'return' | 'rejoin'

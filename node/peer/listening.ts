@@ -1,9 +1,9 @@
 // The port on which a node listens. Others should find a peer where it was before. So port 0 means the last port if it
 // is free, and otherwise any free port.
 
-import type { DataDirectory } from '../directory/data-directory.ts'
-import type { LibP2pNetwork } from '../transport/index.ts'
-import { TransportError } from '../transport/index.ts'
+import type { LibP2pNetwork } from '../net/transport/index.ts'
+import { TransportError } from '../net/transport/index.ts'
+import type { DataDirectory } from './directory/data-directory.ts'
 
 export const DEFAULT_LISTEN: readonly string[] = ['/ip4/127.0.0.1/tcp/0']
 

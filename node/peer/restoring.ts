@@ -26,12 +26,12 @@ import { restoreRegistry } from '../../mesh/registry/restored.ts'
 import { decodeRegistry } from '../../mesh/registry/state.ts'
 import { BadInputError, DataDirectoryError } from '../api/errors.ts'
 import type { NodeOptions, RestoreOutcome } from '../api/node.ts'
-import { STRAYS, storeIn } from '../directory/own-store.ts'
 import { ciphersOf } from '../encryption-key.ts'
+import { writeCheckedFile } from '../net/transport/checked-file.ts'
+import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../net/transport/index.ts'
+import { writePrivateFile } from '../net/transport/private-file.ts'
 import { realRandom } from '../real-world.ts'
-import { writeCheckedFile } from '../transport/checked-file.ts'
-import { createSecret, loadIdentity, peerIdOf, writeSecretFile } from '../transport/index.ts'
-import { writePrivateFile } from '../transport/private-file.ts'
+import { STRAYS, storeIn } from './directory/own-store.ts'
 
 /** Apps call it through on-demand.ts, which describes it. */
 export async function restoreBackup(

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { TransportError } from '../transport/index.ts'
+import { TransportError } from '../net/transport/index.ts'
 import { meshErrorOf } from './transport-errors.ts'
 
 test.each([

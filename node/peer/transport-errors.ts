@@ -9,7 +9,7 @@ import {
   PortInUseError,
   WrongSecretError,
 } from '../api/errors.ts'
-import { TransportError } from '../transport/index.ts'
+import { TransportError } from '../net/transport/index.ts'
 
 /** The public error for anything that was thrown while a node started. */
 export function meshErrorOf(error: unknown): unknown {

@@ -1,4 +1,4 @@
-// Simulates gossipsub's delivery of one publication, with the settings of node/transport/gossip.ts. The publisher sends
+// Simulates gossipsub's delivery of one publication, with the settings of node/net/transport/gossip.ts. The publisher sends
 // it to all peers (floodPublish). A peer that gets it for the first time passes it to its neighbours, except to the one
 // that has sent it.
 

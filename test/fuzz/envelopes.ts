@@ -6,7 +6,7 @@ import { crc32 } from 'node:zlib'
 import { Encoder } from 'cbor-x'
 import { readEntries } from '../../checkpoint/records/records.ts'
 import { type Entry, entriesBehind, entryHeader } from '../../checkpoint/store/entries.ts'
-import { decodePlain } from '../../node/transport/codec.ts'
+import { decodePlain } from '../../node/net/transport/codec.ts'
 
 /** Returns the parts of an input, and the way back. Both may throw for an input that has another form. */
 export type Envelope = (bytes: Buffer) => {

@@ -6,7 +6,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import { entryHeader } from '../../checkpoint/store/entries.ts'
 import { createNode } from '../../node/index.ts'
-import { writeCheckedFile } from '../../node/transport/checked-file.ts'
+import { writeCheckedFile } from '../../node/net/transport/checked-file.ts'
 
 function temporary(): string {
   const directory = mkdtempSync(join(tmpdir(), 'releases-'))

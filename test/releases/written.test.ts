@@ -7,7 +7,7 @@ import { basename, join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest'
 import { tempDir } from '../../cli/test-support/run-cli.ts'
 import { createNode, type NodeOptions, restoreBackup } from '../../node/index.ts'
-import { decodeMeshMessage, decodePlain } from '../../node/transport/codec.ts'
+import { decodeMeshMessage, decodePlain } from '../../node/net/transport/codec.ts'
 import { check, MESHES } from './stored-app.ts'
 
 const RELEASES = globSync(join(import.meta.dirname, 'written/*')).map((folder) => [basename(folder), folder])

@@ -3,9 +3,9 @@
 import { fork } from 'node:child_process'
 import { closeSync, existsSync, mkdirSync, openSync, statSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
-import { ControlSocket } from '../../node/control/socket.ts'
-import { ControlError } from '../../node/control/wire.ts'
 import { entryUrl } from '../../node/entries.ts'
+import { ControlSocket } from '../../node/ops/control/socket.ts'
+import { ControlError } from '../../node/ops/control/wire.ts'
 import { readTestnet, removeTestnet, strangersIn, supervisorLog } from './state.ts'
 import type { BackgroundMethods, BackgroundRoute, BackgroundStatus, UpAnswer, UpRequest } from './wire.ts'
 

@@ -1,7 +1,7 @@
 // The requests that a testnet in the background answers.
 
 import { flag, integer, object } from '../../checkpoint/shapes.ts'
-import { badInput, bodyOf, RequestError } from '../../node/control/serve.ts'
+import { badInput, bodyOf, RequestError } from '../../node/ops/control/serve.ts'
 import type { Testnet } from '../testnet.ts'
 import type { PeerView } from '../view.ts'
 import { peerDir } from './state.ts'

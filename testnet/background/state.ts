@@ -16,7 +16,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { integer, object, text } from '../../checkpoint/shapes.ts'
-import { readLocation, removeLocation } from '../../node/control/location.ts'
+import { readLocation, removeLocation } from '../../node/ops/control/location.ts'
 
 /** The content of `testnet.json`. */
 export interface TestnetFile {

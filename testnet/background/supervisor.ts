@@ -1,7 +1,7 @@
 // The process of a testnet in the background. It receives over IPC what to start, and answers how that went. Then it serves
 // the socket in its directory until somebody ends it. The peers are its children, and none of them outlives it.
 
-import { RequestError, serve } from '../../node/control/serve.ts'
+import { RequestError, serve } from '../../node/ops/control/serve.ts'
 import { createTestnet, type Testnet } from '../testnet.ts'
 import { backgroundRoutes } from './routes.ts'
 import { claim, removeTestnet } from './state.ts'

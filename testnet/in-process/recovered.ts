@@ -1,7 +1,7 @@
 // Whether a test mesh has done all that it can after a fault.
 
 import { live } from '../../node/driver/presence.ts'
-import { actorStatus } from '../../node/observe/node-status.ts'
+import { actorStatus } from '../../node/ops/observe/node-status.ts'
 import { copiesOf } from '../view.ts'
 import type { PeerNode } from './peer-node.ts'
 

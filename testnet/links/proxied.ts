@@ -5,7 +5,7 @@
 //  K2 A condition belongs to a direction between two peers, whoever opened the connection.
 //  K3 The proxies of a dead peer refuse connections, as its own port does (target.ts).
 
-import { ReservedPorts } from '../../node/platform/reserved-ports.ts'
+import { ReservedPorts } from '../../node/peer/platform/reserved-ports.ts'
 import type { PeerOptions } from '../ipc.ts'
 import { type LinkChange, TestnetLinks } from './links.ts'
 import { LinkProxy } from './proxy.ts'

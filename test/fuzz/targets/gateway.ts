@@ -8,10 +8,10 @@ import {
   decodeText,
   decodeValue,
   type Encoding,
-} from '../../../node/http/decode.ts'
-import { encodeValue } from '../../../node/http/encode.ts'
-import { RequestRefused } from '../../../node/http/problems.ts'
-import { encodeBody, encodeMessage } from '../../../node/http/protocol.ts'
+} from '../../../node/web/http/decode.ts'
+import { encodeValue } from '../../../node/web/http/encode.ts'
+import { RequestRefused } from '../../../node/web/http/problems.ts'
+import { encodeBody, encodeMessage } from '../../../node/web/http/protocol.ts'
 import { type Targets, target } from '../target.ts'
 
 const MAX_BYTES = 2 ** 16

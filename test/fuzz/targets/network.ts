@@ -32,10 +32,13 @@ import { fromFrame, toFrame } from '../../../node/actors/messages/remote-error.t
 import { readWatchFrame } from '../../../node/actors/messages/watch-frames.ts'
 import { digestOfValue, nextValue } from '../../../node/actors/watch/values.ts'
 import { ActorUnavailableError, UnserialisableStateError } from '../../../node/api/errors.ts'
-import { FIGURES } from '../../../node/observe/figures-schema.ts'
-import { COPIES } from '../../../node/observe/readiness.ts'
-import { acrossNetworks, dialable, isOfOneMachine, probeTargets } from '../../../node/transport/addresses.ts'
-import { ChunkReader, LANES, type Lane } from '../../../node/transport/chunks.ts'
+import {
+  acrossNetworks,
+  dialable,
+  isOfOneMachine,
+  probeTargets,
+} from '../../../node/net/transport/addresses.ts'
+import { ChunkReader, LANES, type Lane } from '../../../node/net/transport/chunks.ts'
 import {
   decodeFacts,
   decodeMeshMessage,
@@ -45,10 +48,14 @@ import {
   encodeMessage,
   encodeService,
   readBytesFrame,
-} from '../../../node/transport/codec.ts'
-import { decodeHandshake, encodeHandshake, type HandshakeMessage } from '../../../node/transport/handshake.ts'
-import { FrameQueue } from '../../../node/transport/links/frame-queue.ts'
-import { connect, encrypter, secure } from '../../../node/transport/test-support/noise-pair.ts'
+} from '../../../node/net/transport/codec.ts'
+import {
+  decodeHandshake,
+  encodeHandshake,
+  type HandshakeMessage,
+} from '../../../node/net/transport/handshake.ts'
+import { FrameQueue } from '../../../node/net/transport/links/frame-queue.ts'
+import { connect, encrypter, secure } from '../../../node/net/transport/test-support/noise-pair.ts'
 import {
   boot,
   commands,
@@ -58,7 +65,9 @@ import {
   peer,
   samples,
   shardOptions,
-} from '../../../node/transport/test-support/samples.ts'
+} from '../../../node/net/transport/test-support/samples.ts'
+import { FIGURES } from '../../../node/ops/observe/figures-schema.ts'
+import { COPIES } from '../../../node/ops/observe/readiness.ts'
 import { json } from '../envelopes.ts'
 import { type Targets, target } from '../target.ts'
 

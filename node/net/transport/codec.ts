@@ -1,0 +1,118 @@
+// Encodes and decodes messages. A message is encoded when it is sent, so later changes of the object are not sent.
+// Decoding never throws: for any bytes, it returns a value of the declared type, or undefined.
+
+import { Buffer } from 'node:buffer'
+import { asBuffer, readPlain } from '../../../checkpoint/cbor-reader.ts'
+import { writePlain } from '../../../checkpoint/cbor-writer.ts'
+import { isBytes } from '../../../checkpoint/realms.ts'
+import { decode as decodeRecord, encode as encodeRecord } from '../../../checkpoint/records/codec.ts'
+import { livesIn } from '../../../checkpoint/records/journal-index.ts'
+import { tryRead } from '../../../checkpoint/shapes.ts'
+import type { Codec } from '../../../mesh/env.ts'
+import type { Fact } from '../../../mesh/membership/types.ts'
+import type { MeshMessage } from '../../../mesh/messages.ts'
+import type { ServiceFrame } from '../../ports.ts'
+import { Lane } from './chunks.ts'
+import {
+  facts,
+  issued as issuedCommand,
+  MAX_SERVICE_NAME,
+  meshMessage,
+  relayedFrame,
+  serviceFrame,
+} from './schemas.ts'
+
+/** Messages and service frames are plain data, which contains users' values as bytes. */
+const encode = (value: unknown): Uint8Array | undefined => {
+  try {
+    return writePlain(value)
+  } catch {
+    return undefined
+  }
+}
+
+/** A separate object, because undefined is a valid value. */
+type Decoded = { readonly ok: true; readonly value: unknown } | { readonly ok: false }
+/** Not ok if the bytes are not CBOR, or CBOR that no peer writes. */
+export const decodePlain = (bytes: Uint8Array): Decoded => {
+  try {
+    return { ok: true, value: readPlain(bytes) }
+  } catch {
+    return { ok: false }
+  }
+}
+
+/** Undefined if the message contains something that cannot be encoded. */
+export const encodeMessage = (message: MeshMessage): Uint8Array | undefined => encode(message)
+export const encodeFacts = (list: readonly Fact[]): Uint8Array | undefined => encode(list)
+export const encodeService = (frame: ServiceFrame): Uint8Array | undefined =>
+  isBytes(frame.body) && frame.to === undefined && frame.from === undefined
+    ? bytesFrame(frame.service, frame.body)
+    : encode(frame)
+
+/** See {@link readBytesFrame}. */
+function bytesFrame(service: string, body: Uint8Array): Uint8Array {
+  const bytes = Buffer.allocUnsafe(1 + service.length + body.length)
+  bytes[0] = service.length
+  for (let at = 0; at < service.length; at++) bytes[1 + at] = service.charCodeAt(at)
+  bytes.set(body, 1 + service.length)
+  return bytes
+}
+
+/**
+ * A body of bytes is sent unchanged, after the name of its service and the length of that name. No CBOR object begins
+ * with such a small byte.
+ */
+export function readBytesFrame(payload: Uint8Array): ServiceFrame | undefined {
+  const length = payload[0] ?? 0
+  if (length === 0 || length > MAX_SERVICE_NAME || payload.length <= length) return undefined
+  let service = ''
+  for (let at = 1; at <= length; at++) service += String.fromCharCode(payload[at]!)
+  return { service, body: asBuffer(payload, 1 + length) }
+}
+
+/**
+ * Returns a valid message without unknown fields, or undefined. `refused` gets the reason, with the name of the wrong
+ * field.
+ */
+export const decodeMeshMessage = (value: unknown, refused?: (why: string) => void): MeshMessage | undefined =>
+  tryRead(meshMessage, value, refused)
+/** The blocks of the registry have only commands that this file would decode (storable Q1). */
+export const registryCodec: Codec = {
+  encode: encodeRecord,
+  decode: decodeRecord,
+  livesIn,
+  whyUnreadable(issued) {
+    let why: string | undefined
+    tryRead(issuedCommand, issued, (reason) => {
+      why = reason
+    })
+    return why
+  },
+}
+
+export const decodeFacts = (value: unknown): readonly Fact[] | undefined => tryRead(facts, value)
+export const decodeServiceFrame = (value: unknown): ServiceFrame | undefined => tryRead(serviceFrame, value)
+export const decodeRelayedFrame = (value: unknown): ServiceFrame | undefined => tryRead(relayedFrame, value)
+
+/**
+ * Membership messages come first. Fetched blocks come last, because they answer a numbered request and may be large.
+ * All other messages of the protocol keep their order.
+ */
+export const laneOf = (message: MeshMessage): Lane => {
+  switch (message.kind) {
+    case 'view':
+    case 'ping':
+    case 'pong':
+    case 'pingReq':
+    case 'pingAck':
+      return Lane.membership
+    case 'fetched':
+      return Lane.bulk
+    case 'relay':
+    case 'relayed':
+      return laneOf(message.message)
+    default:
+      return Lane.protocol
+  }
+}

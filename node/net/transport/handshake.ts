@@ -1,0 +1,249 @@
+// The handshake that opens every link: each side shows that it belongs to the mesh, then says who it is, then the
+// peer with the lower ID decides whether this stream becomes the link. Both scripts are pure: messages in, messages
+// out.
+//
+//   dialler  → hello      version
+//   listener → challenge  version, papers
+//   dialler  → proof      papers, introduction
+//   listener → welcome    introduction
+//   lower ID → open       this stream is the link now (or `reject DUPLICATE`: another one is)
+//
+// H1 Papers name the peer that shows them, whose key the secure channel has proven. So nobody else can use them.
+// H2 Until the other side has shown that it belongs, this peer reveals nothing but its ID and its papers.
+// H3 A refusal names its reason, so that people on both sides read the same.
+// H4 The lower ID alone decides between two streams, and the higher one follows the newest `open`. So both keep the
+//    same stream.
+// H5 Each side decides by itself whether the other one belongs: node/net/trust/doorkeeper.ts has the rules.
+
+import {
+  integer,
+  list,
+  object,
+  oneOf,
+  optional,
+  text,
+  tryRead,
+  variants,
+} from '../../../checkpoint/shapes.ts'
+import { whyTooOld } from '../../../mesh/features.ts'
+import { type BootId, compareIds, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
+import { MAX_SECRETS } from '../../../mesh/registry/access.ts'
+import { type RefusalCode, refusalText } from './errors.ts'
+import { MAX_ADDRESSES, MAX_INVITE_ID, MAX_PROOFS, MAX_TEXT } from './limits.ts'
+import type { Approach, Papers, Trust } from './trust.ts'
+
+/**
+ * The version of the handshake itself. Peers of two versions refuse each other, so anything else that is new is a
+ * feature (mesh/features.ts). `hello` and `reject` never change their shape.
+ */
+export const PROTOCOL_VERSION = 3
+
+/** A peer's description of itself, for a trusted side. */
+export interface Introduction {
+  readonly boot: BootId
+  /** Absent while the peer has not joined a mesh yet. */
+  readonly meshId?: string
+  readonly name: string
+  readonly addresses: readonly string[]
+  /** What its release can do: mesh/features.ts. */
+  readonly features?: readonly string[]
+}
+
+type RejectCode = RefusalCode | 'DUPLICATE' | 'MALFORMED' | 'NO_HEAD'
+
+export type HandshakeMessage =
+  | { readonly kind: 'hello'; readonly version: number }
+  | { readonly kind: 'challenge'; readonly version: number; readonly papers: Papers }
+  | { readonly kind: 'proof'; readonly papers: Papers; readonly self: Introduction }
+  | { readonly kind: 'welcome'; readonly self: Introduction }
+  | { readonly kind: 'open' }
+  | { readonly kind: 'reject'; readonly code: RejectCode }
+
+const version = integer(Number.MIN_SAFE_INTEGER)
+const self = object<Introduction>({
+  boot: text(256),
+  meshId: optional(text(MAX_TEXT)),
+  name: text(MAX_TEXT),
+  addresses: list(text(MAX_TEXT), MAX_ADDRESSES),
+  features: optional(list(text(MAX_TEXT))),
+})
+const papers = object<Papers>({
+  proofs: list(text(128), MAX_PROOFS),
+  marks: list(text(128), MAX_SECRETS + MAX_PROOFS),
+  invite: optional(text(MAX_INVITE_ID, 1)),
+})
+const refusals = Object.keys(refusalText) as RefusalCode[]
+const message = variants<HandshakeMessage, 'kind'>('kind', {
+  hello: { version },
+  challenge: { version, papers },
+  proof: { papers, self },
+  welcome: { self },
+  open: {},
+  reject: { code: oneOf(...refusals, 'DUPLICATE', 'MALFORMED', 'NO_HEAD') },
+})
+
+export const encodeHandshake = (value: HandshakeMessage): Uint8Array => Buffer.from(JSON.stringify(value))
+/** Returns undefined for garbage. JSON, because these are the first bytes of a stranger. */
+export const decodeHandshake = (bytes: Uint8Array): HandshakeMessage | undefined => {
+  try {
+    return tryRead(message, JSON.parse(Buffer.from(bytes).toString('utf8')))
+  } catch {
+    return undefined
+  }
+}
+
+export interface HandshakeSide {
+  readonly self: PeerId
+  /** As proven by the secure channel. */
+  readonly remote: PeerId
+  readonly trust: Trust
+  /** This peer dials an address that a person gave. */
+  readonly isGiven?: boolean
+  introduce(): Introduction
+  /** The features that the mesh has used. A peer that lacks one is refused. */
+  usedFeatures?(): readonly string[]
+  /** Called only on the lower ID, once it trusts the other side: should this stream be the link? */
+  decide(remote: Introduction): Promise<boolean>
+}
+
+export type Verdict =
+  | { readonly kind: 'open'; readonly remote: Introduction }
+  | { readonly kind: 'duplicate' }
+  /** `by`: the side that refused. */
+  | { readonly kind: 'refused'; readonly code: RefusalCode; readonly by: 'us' | 'them' }
+  | { readonly kind: 'failed'; readonly detail: string }
+
+type Script = AsyncGenerator<HandshakeMessage, void>
+type Incoming = AsyncIterable<HandshakeMessage | undefined>
+
+/** Ends a script with a verdict, after a last message to the other side. */
+class Stop extends Error {
+  readonly verdict: Verdict
+  readonly reply: RejectCode | undefined
+  constructor(verdict: Verdict, reply?: RejectCode) {
+    super(verdict.kind)
+    this.verdict = verdict
+    this.reply = reply
+  }
+}
+
+const refuse = (code: RefusalCode): Stop => new Stop({ kind: 'refused', code, by: 'us' }, code)
+
+const NO_HEAD: Verdict = {
+  kind: 'failed',
+  detail: 'a new peer cannot be checked without a head ("mesh status" on a member says why there is none)',
+}
+
+/** One run of the handshake. `verdict` is set when the script has ended. */
+export class Handshake {
+  readonly #side: HandshakeSide
+  #verdict: Verdict = { kind: 'failed', detail: 'the peer closed the stream during the handshake' }
+
+  constructor(side: HandshakeSide) {
+    this.#side = side
+  }
+
+  get verdict(): Verdict {
+    return this.#verdict
+  }
+
+  dial(incoming: Incoming): Script {
+    return this.#run(incoming, (next) => this.#dial(next))
+  }
+
+  listen(incoming: Incoming): Script {
+    return this.#run(incoming, (next) => this.#listen(next))
+  }
+
+  async *#dial(next: Next): AsyncGenerator<HandshakeMessage, Introduction> {
+    const { self, remote, trust, isGiven } = this.#side
+    yield { kind: 'hello', version: PROTOCOL_VERSION }
+    const challenge = await next('challenge')
+    if (challenge.version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
+    await this.#examine(challenge.papers, '', isGiven ? 'given' : 'found')
+    yield { kind: 'proof', papers: trust.papersFor(self, remote), self: this.#introduce() }
+    return this.#checked((await next('welcome')).self)
+  }
+
+  async *#listen(next: Next): AsyncGenerator<HandshakeMessage, Introduction> {
+    const { self, remote, trust } = this.#side
+    if ((await next('hello')).version !== PROTOCOL_VERSION) throw refuse('INCOMPATIBLE_VERSION')
+    yield { kind: 'challenge', version: PROTOCOL_VERSION, papers: trust.papersFor(self, remote) }
+    const answer = await next('proof')
+    await this.#examine(answer.papers, answer.self.name, 'incoming')
+    const introduction = this.#checked(answer.self)
+    yield { kind: 'welcome', self: this.#introduce() } // H2
+    return introduction
+  }
+
+  async *#run(
+    incoming: Incoming,
+    script: (next: Next) => AsyncGenerator<HandshakeMessage, Introduction>,
+  ): Script {
+    const next = reader(incoming)
+    try {
+      const remote = yield* script(next)
+      if (compareIds(this.#side.self, this.#side.remote) > 0) await next('open')
+      else if (!(await this.#side.decide(remote)))
+        throw new Stop({ kind: 'duplicate' }, 'DUPLICATE') // H4
+      else yield { kind: 'open' }
+      this.#verdict = { kind: 'open', remote }
+    } catch (error) {
+      if (!(error instanceof Stop)) throw error
+      this.#verdict = error.verdict
+      if (error.reply !== undefined) yield { kind: 'reject', code: error.reply } // H3
+    }
+  }
+
+  #introduce(): Introduction {
+    const { name, addresses, ...rest } = this.#side.introduce()
+    return { ...rest, name: name.slice(0, MAX_TEXT), addresses: addresses.slice(0, MAX_ADDRESSES) }
+  }
+
+  /** H5 */
+  async #examine(shown: Papers, name: string, approach: Approach): Promise<void> {
+    const { remote: peer, trust } = this.#side
+    const refusal = await trust.refusalOf({ ...shown, peer, name, approach }).catch(() => {
+      throw new Stop(NO_HEAD, 'NO_HEAD')
+    })
+    if (refusal !== undefined) throw refuse(refusal)
+  }
+
+  #checked(stated: Introduction): Introduction {
+    if (peerOfBoot(stated.boot) !== this.#side.remote)
+      throw new Stop({ kind: 'failed', detail: 'the peer introduced itself as another' }, 'MALFORMED')
+    const own = this.#side.introduce().meshId
+    if (own !== undefined && stated.meshId !== undefined && own !== stated.meshId) throw refuse('OTHER_MESH')
+    if (whyTooOld(stated, this.#side.usedFeatures?.() ?? [])) throw refuse('INCOMPATIBLE_VERSION')
+    return stated
+  }
+}
+
+type Next = <Kind extends HandshakeMessage['kind']>(kind: Kind) => Promise<HandshakeMessage & { kind: Kind }>
+
+const reader = (incoming: Incoming): Next => {
+  const iterator = incoming[Symbol.asyncIterator]()
+  return async <Kind extends HandshakeMessage['kind']>(
+    kind: Kind,
+  ): Promise<HandshakeMessage & { kind: Kind }> => {
+    const { value, done } = await iterator.next()
+    if (done === true)
+      throw new Stop({ kind: 'failed', detail: 'the peer closed the stream during the handshake' })
+    if (value === undefined)
+      throw new Stop({ kind: 'failed', detail: 'the peer sent garbage instead of a handshake' }, 'MALFORMED')
+    if (value.kind === 'reject') throw new Stop(rejected(value.code))
+    if (value.kind !== kind)
+      throw new Stop(
+        { kind: 'failed', detail: `the peer sent "${value.kind}" where "${kind}" was due` },
+        'MALFORMED',
+      )
+    return value as HandshakeMessage & { kind: Kind }
+  }
+}
+
+const rejected = (code: RejectCode): Verdict => {
+  if (code === 'DUPLICATE') return { kind: 'duplicate' }
+  if (code === 'NO_HEAD') return NO_HEAD
+  if (code === 'MALFORMED') return { kind: 'failed', detail: 'the peer could not read our handshake' }
+  return { kind: 'refused', code, by: 'them' }
+}

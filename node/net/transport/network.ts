@@ -1,0 +1,587 @@
+// The Network on libp2p. Connects the parts of the transport, and informs the listener. Each part has its own task:
+// link-table.ts decides which links exist, redial.ts whom to dial and when, links/losses.ts what a lost link means, and
+// meeting.ts how a connection becomes a link. relay-search.ts and circuits.ts connect through members.
+// gossip.ts has the topic.
+//
+// W1 Each `connected` is followed by exactly one `disconnected` before the next `connected` of that peer. One more with
+//    `refused` can follow while no newer link is open.
+// W2 Nothing from a link is delivered before its `connected`, after its `disconnected`, or after `stop`.
+// W3 No listener and no peer can make anything here throw.
+// W4 The listener is never called during a call of a method, so a driver is not re-entered.
+
+import { isIP } from 'node:net'
+import type { Connection, Libp2p } from '@libp2p/interface'
+import type { Multiaddr } from '@multiformats/multiaddr'
+import { FEATURES } from '../../../mesh/features.ts'
+import { type BootId, type PeerId, peerId } from '../../../mesh/ids.ts'
+import type { ProbeResult } from '../../../mesh/input.ts'
+import type { Fact } from '../../../mesh/membership/types.ts'
+import type { MeshMessage } from '../../../mesh/messages.ts'
+import type { Network, NetworkListener, ServiceFrame } from '../../ports.ts'
+import { AddressFilter, type AddressLists, isPrivate } from './address-lists.ts'
+import {
+  acrossNetworks,
+  hostOf,
+  inWords,
+  isLoopback,
+  isOfOneMachine,
+  parseAddress,
+  parseAnnounced,
+  peerOfAddress,
+  probeTargets,
+  tcpTarget,
+  withLoopback,
+} from './addresses.ts'
+import { decodeFacts, decodePlain, encodeFacts } from './codec.ts'
+import { Discovery } from './discovery.ts'
+import { NO_TRANSPORT, TransportError } from './errors.ts'
+import { Gossip } from './gossip.ts'
+import type { Identity } from './identity.ts'
+import { type NodeInit, type StartedNode, startLibp2p } from './libp2p-node.ts'
+import {
+  DIAL_TIMEOUT_MS,
+  GOSSIP_FACTS,
+  NEGOTIATION_TIMEOUT_MS,
+  STOP_DEADLINE_MS,
+  STOP_FLUSH_MS,
+  TICK_MS,
+} from './limits.ts'
+import { Circuits } from './links/circuits.ts'
+import type { StreamEnd } from './links/framed-stream.ts'
+import { Gate } from './links/gate.ts'
+import type { Link } from './links/link.ts'
+import { LinkTable } from './links/link-table.ts'
+import { LocalAddresses } from './links/local-addresses.ts'
+import { Losses } from './links/losses.ts'
+import { type Attempt, Meeting } from './links/meeting.ts'
+import { PeerPorts } from './links/peer-ports.ts'
+import { probe } from './links/probe.ts'
+import { Redialer } from './links/redial.ts'
+import { RelaySearch } from './links/relay-search.ts'
+import { serviceTagOf } from './secret.ts'
+import { type RollCall, Seeds } from './seeds.ts'
+import type { Trust } from './trust.ts'
+import { WarningThrottle } from './warnings.ts'
+
+export const DEFAULT_LISTEN: readonly string[] = ['/ip4/127.0.0.1/tcp/0']
+
+/** Strangers choose their own IDs, so warnings count all of them as one. */
+const ANY_STRANGER = ''
+
+export interface NetworkOptions extends AddressLists {
+  readonly identity: Identity
+  /** This peer's present boot. Call `reboot()` after a change. */
+  boot(): BootId
+  /** `host:port` or multiaddr. Default: {@link DEFAULT_LISTEN}, which is this machine only. */
+  readonly listen?: readonly string[]
+  /**
+   * The addresses that others should dial, if they differ (port forwarding, containers). A host alone means that host
+   * with the port on which this peer listens.
+   */
+  readonly announce?: readonly string[]
+  /** libp2p transports besides TCP. */
+  readonly transports?: NodeInit['transports']
+  /** Whether it is worth asking that peer for a circuit to the other one. Default: always. */
+  mayRelay?(relay: PeerId, to: PeerId): boolean
+  /** Who belongs to the mesh. Call `useMeshKey()` and `cut()` after a change. */
+  readonly trust: Trust
+  /** Undefined until this peer knows its mesh. Peers of different meshes refuse each other once both know theirs. */
+  meshId(): string | undefined
+  /** The features that the mesh has used. Peers that lack one are refused. Default: none. */
+  usedFeatures?(): readonly string[]
+  /** Looks for members on the local network. Default false. */
+  readonly mdns?: boolean
+  /** The name that people see. */
+  readonly name: string
+  readonly logger?: Record<'debug' | 'warn' | 'error', (fields: object, text: string) => void>
+}
+
+/**
+ * Listens and starts. Throws TransportError PORT_IN_USE, BAD_ADDRESS or BAD_SECRET. `listener` can be called before the
+ * promise resolves.
+ */
+export const startNetwork = async (
+  options: NetworkOptions,
+  listener: NetworkListener,
+): Promise<LibP2pNetwork> => {
+  for (const address of options.announce ?? []) parseAnnounced(address, 1)
+  const listen = (options.listen ?? DEFAULT_LISTEN).map(parseAddress)
+  return await LibP2pNetwork.start(options, listen, listener)
+}
+
+export class LibP2pNetwork implements Network {
+  readonly self: PeerId
+  readonly #options: NetworkOptions
+  readonly #listener: NetworkListener
+  readonly #node: Libp2p
+  readonly #listening: StartedNode['listening']
+  readonly #canDial: StartedNode['canDial']
+  readonly #renameService: StartedNode['renameService']
+  #renaming: Promise<void> | undefined
+  readonly #gossip: Gossip
+  readonly #gate: Gate
+  readonly #filter: AddressFilter
+  readonly #circuits: Circuits
+  readonly #relaySearch: RelaySearch
+  readonly #peerPorts: PeerPorts
+  readonly #links: LinkTable
+  readonly #losses: Losses
+  readonly #redialer: Redialer
+  readonly #meeting: Meeting
+  readonly #warnings: WarningThrottle
+  readonly #discovery: Discovery
+  readonly #localAddresses = new LocalAddresses()
+  #seeds: Seeds | undefined
+  /** The addresses that peers have announced, or were dialled at. Kept for peers that are linked or wanted. */
+  readonly #introduced = new Map<PeerId, readonly string[]>()
+  readonly #ticker: NodeJS.Timeout
+  #lastTick = performance.now()
+  #stopped: Promise<void> | undefined
+
+  static async start(
+    options: NetworkOptions,
+    listen: readonly Multiaddr[],
+    listener: NetworkListener,
+  ): Promise<LibP2pNetwork> {
+    // The gossip comes before libp2p, which needs it. It reports to the network, which in turn needs libp2p.
+    let network: LibP2pNetwork | undefined
+    const gossip = new Gossip({
+      receive: (from, bytes) => {
+        if (network !== undefined) network.#gossiped(from, bytes)
+      },
+      debug: (text, error) => options.logger?.debug({ error }, text),
+    })
+    const circuits = new Circuits({
+      direct: (peer) => (network === undefined ? undefined : network.#links.direct(peer)?.connection),
+      isMember: (peer) => options.trust.standing(peer) === 'member',
+    })
+    const filter = new AddressFilter(options)
+    const gate = new Gate({
+      isAllowed: filter.allows,
+      warn: (code, text) => {
+        if (network !== undefined) network.#warnings.warn(code, ANY_STRANGER, text)
+      },
+    })
+    const parts = { gossip, gate, filter, circuits }
+    const started = await startLibp2p({
+      identity: options.identity,
+      listen,
+      transports: options.transports ?? [],
+      ...parts,
+      ...(options.mdns === true
+        ? {
+            mdns: {
+              serviceTag: serviceTagOf(options.trust.meshKey),
+              found: (peer) => {
+                if (network !== undefined)
+                  network.lookFor(peerId(peer.id.toString()), peer.multiaddrs.map(String))
+              },
+            },
+          }
+        : {}),
+    })
+    network = new LibP2pNetwork(options, listener, started, parts)
+    await network.#meeting.listen()
+    return network
+  }
+
+  private constructor(
+    options: NetworkOptions,
+    listener: NetworkListener,
+    { node, listening, connect, canDial, renameService }: StartedNode,
+    { gossip, gate, filter, circuits }: Required<Pick<NodeInit, 'gossip' | 'gate' | 'filter' | 'circuits'>>,
+  ) {
+    this.#options = options
+    this.#listener = listener
+    this.#node = node
+    this.#listening = listening
+    this.#renameService = renameService
+    this.#gossip = gossip
+    this.#gate = gate
+    this.#filter = filter
+    this.#circuits = circuits
+    this.#canDial = canDial
+    this.#peerPorts = new PeerPorts(connect)
+    this.self = peerId(node.peerId.toString())
+    this.#warnings = new WarningThrottle((code, text) => this.#notify((to) => to.warning(code, text)))
+    this.#discovery = new Discovery((peer, addresses) => void this.#meeting.dial(peer, addresses))
+    this.#links = new LinkTable({
+      boot: () => options.boot(),
+      opened: (link) => this.#opened(link),
+      closed: (link, end, replacedBy) => this.#closed(link, end, replacedBy),
+    })
+    this.#losses = new Losses(
+      (peer, boot) => this.#notify((to) => to.disconnected(peer, boot, true)),
+      (targets) => probe(targets, filter),
+    )
+    this.#meeting = new Meeting({
+      node,
+      connect,
+      links: this.#links,
+      self: this.self,
+      trust: options.trust,
+      boot: () => options.boot(),
+      introduce: () => {
+        const meshId = options.meshId()
+        return {
+          name: options.name,
+          addresses: this.addresses(),
+          features: FEATURES,
+          ...(meshId === undefined ? {} : { meshId }),
+        }
+      },
+      usedFeatures: () => options.usedFeatures?.() ?? [],
+      events: {
+        message: (link, message) => this.#notify((to) => to.message(link.peer, link.boot, message)),
+        service: (link, frame) => this.#notify((to) => to.service(link.peer, link.boot, frame)),
+        unknown: (link, what) =>
+          this.#warnings.warn('BAD_MESSAGE', link.peer, `${this.#called(link)}: ${what}`),
+      },
+      refused: (peer, code, text) =>
+        this.#warnings.warn(code, this.#redialer.wants(peer) ? peer : ANY_STRANGER, text),
+      debug: (text) => options.logger?.debug({ peer: this.self }, text),
+    })
+    this.#redialer = new Redialer({
+      self: this.self,
+      isConnected: (peer) => this.#links.get(peer) !== undefined,
+      isDirect: (peer) => this.#links.direct(peer) !== undefined,
+      dial: (peer, addresses, patience) => this.#redial(peer, addresses, patience),
+    })
+    this.#relaySearch = new RelaySearch({
+      links: this.#links,
+      mayRelay: (relay, to) => this.#redialer.wants(to) && (options.mayRelay?.(relay, to) ?? true),
+      dial: (peer, relays) => this.#meeting.dialThrough(peer, relays),
+    })
+    this.#ticker = setInterval(() => this.#tick(), TICK_MS)
+    this.#ticker.unref()
+    gossip.start()
+  }
+
+  addresses(): readonly string[] {
+    const first = this.#listening().flat().find(tcpTarget)
+    const port = (first && tcpTarget(first)?.port) ?? 0
+    const announced = this.#options.announce?.map((text) => parseAnnounced(text, port, first)) ?? []
+    const all = announced.length > 0 ? announced : this.#listening().flat()
+    const elsewhere = all.filter((address) => !isLoopback(hostOf(address) ?? ''))
+    return (elsewhere.length > 0 ? elsewhere : all).map((address) =>
+      peerOfAddress(address) === undefined ? `${address.toString()}/p2p/${this.self}` : address.toString(),
+    )
+  }
+
+  /**
+   * Where a new peer may find the mesh, the best first. This peer may be behind a router, so the addresses that it has
+   * dialled itself come early, and peers that it reaches only through a relay are left out.
+   */
+  entrances(isWanted: (peer: PeerId) => boolean): readonly string[] {
+    const own = isWanted(this.self) ? this.addresses() : []
+    const direct = this.#links.all().filter(({ peer, relay }) => relay === undefined && isWanted(peer))
+    const dialled = direct.flatMap(dialledAt).filter((address) => !isOfOneMachine(address))
+    const announced = direct.flatMap(({ peer }) => this.#redialer.addressesOf(peer))
+    return acrossNetworks([...own.slice(0, 1), ...dialled, ...own, ...announced])
+  }
+
+  /** For each address to listen on: the port, or undefined if it does not listen there. */
+  ports(): readonly (number | undefined)[] {
+    return this.#listening().map(([address]) => address && tcpTarget(address)?.port)
+  }
+
+  send(to: PeerId, message: MeshMessage): boolean {
+    return this.#links.get(to)?.send(message) ?? false
+  }
+
+  sendService(to: PeerId, frame: ServiceFrame): boolean {
+    return this.#links.get(to)?.sendService(frame) ?? false
+  }
+
+  queued(to: PeerId): number {
+    return this.#links.get(to)?.stream.queued ?? 0
+  }
+
+  publish(facts: readonly Fact[]): void {
+    if (this.#stopped !== undefined) return
+    for (let from = 0; from < facts.length; from += GOSSIP_FACTS) {
+      const bytes = encodeFacts(facts.slice(from, from + GOSSIP_FACTS))
+      if (bytes !== undefined) this.#gossip.publish(bytes)
+    }
+  }
+
+  want(peers: ReadonlyMap<PeerId, readonly string[]>): void {
+    if (this.#stopped !== undefined) return
+    this.#redialer.want(peers)
+    this.#losses.keepOnly((peer) => peers.has(peer))
+    for (const peer of this.#introduced.keys()) {
+      if (peers.has(peer) || this.#links.get(peer) !== undefined) continue
+      this.#introduced.delete(peer)
+      this.#peerPorts.forget(peer)
+      this.#relaySearch.forget(peer)
+    }
+  }
+
+  /** Peers with an open link. */
+  connected(): readonly { readonly peer: PeerId; readonly boot: BootId; readonly name: string }[] {
+    return this.#links.all().map((link) => ({ peer: link.peer, boot: link.boot, name: link.remote.name }))
+  }
+
+  /** Wanted peers without a link, with the result of the last dial; undefined before the first one has ended. */
+  missing(): ReadonlyMap<PeerId, Attempt | undefined> {
+    return this.#redialer.missing()
+  }
+
+  /**
+   * Dials addresses that a person gave, whose peers need not be known. Replaces earlier ones, and repeats the dials as
+   * long as a peer is missing. Resolves with the first peer that it meets. Rejects with a TransportError: WRONG_SECRET,
+   * OTHER_MESH or INCOMPATIBLE_VERSION at once if a peer answers so and no other accepts this one; BAD_ADDRESS; with
+   * `timeoutMs`, also the result of {@link unreached}. While this peer is not `inMesh`, all peers that it has met may
+   * be joiners too, so a member is missing.
+   */
+  async connectTo(
+    addresses: readonly string[],
+    { timeoutMs = 0, inMesh = (): boolean => true } = {},
+  ): Promise<PeerId> {
+    const targets = addresses.map(parseAddress)
+    if (targets.length > 0 && !targets.some(this.#canDial))
+      throw new TransportError(
+        'BAD_ADDRESS',
+        `cannot dial ${targets.map(inWords).join(', ')}: ${NO_TRANSPORT}`,
+      )
+    if (this.#stopped !== undefined) throw new TransportError('STOPPED', 'this peer is stopping')
+    this.#seeds?.stop()
+    const seeds = new Seeds({
+      addresses: targets,
+      isConnected: (peer) => this.#links.get(peer) !== undefined,
+      isWhole: () => inMesh() && this.#links.all().length > 0 && this.#redialer.missing().size === 0,
+      isRedialled: (target) => inMesh() && this.#redialer.dials(target),
+      dial: (target, patience) => this.#meeting.attempt([target], patience, true),
+    })
+    this.#seeds = seeds
+    if (timeoutMs === 0) return seeds.met
+    return await within(seeds.met, timeoutMs, () => seeds.problem())
+  }
+
+  /** Who answers at the addresses of {@link connectTo}. */
+  rollCall(): RollCall | undefined {
+    return this.#seeds?.rollCall(this.addresses().map(parseAddress))
+  }
+
+  /** Why nobody was met at the addresses of {@link connectTo}, and what to check: UNREACHABLE or NOT_A_MESH_PEER. */
+  unreached(): TransportError | undefined {
+    return this.#seeds?.problem()
+  }
+
+  async probe(addresses: readonly string[], peer = this.self): Promise<ProbeResult> {
+    const known = this.#peerPorts.of(peer)
+    if (known !== undefined) return await probe(known, this.#filter, DIAL_TIMEOUT_MS)
+    // In a mesh with routers, an address that was never tried may mean another machine here.
+    if (!(await this.#peerPorts.areAllKnown(this.#links.all().map((link) => link.peer)))) return 'unknown'
+    // If peers are reached at other addresses than loopback, the mesh is on several machines, and this peer may have
+    // been on another one.
+    const isOneMachine = this.#links.all().every(({ remote }) => remote.addresses.every(isOfOneMachine))
+    const targets = probeTargets(addresses, isOneMachine)
+    if (targets.length === 0) return 'unknown'
+    // The same goes for private addresses, if the mesh reaches into the internet.
+    const hosts = this.#links.all().flatMap(({ connection }) => hostOf(connection.remoteAddr) ?? [])
+    const isPublic = hosts.some((host) => isIP(host) !== 0 && !isPrivate(host))
+    if (isPublic && targets.every(({ host }) => isPrivate(host))) return 'unknown'
+    const own = this.#listening().flat().map(tcpTarget)
+    const others = targets.filter(
+      ({ host, port }) => !own.some((target) => target?.host === host && target.port === port),
+    )
+    return others.length === 0 ? 'refused' : await probe(others, this.#filter, DIAL_TIMEOUT_MS)
+  }
+
+  relink(peer: PeerId, boot: BootId): void {
+    const link = this.#links.get(peer)
+    if (link?.boot === boot) link.close({ kind: 'local', detail: 'the link carried nothing any more' })
+  }
+
+  /** The mesh has a new secret, from whose public key the name for mDNS follows. */
+  useMeshKey(): void {
+    if (this.#stopped !== undefined) return
+    this.#renaming = this.#renameService(serviceTagOf(this.#options.trust.meshKey)).catch(
+      (error: unknown) => {
+        this.#options.logger?.warn({ error }, 'mDNS did not start again')
+      },
+    )
+  }
+
+  /** Ends links and handshakes with peers that do not belong any more. */
+  cut(peers: readonly PeerId[]): void {
+    const end: StreamEnd = { kind: 'local', detail: 'the peer is no member' }
+    const isOutsider = (peer: PeerId): boolean => peers.includes(peer)
+    this.#meeting.abortAll(end, isOutsider)
+    for (const link of this.#links.all()) if (isOutsider(link.peer)) link.close(end)
+    // A connection can outlive its handshake, and has no limits for strangers then.
+    for (const connection of this.#node.getConnections())
+      if (isOutsider(peerId(connection.remotePeer.toString()))) abort(connection)
+  }
+
+  /** `boot()` has changed. Ends every link at once. Peers then meet the new boot over the existing connections. */
+  reboot(): void {
+    const end: StreamEnd = { kind: 'local', detail: 'this peer starts a new boot' }
+    this.#meeting.abortAll(end)
+    this.#redialer.hurry()
+    for (const { peer, connection } of this.#links.retireAll(end)) void this.#meetAgain(peer, connection)
+  }
+
+  async #meetAgain(peer: PeerId, connection: Connection): Promise<void> {
+    const attempt = await this.#meeting.meet(connection, NEGOTIATION_TIMEOUT_MS)
+    if (attempt.kind === 'linked') return
+    this.#gossip.dismiss(connection)
+    abort(connection)
+    this.#redialer.lost(peer)
+  }
+
+  /** Sends what is queued if that is quick, and closes everything. Resolves within {@link STOP_DEADLINE_MS}. */
+  stop(): Promise<void> {
+    this.#stopped ??= this.#stop()
+    return this.#stopped
+  }
+
+  async #stop(): Promise<void> {
+    clearInterval(this.#ticker)
+    this.#redialer.stop()
+    this.#seeds?.stop()
+    this.#losses.clear()
+    this.#peerPorts.stop()
+    const deadline = new Promise<void>((resolve) => setTimeout(resolve, STOP_DEADLINE_MS).unref())
+    // Closing a socket with unread input resets it, and a reset destroys data on its way. So this asks each peer, after
+    // all queued data, whether it has everything.
+    const farewells = this.#links.all().map(async (link) => {
+      await link.stream.flush(STOP_FLUSH_MS)
+      await link.verify(STOP_FLUSH_MS)
+    })
+    await Promise.all([...farewells, this.#meeting.farewells(), this.#renaming])
+    this.#gossip.stop()
+    this.#meeting.stop()
+    const stopped = Promise.resolve(this.#node.stop()).catch((error: unknown) => {
+      this.#options.logger?.debug({ error }, 'libp2p did not stop cleanly')
+    })
+    await Promise.race([deadline, stopped])
+    const end: StreamEnd = { kind: 'local', detail: 'this peer stopped' }
+    this.#meeting.abortAll(end)
+    this.#links.closeAll(end)
+    for (const connection of this.#node.getConnections()) abort(connection)
+  }
+
+  async #redial(peer: PeerId, addresses: readonly string[], patience: number): Promise<Attempt> {
+    const all = [...addresses, ...(this.#introduced.get(peer) ?? [])]
+    const attempt = await this.#meeting.dial(peer, all, patience)
+    if (attempt.kind === 'linked') return attempt
+    await this.#losses.check(peer)
+    // A peer that is late for the first time is probably overloaded, and circuits would add to its load.
+    const isOutOfReach = attempt.error.code === 'UNREACHABLE' && (!attempt.late || patience > 1)
+    if (isOutOfReach) void this.#relaySearch.run(peer)
+    return { ...attempt, lostRelay: this.#relaySearch.lostRelayOf(peer) }
+  }
+
+  #opened(link: Link): void {
+    this.#losses.found(link.peer)
+    this.#redialer.found(link.peer)
+    this.#peerPorts.opened(link)
+    this.#relaySearch.opened(link)
+    if (link.relay === undefined) this.#openedDirectly(link)
+    else {
+      if (!this.#introduced.has(link.peer)) this.#introduced.set(link.peer, link.remote.addresses)
+      this.#redialer.lost(link.peer)
+    }
+    this.#discovery.drop(link.peer)
+    this.#gossip.admit(link.connection)
+    this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, relay: link.relay }, 'link opened')
+    this.#notify((to) => to.connected(link.peer, link.boot, link.remote.features ?? [], link.relay))
+  }
+
+  #openedDirectly(link: Link): void {
+    const host = hostOf(link.connection.remoteAddr)
+    if (host !== undefined) this.#gate.metMemberAt(host)
+    const announced = withLoopback(link.remote.addresses, host, this.#listening().flat())
+    this.#introduced.set(link.peer, [...announced, ...dialledAt(link)])
+    this.#circuits.reserve(link.connection)
+  }
+
+  #closed(link: Link, end: StreamEnd, replacedBy: Link | undefined): void {
+    this.#circuits.release(link.connection)
+    const abandoned = replacedBy?.connection !== link.connection
+    if (abandoned) this.#gossip.dismiss(link.connection)
+    this.#options.logger?.debug({ boot: link.boot, name: link.remote.name, end }, 'link closed')
+    for (const frame of link.unsent()) this.#notify((to) => to.unsent?.(frame))
+    this.#notify((to) => to.disconnected(link.peer, link.boot, false))
+    // Without its link, the rest of the connection is useless, and a new one is certainly complete.
+    if (abandoned) abort(link.connection)
+    if (this.#stopped !== undefined || replacedBy !== undefined) return
+    if (end.kind === 'garbage')
+      this.#warnings.warn(
+        'GARBAGE',
+        link.peer,
+        `${this.#called(link)} sent bytes that make no sense (${end.detail}); the stream was closed`,
+      )
+    if (end.kind === 'stalled')
+      this.#warnings.warn('STALLED', link.peer, `${this.#called(link)}: ${end.detail}; the stream was closed`)
+    this.#redialer.lost(link.peer)
+    this.#seeds?.hurry()
+    if (link.relay !== undefined) void this.#relaySearch.run(link.peer)
+    if (end.kind === 'remote')
+      void this.#losses.begin(link.peer, link.boot, this.#peerPorts.of(link.peer) ?? [])
+  }
+
+  #gossiped(from: string, bytes: Uint8Array): void {
+    const decoded = decodePlain(bytes)
+    const facts = decoded.ok ? decodeFacts(decoded.value) : undefined
+    if (facts === undefined)
+      this.#warnings.warn(
+        'BAD_MESSAGE',
+        from,
+        `peer ${from} published something that is no list of facts; it was dropped`,
+      )
+    else this.#notify((to) => to.gossip(peerId(from), facts))
+  }
+
+  /** A peer may be there, although nobody misses it. It is dialled now and then, for as long as this is repeated. */
+  lookFor(peer: PeerId, addresses: readonly string[]): void {
+    if (this.#stopped !== undefined || peer === this.self) return
+    if (this.#links.get(peer) !== undefined || this.#redialer.wants(peer)) this.#discovery.drop(peer)
+    else this.#discovery.heard(peer, addresses)
+  }
+
+  #tick(): void {
+    const now = performance.now()
+    const stalledMs = now - this.#lastTick - TICK_MS
+    this.#lastTick = now
+    const hasLostAddress = this.#localAddresses.look()
+    for (const link of this.#links.all())
+      if (hasLostAddress(link.connection))
+        link.close({ kind: 'local', detail: 'this machine has lost its address' })
+      else link.tick(now, stalledMs)
+    this.#gossip.tick()
+    this.#discovery.tick(now)
+  }
+
+  #notify(call: (listener: NetworkListener) => void): void {
+    if (this.#stopped !== undefined) return
+    try {
+      call(this.#listener)
+    } catch (error) {
+      this.#options.logger?.error({ error }, 'a network listener threw') // W3
+    }
+  }
+
+  #called(link: Link): string {
+    return `peer ${link.remote.name || link.peer} (${link.peer})`
+  }
+}
+
+const dialledAt = ({ connection }: Link): readonly string[] =>
+  connection.direction === 'outbound' ? [connection.remoteAddr.toString()] : []
+
+const within = async <Value>(value: Promise<Value>, ms: number, late: () => Error): Promise<Value> => {
+  const timeout = Promise.withResolvers<never>()
+  const timer = setTimeout(() => timeout.reject(late()), ms)
+  return await Promise.race([value, timeout.promise]).finally(() => clearTimeout(timer))
+}
+
+const abort = (connection: Connection): void => {
+  try {
+    connection.abort(new Error('the link is closed'))
+  } catch {
+    // Already closed.
+  }
+}

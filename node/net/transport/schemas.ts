@@ -1,0 +1,413 @@
+// Readers for all messages that a peer may send. Their types are in mesh/, and the compiler checks that the fields
+// match. The limits for sizes are generous, and only stop impossible values.
+
+import {
+  amount,
+  anything,
+  bytes,
+  count,
+  flag,
+  integer,
+  list,
+  nullable,
+  number,
+  object,
+  oneOf,
+  optional,
+  type Reader,
+  record,
+  text,
+  tuple,
+  type Variants,
+  variants,
+  WrongShape,
+} from '../../../checkpoint/shapes.ts'
+import type { Ability } from '../../../mesh/abilities.ts'
+import type { StoreId } from '../../../mesh/ids.ts'
+import { MAX_ANCESTORS, MAX_AUTHORS } from '../../../mesh/lineage.ts'
+import type { Ballot, Candidacy, Keeper, LogCopy, Pointer, Successor } from '../../../mesh/log-types.ts'
+import { MAX_RELAYED, MAX_UNREACHED } from '../../../mesh/membership/settings.ts'
+import type { ClockReading, Fact, PeerDescription, RelayedPeer } from '../../../mesh/membership/types.ts'
+import type { JournalCopy, MeshMessage, RegistryCopy, RelayedMessage } from '../../../mesh/messages.ts'
+import type {
+  ActorWork,
+  Births,
+  Command,
+  CommandResult,
+  IssuedCommand,
+  JournalEnd,
+  PeerEntry,
+} from '../../../mesh/registry/types.ts'
+import type { ServiceFrame } from '../../ports.ts'
+import {
+  actor,
+  actorOptions,
+  anyKeyId,
+  boot,
+  firstArguments,
+  journalClass,
+  keyId,
+  labels,
+  log,
+  MAX_ID,
+  name,
+  peer,
+  publicKey,
+  resources,
+  role,
+  shardMember,
+  singleActor,
+  time,
+  types,
+  yes,
+} from '../../registry-shapes.ts'
+import { MAX_ADDRESSES, MAX_PREVIOUS_KEYS } from './limits.ts'
+
+/** Limit for lists that grow with the number of actors or blocks. */
+const MANY = 1_000_000
+
+const store = text<StoreId>(MAX_ID, 1)
+const id = text(MAX_ID, 1)
+const previousKeyIds = optional(list(anyKeyId, MAX_PREVIOUS_KEYS))
+const longText = text(64 * 1024)
+const hash = text(128)
+const blocks = list(bytes, MANY)
+const addresses = list(name, MAX_ADDRESSES)
+const keepers = list(object<Keeper>({ peer, store }), 1_000)
+const ballot = object<Ballot>({ n: count, boot })
+
+const signature = optional(text(MAX_ID))
+const succession = {
+  term: count,
+  writer: boot,
+  key: log,
+  keepers,
+  parent: nullable(object<NonNullable<Successor['parent']>>({ key: log, length: count, hash })),
+  lineage: object<Successor['lineage']>({
+    depth: count,
+    ancestors: list(tuple(id, count), MAX_ANCESTORS),
+    authors: list(tuple(peer, count), MAX_AUTHORS),
+  }),
+  signature,
+}
+const successor = object<Successor>(succession)
+const pointer = object<Pointer>({
+  ...succession,
+  meshId: log,
+  rescues: list(log, 1_000),
+  addresses: record(peer, addresses),
+})
+
+const description = object<PeerDescription>({
+  name,
+  store,
+  addresses,
+  labels,
+  types,
+  resources,
+  keyId,
+  previousKeyIds,
+  canHost: flag,
+  canKeep: flag,
+  damaged: optional(flag),
+  torn: optional(flag),
+  clockAheadMs: optional(number),
+})
+const clock = optional(object<ClockReading>({ wall: time, standing: oneOf('wrong', 'new', 'used') }))
+const anyFact = object<Fact>({
+  peer,
+  boot,
+  startedAt: number,
+  incarnation: count,
+  liveness: oneOf('alive', 'suspect', 'busy', 'dead', 'left'),
+  by: peer,
+  description,
+  load: amount(),
+  unreached: optional(list(peer, MAX_UNREACHED)),
+  relayed: optional(list(object<RelayedPeer>({ peer, relay: peer }), MAX_RELAYED)),
+  behind: optional(list(object<LogCopy>({ log, peer }), 1_000)),
+})
+const fact: Reader<Fact> = (value) => {
+  const read = anyFact(value)
+  if (!read.boot.startsWith(`${read.peer}/`)) throw new WrongShape('a boot of the peer').within('boot')
+  return read
+}
+export const facts = list(fact, 100_000)
+
+const works = list(object<ActorWork>({ actor, epoch: count, method: name, args: name }), MANY)
+type Actors<Kind extends Command['kind']> = Extract<
+  Command,
+  { readonly kind: Kind; readonly actors: unknown }
+>['actors'][number]
+const actors = list(object<Actors<'started'>>({ actor, epoch: count }), MANY)
+
+/** In the order in which their issuers write the fields: the head puts the commands into its log as they were read. */
+export const commands: Variants<Command, 'kind'> = {
+  noop: { unlogged: optional(oneOf(true)) },
+  use: { feature: name },
+  admit: {
+    entry: object<Omit<PeerEntry, 'leaving' | 'removed' | 'outdated'>>({
+      peer,
+      name,
+      store,
+      boot,
+      addresses,
+      labels,
+      types,
+      abilities: optional(
+        record(
+          name,
+          object<Ability>({
+            version: count,
+            methods: types,
+            readOnly: optional(types),
+            daemon: optional(oneOf(true)),
+            options: optional(count),
+          }),
+        ),
+      ),
+      features: optional(list(name, 1_000)),
+      resources,
+      keyId,
+      previousKeyIds,
+      canHost: flag,
+      canKeep: flag,
+    }),
+    previous: list(boot, 10_000),
+    stopped: optional(boot),
+  },
+  stopping: { boot },
+  leaving: { peer, boot },
+  left: { peer, boot },
+  remove: { peer },
+  invite: { id, key: publicKey, role, uses: count, at: time, endsAt: time },
+  redeem: { key: publicKey, proof: id, peer, name, at: time },
+  withdraw: { id },
+  rotate: { key: publicKey },
+  expel: { peer, at: time, key: optional(publicKey) },
+  role: { peer, role, key: optional(publicKey) },
+  nominate: { peer },
+  open: { journal: log, boot, class: journalClass, keepers },
+  close: { journal: log, length: count },
+  retire: { journals: list(log, MANY) },
+  trim: {
+    journal: log,
+    boot,
+    actors: list(object<Actors<'trim'>>({ actor, epoch: count, upTo: count }), MANY),
+  },
+  archive: { journal: log, bytes: count },
+  rekeep: { journal: log, keepers },
+  stored: { journal: log, store },
+  woken: { journal: log, dueFrom: count, actors },
+  shard: { actor: singleActor, options: actorOptions, home: nullable(boot) },
+  dissolve: { actor, epoch: count },
+  detach: { actors: list(shardMember, MANY) },
+  attach: { journal: log, actors },
+  buried: { actors: list(object<Actors<'buried'>>({ actor, incarnation: count, epoch: count }), MANY) },
+  counted: {
+    actors: list(
+      object<Actors<'counted'>>({
+        actor,
+        births: tuple<Births>(count, count),
+        known: list(
+          object<Actors<'counted'>['known'][number]>({ actor: singleActor, incarnation: count }),
+          MANY,
+        ),
+      }),
+      MANY,
+    ),
+  },
+  recover: {
+    boot,
+    journals: record(
+      log,
+      object<JournalEnd>({
+        length: count,
+        hash,
+        loss: optional(object<NonNullable<JournalEnd['loss']>>({ answered: count, keepers: count })),
+      }),
+    ),
+    hostLives: yes,
+    noCrash: yes,
+    cause: longText,
+    at: time,
+    homes: record(actor, boot),
+  },
+  acceptLoss: { boot, refusal: nullable(longText) },
+  create: {
+    again: flag,
+    actor: singleActor,
+    options: actorOptions,
+    init: firstArguments,
+    home: nullable(boot),
+    shardEpoch: optional(count),
+  },
+  assign: { actors: list(object<Actors<'assign'>>({ actor, epoch: count, home: boot }), MANY) },
+  move: { actor, epoch: count, to: optional(peer) },
+  stop: { actor: singleActor, incarnation: count },
+  kill: { actor: singleActor, incarnation: count, epoch: count, restart: flag },
+  restart: { actor: singleActor, incarnation: count },
+  delete: { actor: singleActor, incarnation: count, force: optional(flag) },
+  released: {
+    boot,
+    journal: log,
+    length: count,
+    actors: list(
+      object<Actors<'released'>>({
+        actor,
+        epoch: count,
+        keepsSources: yes,
+        options: optional(actorOptions),
+        version: optional(count),
+        home: nullable(boot),
+      }),
+      MANY,
+    ),
+  },
+  migrating: { boot, version: count, actors },
+  failed: { actor: singleActor, epoch: count, cause: longText, again: flag, counts: flag, unfit: yes },
+  started: { boot, steady: flag, actors },
+  notice: { actor: singleActor, epoch: count, text: longText },
+  trying: { boot, works },
+  tried: { boot, lostAt: optional(time), works },
+  useKey: { keyId: anyKeyId },
+  dropKey: { keyId: anyKeyId },
+  rekey: {
+    keyId: anyKeyId,
+    actors: list(object<Actors<'rekey'>>({ actor, incarnation: count, init: firstArguments }), MANY),
+  },
+}
+export const issued = object<IssuedCommand>({
+  boot,
+  n: count,
+  floor: count,
+  command: variants<Command, 'kind'>('kind', commands),
+})
+
+const done = object<CommandResult & { ok: true }>({ ok: oneOf(true) })
+const notDone = object<CommandResult & { ok: false }>({
+  ok: oneOf(false),
+  why: oneOf(
+    'expired',
+    'boot-dead',
+    'store-foreign',
+    'wrong-key',
+    'name-taken',
+    'in-shard',
+    'stale-epoch',
+    'unknown-actor',
+    'unknown-journal',
+    'unknown-boot',
+    'recoverable',
+    'journal-in-use',
+    'journals-changed',
+    'not-home',
+    'not-leaving',
+    'no-keepers',
+    'not-storable',
+    'needs-upgrade',
+    'expelled',
+    'not-allowed',
+    'unknown-invite',
+    'invite-used',
+    'invite-expired',
+  ),
+  detail: longText,
+})
+const result: Reader<CommandResult> = (value) =>
+  (value as { readonly ok?: unknown } | null | undefined)?.ok === true ? done(value) : notDone(value)
+
+const relayed: Variants<RelayedMessage, 'kind'> = {
+  seal: {
+    log,
+    store,
+    order: count,
+    ballot,
+    registry: flag,
+    force: oneOf('none', 'refused', 'consent', 'newer-boot', 'cut-off'),
+  },
+  sealed: {
+    log,
+    store,
+    ballot,
+    length: count,
+    hash,
+    owed: optional(count),
+    filled: optional(object<{ readonly length: number; readonly hash: string }>({ length: count, hash })),
+    accepted: optional(
+      object<{ readonly ballot: Ballot; readonly successor: Successor }>({ ballot, successor }),
+    ),
+    copied: yes,
+  },
+  nack: { log, store, ballot, promised: ballot },
+  accept: { log, store, ballot, successor },
+  accepted: { log, store, ballot, copied: yes },
+  fill: { log, store, upTo: count, hash, source: peer },
+  held: { log, store, length: count },
+  fetch: { log, from: count, upTo: count, id: count },
+  fetched: { log, from: count, id: count, proofs: blocks },
+  pointer: { pointer, apart: yes },
+  cmd: { issued },
+  done: { n: count, boot, result, log, term: count, position: count },
+  roll: { journal: log },
+}
+const message = variants<RelayedMessage, 'kind'>('kind', relayed)
+
+export const messages: Variants<MeshMessage, 'kind'> = {
+  ...relayed,
+  append: {
+    log,
+    store,
+    class: oneOf('registry', 'journal'),
+    order: count,
+    from: count,
+    proofs: blocks,
+    length: count,
+    commit: count,
+    pointer: optional(pointer),
+  },
+  ack: { log, store, length: count, copied: yes },
+  logSealed: { log, store },
+  unknown: { log, store },
+  busy: { log, store, ballot },
+  confirm: { log, store, round: count },
+  confirmed: { log, store, round: count, copied: yes },
+  records: { log, from: count, blocks, signature, commit: count, round: optional(count) },
+  follow: { log, from: count },
+  campaigning: { log, ballot },
+  offer: { log },
+  suggest: { actor, epoch: count, to: peer },
+  vote: { store, n: count, for: optional(object<Candidacy>({ peer, store, n: count })) },
+  survey: { id: count },
+  surveyed: {
+    id: count,
+    store,
+    term: integer(-1),
+    hearsHead: flag,
+    rescuing: flag,
+    damaged: flag,
+    copies: list(object<RegistryCopy>({ log, term: count, length: count }), 1_000),
+    journals: list(object<JournalCopy>({ log, order: count, length: count }), 100_000),
+  },
+  relay: { to: peer, message },
+  relayed: { from: peer, boot, message },
+  notRelayed: { to: peer },
+  view: { facts, reply: flag, clock },
+  ping: { seq: count, facts },
+  pong: { seq: count, facts, blocked: optional(flag), clock },
+  pingReq: { seq: count, target: peer },
+  pingAck: { seq: count, target: peer, ok: flag },
+}
+export const meshMessage = variants<MeshMessage, 'kind'>('kind', messages)
+
+export const MAX_SERVICE_NAME = 64
+const content = { service: text(MAX_SERVICE_NAME, 1), body: anything }
+export const serviceFrame: Reader<ServiceFrame> = object<Omit<ServiceFrame, 'to' | 'from'>>(content)
+const passedOn = object<ServiceFrame>({ ...content, to: optional(peer), from: optional(boot) })
+/** A relayed frame names its receiver or its sender, never both. */
+export const relayedFrame: Reader<ServiceFrame> = (value) => {
+  const frame = passedOn(value)
+  if ((frame.to === undefined) === (frame.from === undefined))
+    throw new WrongShape('a frame for somebody, or from somebody')
+  return frame
+}

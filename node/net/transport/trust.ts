@@ -1,0 +1,38 @@
+// What the transport needs to know about who belongs to the mesh (handshake H5). node/net/trust/ provides it.
+
+import type { PeerId } from '../../../mesh/ids.ts'
+import type { RefusalCode } from './errors.ts'
+
+export type Standing = 'member' | 'stranger' | 'expelled'
+
+/** What a peer shows, in case the other side does not know its key. secret.ts makes the parts. */
+export interface Papers {
+  /** That it has these secrets, or this invite. */
+  readonly proofs: readonly string[]
+  /** That it knows the mesh. */
+  readonly marks: readonly string[]
+  /** The ID of its invite. */
+  readonly invite?: string
+}
+
+/** `given`: this peer has dialled an address that a person gave. `found`: it has dialled any other. */
+export type Approach = 'given' | 'found' | 'incoming'
+
+/** The other side of a handshake. */
+export interface Applicant extends Papers {
+  readonly peer: PeerId
+  /** Empty if it has not introduced itself yet. */
+  readonly name: string
+  readonly approach: Approach
+}
+
+export interface Trust {
+  /** The public key of the mesh's secret; empty while this peer does not know it. */
+  readonly meshKey: string
+  standing(peer: PeerId): Standing
+  papersFor(self: PeerId, other: PeerId): Papers
+  /** Resolves with the reason against a link, if there is one. Rejects if this peer cannot tell at present. */
+  refusalOf(applicant: Applicant): Promise<RefusalCode | undefined>
+  /** That peer says that this one was expelled. */
+  expelledBy(peer: PeerId): void
+}

@@ -1,0 +1,59 @@
+// Says in words who has changed the members of the mesh, or ended an actor.
+
+import type { MeshEvent } from '../../../mesh/effect.ts'
+import { peerOfBoot } from '../../../mesh/ids.ts'
+import { memberOf } from '../../../mesh/registry/access.ts'
+import type { Audit } from '../../api/membership.ts'
+import type { MeshDriver } from '../../driver/driver.ts'
+import { refsOf } from './commands.ts'
+
+/** Undefined for a command that is nobody's decision, such as an admission. */
+export function auditOf(
+  driver: MeshDriver,
+  { by, command }: MeshEvent & { kind: 'deed' },
+): Audit | undefined {
+  const refOf = refsOf(driver)
+  const said = (action: Audit['action'], what: string, who = refOf(by)): Audit => ({
+    action,
+    by: who,
+    text: `${who.name} ${what}`,
+  })
+  const whom = 'peer' in command ? refOf(command.peer).name : ''
+  const secret = 'key' in command ? ', and rotated the secret' : ''
+  switch (command.kind) {
+    case 'invite':
+      return said('invite', `made the invite ${command.id} for the role ${command.role}`)
+    case 'withdraw':
+      return said('withdraw', `withdrew the invite ${command.id}`)
+    case 'redeem': {
+      const { role, invitedBy } = memberOf(driver.registry!, command.peer) ?? {}
+      const how = invitedBy ? `an invite of ${refOf(invitedBy).name}` : 'the secret'
+      return said('join', `got the role ${role} with ${how}`, refOf(command.peer))
+    }
+    case 'rotate':
+      return said('rotate', 'rotated the secret')
+    case 'expel':
+      return said('expel', `expelled ${whom}${secret}`)
+    case 'remove':
+      return said('remove', `removed ${whom}`)
+    case 'role':
+      return said('role', `gave ${whom} the role ${command.role}${secret}`)
+    case 'nominate': {
+      const hasWon = memberOf(driver.registry!, command.peer)?.role === 'admin'
+      return said('role', `voted for ${whom} as an admin${hasWon ? ', which it is now' : ''}`)
+    }
+    case 'delete':
+      return said('delete', `deleted ${command.actor}`)
+    case 'stop':
+      return said('delete', `deleted ${command.actor}, and kept its name`)
+    case 'kill':
+      return said(command.restart ? 'restart' : 'delete', `killed ${command.actor}`)
+    case 'acceptLoss':
+      return said(
+        'accept-loss',
+        `accepted the loss of what is missing of ${refOf(peerOfBoot(command.boot)).name}`,
+      )
+    default:
+      return undefined
+  }
+}

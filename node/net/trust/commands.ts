@@ -1,0 +1,68 @@
+// What the operations on membership share.
+
+import type { PeerId } from '../../../mesh/ids.ts'
+import { knownNames } from '../../../mesh/peer-names.ts'
+import { hasSecret, roleIn, runningAs } from '../../../mesh/registry/access.ts'
+import { ROLES, type Role, whyNotAllowed } from '../../../mesh/registry/roles.ts'
+import type { Command } from '../../../mesh/registry/types.ts'
+import { BadInputError, MeshUnavailableError, RoleTooLowError } from '../../api/errors.ts'
+import type { PeerRef } from '../../api/status.ts'
+import type { MeshDriver } from '../../driver/driver.ts'
+import { Fenced } from '../../driver/mesh-handle.ts'
+import { until } from '../../real-world.ts'
+import type { LibP2pNetwork } from '../transport/network.ts'
+import type { Doorkeeper } from './doorkeeper.ts'
+
+export interface TrustParts {
+  readonly driver: MeshDriver
+  readonly network: LibP2pNetwork
+  readonly doorkeeper: Doorkeeper
+}
+
+/** A peer that has just started is admitted within this time, with the role that its secret gives. */
+const ROLE_MS = 5000
+
+export function checkRoleName(role: Role): void {
+  if (!ROLES.includes(role)) throw new BadInputError(`the role is ${role}: give one of ${ROLES.join(', ')}`)
+}
+
+/** This peer's role in the newest registry. Rejects with MESH_UNAVAILABLE. */
+export async function ownRole(driver: MeshDriver): Promise<Role | undefined> {
+  await driver.catchUp()
+  const role = (): Role | undefined => roleIn(driver.registry!, driver.self)
+  const isSettled = (): boolean =>
+    driver.admitted && hasSecret(driver.registry!) && role() === driver.roleOf(driver.self)
+  await until(isSettled, ROLE_MS)
+  return role()
+}
+
+/** Rejects with ROLE_TOO_LOW or MESH_UNAVAILABLE. The head would refuse the command too, but with less advice. */
+export async function checkAdmin(driver: MeshDriver, what: string): Promise<void> {
+  const role = await ownRole(driver)
+  if (role === 'admin') return
+  const name = knownNames(driver)(driver.self)
+  const remedy =
+    runningAs(driver.registry!, 'admin').length > 0
+      ? ''
+      : `. No admin is running. If none will return, start this peer with the secret of the mesh (--secret-file), or run "mesh role ${name} admin" on most of the hosts`
+  throw new RoleTooLowError(whyNotAllowed(what, 'admin', name, role) + remedy)
+}
+
+/** Rejects with ROLE_TOO_LOW or MESH_UNAVAILABLE. */
+export async function commit(driver: MeshDriver, command: Command): Promise<void> {
+  const result = await driver.command(command).catch((error: unknown) => {
+    if (!(error instanceof Fenced)) throw error
+    throw new MeshUnavailableError('this peer was cut off before it got an answer. Run the command again', {
+      executed: 'unknown',
+    })
+  })
+  if (result.ok) return
+  if (result.why === 'not-allowed') throw new RoleTooLowError(result.detail)
+  throw new MeshUnavailableError(result.detail, { executed: 'no' })
+}
+
+/** Also knows peers that have left, or were expelled. */
+export function refsOf(driver: MeshDriver): (peer: PeerId) => PeerRef {
+  const nameOf = knownNames(driver)
+  return (peer) => ({ peerId: peer, name: nameOf(peer) })
+}

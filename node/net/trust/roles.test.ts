@@ -1,0 +1,445 @@
+// Each role does what it may, and tries what the next one may, on real peers. The hostile peer is a node whose own checks
+// are switched off, and whose driver and links the test uses directly.
+
+import { readFileSync, rmSync } from 'node:fs'
+import { join } from 'node:path'
+import { describe, expect, test, vi } from 'vitest'
+import { encode } from '../../../checkpoint/records/codec.ts'
+import { anything } from '../../../checkpoint/shapes.ts'
+import { signed } from '../../../mesh/door.ts'
+import { actorKey, logKey, peerId } from '../../../mesh/ids.ts'
+import { lineageAfter } from '../../../mesh/lineage.ts'
+import type { MeshMessage } from '../../../mesh/messages.ts'
+import type { Command } from '../../../mesh/registry/types.ts'
+import { DEAD_LETTERS } from '../../actors/agenda/failed-work.ts'
+import { Exchange } from '../../actors/call/exchange.ts'
+import type { CallFrame } from '../../actors/messages/frames.ts'
+import { question } from '../../driver/mesh-handle.ts'
+import { type MeshNode, restoreBackup } from '../../index.ts'
+import { decodeInvite } from '../transport/invite.ts'
+import { commands as kinds } from '../transport/schemas.ts'
+import { SigningKey } from '../transport/secret.ts'
+import { commands } from '../transport/test-support/samples.ts'
+import { Doorkeeper } from './doorkeeper.ts'
+import {
+  addressesOf,
+  Counter,
+  insideOf,
+  isWhole,
+  meshWith,
+  secretOf,
+  soon,
+  start,
+  tempDir,
+} from './test-support/nodes.ts'
+
+const TOO_LOW = { code: 'ROLE_TOO_LOW' }
+const KEY = 'k'.repeat(43)
+const counterAt = (node: MeshNode) => node.actor(Counter, 'c')
+const entryOf = (node: MeshNode) => node.members().find(({ self }) => self)
+
+/** From now on, the node takes itself for an admin. */
+function modified(node: MeshNode): ReturnType<typeof insideOf> {
+  const inside = insideOf(node)
+  vi.spyOn(inside.driver, 'roleOf').mockReturnValue('admin')
+  return inside
+}
+
+/** Changes the frames of calls while `work` runs. */
+async function withFrames<Result>(
+  change: (frame: CallFrame) => Partial<CallFrame>,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  const { send } = Exchange.prototype
+  const spy = vi.spyOn(Exchange.prototype, 'send').mockImplementation(function (this: Exchange, home, frame) {
+    return send.call(this, home, { ...frame, ...change(frame) })
+  })
+  return await work().finally(() => spy.mockRestore())
+}
+
+/** Sends messages, and resolves with all that came back until a ping behind them was answered. */
+async function answersTo(
+  from: MeshNode,
+  to: MeshNode,
+  messages: readonly MeshMessage[],
+): Promise<readonly MeshMessage[]> {
+  const { driver, network } = insideOf(from)
+  const heard = vi.spyOn(driver, 'message')
+  const answers = () => heard.mock.calls.flatMap(([peer, , message]) => (peer === to.peerId ? message : []))
+  for (const message of [...messages, { kind: 'ping', seq: 1e9, facts: [] } as const])
+    network.send(peerId(to.peerId), message)
+  await soon(() => expect(answers()).toContainEqual(expect.objectContaining({ kind: 'pong', seq: 1e9 })))
+  await insideOf(to).driver.command({ kind: 'noop' }) // The disks have done what came before.
+  const all = answers()
+  heard.mockRestore()
+  return all
+}
+
+/** The kinds of commands that the head does not refuse for their issuer's role. */
+async function allowedCommands(node: MeshNode): Promise<readonly string[]> {
+  const samples = commands as readonly Command[]
+  expect(new Set(samples.map(({ kind }) => kind))).toEqual(new Set(Object.keys(kinds)))
+  const allowed = new Set<string>()
+  for (const command of samples) {
+    const result = await insideOf(node).driver.command(command)
+    if (result.ok || !/needs the role|only the head|only an admin|proof is wrong/.test(result.detail))
+      allowed.add(command.kind)
+  }
+  return [...allowed].sort()
+}
+
+describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
+  test('uses actors, and is told what it may not do', async () => {
+    const [a, b] = await meshWith(role)
+    expect(entryOf(b)).toMatchObject({ role, host: false, keep: role === 'keep' })
+    expect([
+      await counterAt(b).get(),
+      await counterAt(b).increment(),
+      await b.hasActor(Counter, 'c'),
+    ]).toEqual([0, 1, true])
+    for await (const count of counterAt(b).watch.get())
+      if (count === 2 || !(await counterAt(a).increment())) break
+    await b.kv.put('k', 1)
+    expect((await b.actors({ type: 'Counter' })).actors).toMatchObject([{ name: 'c', peer: { name: 'a' } }])
+    await counterAt(b).send.fail()
+    await soon(async () => expect(await a.deadLetters()).toMatchObject([{ method: 'fail', attempts: 2 }]))
+    for (const deed of [
+      () => b.deleteActor('Counter', 'c'),
+      () => b.createActor(Counter, 'new'),
+      () => b.actorState('Counter', 'c'),
+      () => b.backup(join(tempDir(), 'all')),
+      () => b.deadLetters(),
+      () => b.rescueRegistry({ acceptLoss: true }),
+      () => counterAt(b).history(),
+      () => b.invite(),
+      () => b.setRole('b', 'admin'),
+    ])
+      await expect(deed(), String(deed)).rejects.toMatchObject(TOO_LOW)
+    await b.leave()
+    await isWhole([a])
+  })
+
+  test('permissions O1: gets no command, question or call of a host through', async () => {
+    const [a, b] = await meshWith(role)
+    await counterAt(b).increment()
+    const { driver } = modified(b)
+    const host = insideOf(a).driver
+    expect(await allowedCommands(b)).toEqual([
+      'admit',
+      'leaving',
+      'left',
+      'noop',
+      'remove',
+      'stopping',
+      ...(role === 'keep' ? ['stored'] : []),
+    ])
+    for (const kind of 'find names summary due blocks length history claim moment actor save recovery'.split(
+      ' ',
+    ))
+      await expect(
+        driver.ask(host.self, question(kind, anything, anything), {}, 10_000),
+        kind,
+      ).rejects.toThrow('the role "host"')
+    const alarm = {
+      origin: { alarm: 1 },
+      target: 'Counter/c',
+      method: '_reset',
+      args: encode([]),
+      init: new Uint8Array(),
+      attempts: 1,
+      cause: '',
+    }
+    const changes: ((frame: CallFrame) => Partial<CallFrame>)[] = [
+      () => ({ method: '#state', system: true }),
+      () => ({ method: '#restore', system: true, args: encode([1]) }),
+      () => ({ method: '_reset', alarm: true }),
+      ({ id }) => ({ id: { ...id, caller: host.boot } }),
+      () => ({ chain: [actorKey('Counter', 'other')] }),
+      () => ({ actor: DEAD_LETTERS, method: 'list', args: encode([{}]) }),
+      () => ({ actor: DEAD_LETTERS, method: 'adopt', args: encode([alarm, 0]) }),
+    ]
+    for (const change of changes)
+      await expect(
+        withFrames(change, async () => counterAt(b).increment()),
+        String(change),
+      ).rejects.toMatchObject(TOO_LOW)
+    expect(await counterAt(a).get()).toBe(1)
+  })
+
+  test('senders Q1: cannot write, seal or read logs, forge the registry, or speak for others', async () => {
+    const [a, b, c] = await meshWith('admin', 'admin')
+    await counterAt(a).increment()
+    const x = await start({ invite: await a.invite({ role }), keep: false })
+    await isWhole([a, b, c, x])
+    const victims = [a, b, c].map((node) => insideOf(node).driver)
+    const own = insideOf(x).driver
+    const boots = victims.map(({ boot }) => boot)
+    for (const [index, node] of [a, b, c].entries()) {
+      const [victim, other] = [victims[index]!, victims[(index + 1) % 3]!]
+      const { store } = victim.registry!.peers.get(victim.self)!
+      const { key: log, order } = [...victim.registry!.journals.values()][0]!
+      const pointer = { ...victim.pointer!, term: 1000, key: logKey('ab'.repeat(32)) }
+      const ballot = { n: 1000, boot: own.boot }
+      const issued = {
+        boot: other.boot,
+        n: 1000,
+        floor: 0,
+        command: { kind: 'role', peer: own.self, role: 'admin' },
+      } as const
+      const blocks = Array(200).fill(encode({ kind: 'commands', commands: [issued] }))
+      const fact = victim.members().find(({ peer }) => peer === other.self)!
+      const facts = [{ ...fact, startedAt: 2 ** 52, liveness: 'left', by: other.self } as const]
+      insideOf(x).network.publish(facts)
+      const answers = await answersTo(x, node, [
+        { kind: 'pointer', pointer },
+        { kind: 'records', log: victim.pointer!.key, from: 0, blocks, commit: 200 },
+        { kind: 'relayed', from: other.self, boot: other.boot, message: { kind: 'cmd', issued } },
+        {
+          kind: 'append',
+          log,
+          store,
+          class: 'journal',
+          order,
+          from: 0,
+          proofs: [],
+          length: 0,
+          commit: 0,
+          pointer,
+        },
+        { kind: 'seal', log, store, order, ballot, registry: false, force: 'refused' },
+        { kind: 'accept', log: victim.pointer!.key, store, ballot, successor: pointer },
+        { kind: 'fill', log, store, upTo: 0, hash: '', source: own.self },
+        { kind: 'confirm', log, store, round: 1 },
+        { kind: 'fetch', log, from: 0, upTo: 100, id: 1 },
+        { kind: 'logSealed', log, store: victim.registry!.peers.get(other.self)!.store },
+        { kind: 'survey', id: 1 },
+        { kind: 'view', facts, reply: false },
+      ])
+      expect(
+        answers.filter(({ kind }) => !/^(ping|pong|view|records|pointer|campaigning)/.test(kind)),
+      ).toEqual([])
+      expect([victim.pointer!.term < 1000, victim.roleOf(own.self)]).toEqual([true, role])
+    }
+    expect(await counterAt(a).increment()).toBe(2)
+    expect(victims.map(({ boot }) => boot)).toEqual(boots)
+    await isWhole([a, b, c, x])
+  })
+})
+
+test('a host that was misled passes on nothing that its author may not write', async () => {
+  const nodes = await meshWith('host', 'host')
+  const [node, carrier] = nodes.filter((each) => !each.status().isHead) as [MeshNode, MeshNode]
+  const [victim, own] = [insideOf(node).driver, insideOf(carrier).driver]
+  const signing = vi.spyOn(Doorkeeper.prototype, 'sign')
+  const stranger = insideOf(await start()).driver
+  const door = signing.mock.contexts.find((each) => (each as Doorkeeper).roleOf(stranger.self)) as Doorkeeper
+  const known = victim.pointer!
+  const log = known.key
+  const next = {
+    ...known,
+    term: known.term + 1,
+    key: logKey('ab'.repeat(32)),
+    lineage: lineageAfter(known, 1000),
+  }
+  const successor = signed(door, { ...next, writer: stranger.boot })
+  const command = { kind: 'role', peer: peerId(nodes[1].peerId), role: 'call' } as const
+  const issued = { boot: insideOf(nodes[0]).driver.boot, n: 1000, floor: 0, command }
+  const blocks = Array(200).fill(encode({ kind: 'commands', commands: [issued] }))
+  const { store } = victim.registry!.peers.get(victim.self)!
+  const answers = await answersTo(carrier, node, [
+    { kind: 'accept', log, store, ballot: { n: 1000, boot: own.boot }, successor }, // senders Q6
+    { kind: 'records', log, from: 0, blocks, commit: 200 }, // follower F5
+    { kind: 'pointer', pointer: next }, // senders Q3
+  ])
+  expect(answers).not.toContainEqual(
+    expect.objectContaining({ kind: 'accepted', ballot: { n: 1000, boot: own.boot } }),
+  )
+  expect([victim.pointer!.key === next.key, victim.roleOf(command.peer)]).toEqual([false, 'host'])
+})
+
+test('a caller cannot hide the dead letters with one that is unreadable', async () => {
+  const [a, b] = await meshWith('call')
+  const args = Uint8Array.of(255)
+  const work = { origin: {}, target: 'Counter/c', method: 'fail', args, init: args, attempts: 1, cause: '' }
+  await withFrames(
+    ({ method }) => (method === 'adopt' ? { method: 'keep', args: encode([work]) } : {}),
+    async () => {
+      await counterAt(b).send.fail()
+      await soon(async () => expect(await a.deadLetters()).toMatchObject([{ args: [args] }]))
+    },
+  )
+})
+
+test('a host manages actors, and cannot decide who belongs', async () => {
+  const a = await start({ name: 'a' })
+  const audit: string[] = []
+  a.on('audit', ({ text }) => audit.push(text))
+  const invite = await a.invite({ uses: 2 })
+  const b = await start({ name: 'b', invite, host: false, keep: false })
+  const c = await start({ name: 'c', secret: secretOf(a), join: addressesOf(a), host: false, keep: false })
+  await counterAt(b).increment()
+  await b.backup(join(tempDir(), 'all'))
+  await b.deleteActor('Counter', 'c')
+  for (const deed of [
+    () => b.invite(),
+    () => b.rotateSecret(),
+    () => b.expel('a'),
+    () => b.setRole('b', 'admin'),
+  ])
+    await expect(deed(), String(deed)).rejects.toMatchObject(TOO_LOW)
+
+  const [{ driver }, admin] = [insideOf(b), insideOf(c).driver]
+  const { secret, meshKey } = decodeInvite(invite)
+  const proof = new SigningKey(secret).proofFor(driver.self)
+  for (const [key, peer] of [
+    [meshKey, driver.self],
+    [new SigningKey(secret).publicKey, peerId('second')],
+  ] as const)
+    expect(await driver.command({ kind: 'redeem', key, proof, peer, name: '', at: 0 })).toMatchObject({
+      ok: false,
+    })
+  const issued = { boot: admin.boot, n: 1000, floor: 0, command: { kind: 'rotate', key: KEY } } as const
+  const message = { kind: 'cmd', issued } as const
+  await answersTo(b, a, [message, { kind: 'relayed', from: admin.self, boot: admin.boot, message }])
+  await a.rotateSecret()
+  await a.expel('c')
+  expect(audit.slice(1)).toEqual([
+    'b got the role host with an invite of a',
+    'c got the role admin with the secret',
+    'b deleted Counter/c',
+    'a rotated the secret',
+    'a expelled c, and rotated the secret',
+  ])
+  const allowed = await allowedCommands(b)
+  for (const kind of 'invite redeem withdraw rotate expel role nominate recover assign retire'.split(' '))
+    expect(allowed).not.toContain(kind)
+})
+
+test('a state of an encrypted mesh neither goes to a host without the key, nor comes from one', async () => {
+  const a = await start({ encryption: { key: Buffer.alloc(32, 7) } })
+  const b = await start({ invite: await a.invite(), host: false })
+  await counterAt(b).increment()
+  const system = (method: string, ...args: unknown[]) =>
+    withFrames(
+      () => ({ method, system: true, args: encode(args) }),
+      async () => counterAt(b).increment(),
+    )
+  await expect(system('#state')).rejects.toThrow('lacks the key')
+  const { driver } = insideOf(b)
+  const keyId = driver.registry!.keyId!
+  driver.describe({ ...driver.members().find(({ peer }) => peer === driver.self)!.description, keyId })
+  await soon(() => expect(insideOf(a).driver.registry!.peers.get(driver.self)).toMatchObject({ keyId }))
+  expect(Buffer.from(encode(await system('#state'))).includes('count')).toBe(false)
+  await expect(
+    system('#restore', { state: encode({ count: 9 }), version: 0, fields: ['count'] }),
+  ).rejects.toThrow()
+  await expect(counterAt(b).fork('copy')).rejects.toThrow('lacks the key')
+  await counterAt(a).fork('copy')
+  expect(await b.actor(Counter, 'copy').get()).toBe(1)
+})
+
+test('a running peer follows its role up and down, and no call is lost', async () => {
+  const [a, b, c] = await meshWith('keep', 'call')
+  const names = [...'0123456789abcdefghij']
+  const increment = () => Promise.all(names.map((name) => b.actor(Counter, name).increment()))
+  await a.setRole('c', 'host')
+  await soon(() => expect(insideOf(a).driver.pointer!.keepers).toHaveLength(3))
+  await increment()
+  expect(c.status().actorsHere).toBeGreaterThan(0)
+  await a.setRole('c', 'call')
+  expect(await increment()).toEqual(names.map(() => 2))
+  await isWhole([a, b, c])
+  expect(entryOf(c)).toMatchObject({ role: 'call', host: false, keep: false, actors: 0, head: false })
+})
+
+test('senders Q3: a host that was away takes over from keepers alone, who never lead', async () => {
+  const [a, b, c] = await meshWith('keep', 'keep')
+  const d = await start({ invite: await a.invite(), keep: false })
+  await d.close()
+  await a.close()
+  const again = await start({ dataDir: a.dataDir })
+  await soon(() => expect(again.status()).toMatchObject({ admitted: true, members: 3, registryKeepers: 3 }))
+  await counterAt(again).increment()
+  await Promise.all([again, b, c].map((node) => node.close()))
+  const rest = await Promise.all(
+    [b, c, d].map(({ dataDir }) => start({ dataDir, keep: dataDir !== d.dataDir })),
+  )
+  expect(await counterAt(rest[0]!).increment()).toBe(2)
+  expect(rest.map((node) => node.status().isHead)).toEqual([false, false, true])
+  const began = performance.now()
+  await rest[2]!.leave()
+  expect(performance.now() - began).toBeLessThan(insideOf(d).driver.settings.leaveTimeoutMs / 2)
+})
+
+test('a server that had left takes the registry back from a keeper, and outlives it', async () => {
+  const [a, b] = await meshWith('keep')
+  await counterAt(a).increment()
+  await a.leave()
+  const again = await start({ dataDir: a.dataDir })
+  await counterAt(again).increment()
+  await soon(() => expect(insideOf(again).driver.pointer!.keepers).toMatchObject([{ peer: a.peerId }]))
+  await b.close()
+  expect(await counterAt(again).increment()).toBe(3)
+})
+
+describe('a host that has lost its store', () => {
+  test('senders Q3: gets it back from keepers alone', async () => {
+    const [a] = await meshWith('keep', 'keep')
+    await counterAt(a).increment()
+    await a.close()
+    rmSync(join(a.dataDir, 'store'), { recursive: true })
+    expect(await counterAt(await start({ dataDir: a.dataDir, joinTimeoutMs: 20_000 })).increment()).toBe(2)
+  })
+
+  test('has no address on its disk at which a caller could show it a false host', async () => {
+    const [a, b] = await meshWith('call')
+    const own = `/ip4/127.0.0.1/tcp/1/p2p/${b.peerId}`
+    insideOf(b).driver.describe({ addresses: [own, '/ip4/127.0.0.2/tcp/2'] })
+    const stored = () => readFileSync(join(a.dataDir, 'peer.json'), 'utf8')
+    await soon(() => expect(stored()).toContain(own))
+    expect(stored()).not.toContain('127.0.0.2')
+  })
+})
+
+describe('a mesh whose only admin is gone', () => {
+  test('gets one from most of its hosts', async () => {
+    const [a, b, c] = await meshWith('host', 'host')
+    await a.leave()
+    await expect(b.invite()).rejects.toThrow('run "mesh role b admin" on most of the hosts')
+    expect([await b.setRole('b', 'admin'), await c.setRole('b', 'admin')]).toMatchObject([
+      { missingVotes: 1 },
+      { missingVotes: 0 },
+    ])
+    await isWhole([b, c, await start({ invite: await b.invite() })])
+  })
+
+  test('gets one by the secret, even if only keepers are left', async () => {
+    const [a, b, c] = await meshWith('keep', 'keep')
+    await counterAt(a).increment()
+    await Promise.all([a.close(), b.close()])
+    const owner = await start({ dataDir: b.dataDir, secret: secretOf(a) })
+    expect(await counterAt(c).increment()).toBe(2)
+    await owner.invite()
+  })
+
+  test('gets a new one that has the secret and the addresses of the keepers', async () => {
+    const [a, b, c] = await meshWith('keep', 'keep')
+    await counterAt(a).increment()
+    await a.close()
+    const owner = await start({ secret: secretOf(a), join: [b, c].flatMap(addressesOf) })
+    expect(await counterAt(owner).increment()).toBe(2)
+  })
+
+  test('gets one after a rescue, and from a backup', async () => {
+    const [a, b, c] = await meshWith('host', 'host')
+    const [file, dataDir] = [join(tempDir(), 'all'), tempDir()]
+    await c.backup(file)
+    for (const node of [a, b]) insideOf(node).driver.stop()
+    await Promise.all([a.close(), b.close()])
+    await soon(() => expect(insideOf(c).driver.hearsHead).toBe(false))
+    await c.rescueRegistry({ acceptLoss: true })
+    await c.setRole('c', 'admin')
+    await restoreBackup(file, dataDir)
+    for (const node of [c, await start({ dataDir })]) await start({ invite: await node.invite() })
+  })
+})

@@ -1,0 +1,379 @@
+// Invites, new secrets and expulsions, with real nodes in this process.
+
+import { existsSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { multiaddr } from '@multiformats/multiaddr'
+import { afterEach, describe, expect, test, vi } from 'vitest'
+import { peerId } from '../../../mesh/ids.ts'
+import { type MeshNode, restoreBackup } from '../../index.ts'
+import { Gossip } from '../transport/gossip.ts'
+import { loadIdentity } from '../transport/identity.ts'
+import { decodeInvite } from '../transport/invite.ts'
+import { startLibp2p } from '../transport/libp2p-node.ts'
+import { CONNECTION_GRACE_MS } from '../transport/limits.ts'
+import { Gate } from '../transport/links/gate.ts'
+import { createSecret, markOf, parseSecret, SigningKey } from '../transport/secret.ts'
+import { Peers, type TestPeer, trustIn } from '../transport/test-support/peers.ts'
+import type { Trust } from '../transport/trust.ts'
+import {
+  addressesOf,
+  Counter,
+  insideOf,
+  isWhole,
+  meshWith,
+  named,
+  secretOf,
+  soon,
+  start,
+  tempDir,
+} from './test-support/nodes.ts'
+
+const attackers = new Peers()
+afterEach(() => attackers.stop())
+
+const refused = (text: string) => ({ code: 'WRONG_SECRET', message: expect.stringContaining(text) })
+const identityOf = ({ dataDir }: MeshNode) => loadIdentity(join(dataDir, 'identity.key'))
+const listed = (at: MeshNode, peer: string) => at.members().find(({ peerId }) => peerId === peer)
+
+/** Believes everybody, and shows all that it can make of a secret, and of the ID of an invite. */
+function showing(secret: Uint8Array, invite?: string, meshKey = new SigningKey(secret).publicKey): Trust {
+  const trust = trustIn(secret)
+  return {
+    ...trust,
+    refusalOf: async () => undefined,
+    papersFor: (self, other) => ({
+      ...trust.papersFor(self, other),
+      marks: [markOf(meshKey, self, other)],
+      ...(invite && { invite }),
+    }),
+  }
+}
+
+const meets = (peer: TestPeer, member: MeshNode): Promise<string> =>
+  peer.network.connectTo(addressesOf(member), { timeoutMs: 5000 }).then(
+    () => 'linked',
+    ({ code }) => code,
+  )
+
+/** The peer hears of its expulsion during its start, or just after it. */
+const endsAtOnce = ({ dataDir }: MeshNode): Promise<void> =>
+  start({ dataDir }).then(
+    (node) => node.closed,
+    (error) => expect(error).toMatchObject(refused('expelled')),
+  )
+
+const guest = { keep: false, host: false }
+
+describe('an invite', () => {
+  test('admits one peer, even if two try at once; that peer needs it no more', async () => {
+    const a = await start({ name: 'a' })
+    const invite = await a.invite()
+    expect(Buffer.from(decodeInvite(invite).secret).toString('base64url')).not.toBe(secretOf(a).trim())
+    const tries = await Promise.allSettled([start({ invite, name: 'b' }), start({ invite, name: 'b' })])
+    expect(tries.flatMap((each) => (each.status === 'rejected' ? each.reason : []))).toMatchObject([
+      refused('used up'),
+    ])
+    const [used] = a.invites()
+    expect(used).toMatchObject({
+      id: invite.slice(6, 14),
+      status: 'used',
+      by: { name: 'a' },
+      usedBy: named('b'),
+    })
+    expect(used!.expiresAt - Date.now()).toBeGreaterThan(23 * 3600_000)
+    const [b] = tries.flatMap((each) => (each.status === 'fulfilled' ? each.value : [])) as [MeshNode]
+    await b.close()
+    await isWhole([a, await start({ dataDir: b.dataDir, invite })])
+    expect(statSync(join(b.dataDir, 'access.json')).mode & 0o777).toBe(0o600)
+  })
+
+  test('expires, and can be withdrawn on any admin', async () => {
+    const [a, b] = await meshWith('admin')
+    await expect(start({ invite: await a.invite({ expiresInMs: 1 }) })).rejects.toMatchObject(
+      refused('has expired'),
+    )
+    const invite = await a.invite({ uses: 5 })
+    await b.withdrawInvite(invite)
+    await expect(start({ invite })).rejects.toMatchObject(refused('withdrawn'))
+    await expect(a.withdrawInvite(invite)).rejects.toMatchObject({ code: 'BAD_INPUT' })
+    for (const options of [
+      { uses: 0 },
+      { uses: 1.5 },
+      { expiresInMs: Number.NaN },
+      { expires: 1 },
+      { role: 'king' as never },
+    ])
+      await expect(a.invite(options)).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  })
+
+  test('doorkeeper D1: gives no secret, and a key that uses it is listed even if it never starts', async () => {
+    const [a, b] = await meshWith('admin')
+    expect(existsSync(join(b.dataDir, 'mesh.secret'))).toBe(false)
+    expect(readFileSync(join(b.dataDir, 'access.json'), 'utf8')).not.toContain(secretOf(a).trim())
+    const { secret, id } = decodeInvite(await b.invite())
+    const silent = await attackers.start({ trust: showing(secret, id), name: 'silent' })
+    const owner = await attackers.start({ trust: showing(parseSecret(secretOf(a))) })
+    expect([await meets(silent, b), await meets(owner, b)]).toEqual(['linked', 'linked'])
+    expect([listed(b, silent.id), listed(b, owner.id)]).toMatchObject([
+      { name: 'silent', role: 'host', invitedBy: { name: 'b' } },
+      { role: 'admin' },
+    ])
+    await a.expel('silent')
+    await soon(() => expect(silent.network.connected()).toEqual([]))
+  })
+
+  test('permissions O5: a key that has not asked for admission gives no orders', async () => {
+    const a = await start()
+    const { network, boot } = await attackers.start({ trust: showing(parseSecret(secretOf(a))) })
+    await network.connectTo(addressesOf(a))
+    const { driver } = insideOf(a)
+    for (const [n, command] of (
+      [{ kind: 'rotate', key: 'k'.repeat(43) }, { kind: 'noop' }] as const
+    ).entries())
+      network.send(driver.self, { kind: 'cmd', issued: { boot, n, floor: 0, command } })
+    await soon(() => expect(driver.registry!.issued.has(boot)).toBe(true))
+    expect(driver.registry!.access.secrets).toHaveLength(1)
+  })
+})
+
+describe('a new secret', () => {
+  test('leaves members in that run, were stopped or had left; the old one and its invites admit nobody', async () => {
+    const [a, b, c, d] = await meshWith('admin', 'host', 'host')
+    const [old, invite] = [secretOf(a), await a.invite()]
+    await d.leave()
+    await isWhole([a, b, c])
+    await c.close()
+    expect(await b.rotateSecret()).toMatchObject({
+      hasNewSecret: true,
+      admins: named('a', 'b'),
+      withdrawn: 1,
+    })
+    await expect(start({ secret: old, join: addressesOf(a) })).rejects.toMatchObject(
+      refused('different mesh secrets'),
+    )
+    await expect(start({ invite })).rejects.toMatchObject(refused('a new secret'))
+    const back = [
+      await start({ dataDir: c.dataDir, secret: old }),
+      await start({ dataDir: d.dataDir, secret: secretOf(b) }),
+    ]
+    await isWhole([a, b, ...back])
+    await isWhole([a, b, ...back, await start({ secret: secretOf(b), join: addressesOf(back[0]!) })])
+    expect(back.map(({ peerId }) => listed(a, peerId)?.role)).toEqual(['host', 'admin'])
+    expect(secretOf(a)).toBe(old) // credentials K2
+  })
+
+  test('doorkeeper D2: a peer that was away finds its mesh among members that it has never met', async () => {
+    const [a, b] = await meshWith('call')
+    await b.leave()
+    await a.rotateSecret()
+    const c = await start({ invite: await a.invite() })
+    await a.leave()
+    await isWhole([c, await start({ dataDir: b.dataDir, join: addressesOf(c) })])
+  })
+})
+
+describe('an expulsion', () => {
+  test.each(['the head', 'another peer'])(
+    'of %s ends its node, and its actors continue elsewhere',
+    async (who) => {
+      const nodes = await meshWith('admin', 'admin', 'admin')
+      const gone = nodes.find((node) => node.status().isHead === (who === 'the head'))!
+      const others = nodes.filter((node) => node !== gone)
+      const by = others[0]!
+      const names = Array.from({ length: 12 }, (_, n) => `${n}`)
+      for (const name of names) await by.actor(Counter, name).increment()
+      expect((await by.actors()).actors.some(({ peer }) => peer?.peerId === gone.peerId)).toBe(true)
+      const calls = Promise.all(names.map((name) => by.actor(Counter, name).increment()))
+      expect(await by.expel(gone.name)).toMatchObject({
+        peer: { peerId: gone.peerId },
+        away: [],
+        isEncrypted: false,
+      })
+      await gone.closed
+      expect(await calls).toEqual(names.map(() => 2))
+      for (const name of names) expect(await by.actor(Counter, name).increment()).toBe(3)
+      await isWhole(others)
+      await soon(async () => {
+        for (const { keepers } of (await by.actors()).actors)
+          expect(keepers.map(({ peerId }) => peerId).sort()).toEqual(
+            others.map(({ peerId }) => peerId).sort(),
+          )
+      })
+      expect(by.reports().at(-1)?.cause).toBe('its peer was expelled')
+      expect(by.members().filter(({ expelled }) => expelled)).toMatchObject([
+        { peerId: gone.peerId, liveness: 'left' },
+      ])
+      await expect(by.expel(gone.name)).rejects.toMatchObject({ code: 'NOT_NEEDED' })
+      await endsAtOnce(gone)
+    },
+  )
+
+  test('the expelled peer tries all that its disk allows: nothing gets in, and it learns nothing', async () => {
+    const [a, b, c, d] = await meshWith('admin', 'admin', 'admin')
+    await d.rotateSecret()
+    const own = decodeInvite(await d.invite({ uses: 10 }))
+    await d.close()
+    const [old, identity] = [parseSecret(secretOf(d)), await identityOf(d)]
+    const linked = await attackers.start({ identity, trust: showing(old) })
+    for (const member of [a, b, c]) expect(await meets(linked, member)).toBe('linked')
+    expect(await a.expel('d')).toMatchObject({ hasNewSecret: true, admins: named('a', 'b', 'c') })
+    await soon(() => expect(linked.network.connected()).toEqual([]))
+    await attackers.stop()
+
+    const present = Buffer.from(parseSecret(secretOf(a)))
+    const tries = [
+      ['EXPELLED', { identity, trust: showing(old) }],
+      ['EXPELLED', { identity, trust: showing(present) }],
+      ['WRONG_SECRET', { trust: showing(old) }],
+      ['INVITE_WITHDRAWN', { trust: showing(own.secret, own.id, own.meshKey) }],
+      ['INVITE_WITHDRAWN', { trust: showing(old, decodeInvite(await b.invite()).id) }],
+    ] as const
+    await Promise.all([a, b, c].map((node) => node.close()))
+    const again = await Promise.all([a, b, c].map(({ dataDir }) => start({ dataDir })))
+    for (const [index, [code, options]] of tries.entries()) {
+      const peer = await attackers.start(options)
+      expect(await meets(peer, again[index % 3]!)).toBe(code)
+      expect(peer.heard.filter(({ kind }) => kind !== 'warning')).toEqual([])
+    }
+    await isWhole(again)
+    expect(
+      again[0]!.members().some((member) => peerId(member.peerId) === d.peerId && member.liveness !== 'left'),
+    ).toBe(false)
+    // Nor is the secret in the registry, of which it kept a copy until the end.
+    const files = readdirSync(join(a.dataDir, 'store'), { recursive: true, withFileTypes: true }).filter(
+      (file) => file.isFile(),
+    )
+    for (const { parentPath, name } of files)
+      expect(readFileSync(join(parentPath, name)).includes(present), name).toBe(false)
+  })
+
+  test('doorkeeper D3: holds although a member that was down takes the old secret', async () => {
+    const [a, stale] = await meshWith('call')
+    const old = secretOf(a)
+    const x = await start({ name: 'x', secret: old, join: addressesOf(a), ...guest })
+    await Promise.all([stale.close(), x.close()])
+    await a.expel('x')
+    const { id, meshKey } = decodeInvite(await a.invite())
+    await a.close()
+    const back = await start({ dataDir: stale.dataDir })
+    const hostile = await attackers.start({ trust: showing(parseSecret(old), id, meshKey) })
+    expect(await meets(hostile, back)).toBe('linked')
+    const again = await start({ dataDir: a.dataDir })
+    await soon(() => expect(hostile.network.connected()).toEqual([]))
+    expect(await meets(hostile, again)).toBe('INVITE_WITHDRAWN')
+    expect([listed(again, hostile.id), again.invites()]).toMatchObject([undefined, [{ usedBy: [] }]])
+  })
+
+  test('doorkeeper D2: of a host leaves the secret, and what it knows opens no link to a peer without a head', async () => {
+    const [a, b] = await meshWith('call')
+    const [before, invite] = [secretOf(a), await a.invite({ uses: 2 })]
+    await start({ name: 'x', invite, ...guest })
+    await b.close()
+    expect(await a.expel('x')).toMatchObject({ hasNewSecret: false, withdrawn: 1 })
+    await (await start({ secret: before, join: addressesOf(a), ...guest })).leave()
+    await a.close()
+    const { secret, id, meshKey } = decodeInvite(invite)
+    const hostile = await attackers.start({ trust: showing(secret, id, meshKey) })
+    expect(await meets(hostile, await start({ dataDir: b.dataDir }))).toBe('UNREACHABLE')
+  })
+
+  test('doorkeeper D5: is not believed on the word of one host', async () => {
+    const [a, b] = await meshWith('call')
+    const x = await start({ invite: await a.invite(), ...guest })
+    await isWhole([a, b, x])
+    await Promise.all([a.close(), x.close()])
+    const codes: string[] = []
+    b.on('warning', ({ code }) => codes.push(code))
+    const trust: Trust = { ...showing(createSecret()), refusalOf: async () => 'EXPELLED' }
+    await meets(await attackers.start({ identity: await identityOf(x), trust }), b)
+    await soon(() => expect(codes).toContain('EXPELLED'))
+    expect(codes).not.toContain('STOPPED')
+  })
+
+  test('holds for a peer that is restored from a later backup, or has lost its list of members', async () => {
+    const [a, b] = await meshWith('admin')
+    const x = await start({ name: 'x', invite: await a.invite(), ...guest })
+    await isWhole([a, b, x])
+    await x.close()
+    await a.expel('x')
+    const { meshKey } = decodeInvite(await a.invite())
+    const lurking = await attackers.start({
+      identity: await identityOf(x),
+      trust: showing(createSecret(), undefined, meshKey),
+    })
+    await isWhole([a, b])
+    const [file, restored] = [join(tempDir(), 'backup'), tempDir()]
+    await b.backupPeer(file)
+    await Promise.all([a.close(), b.close()])
+    await restoreBackup(file, restored)
+    rmSync(join(b.dataDir, 'access.json'))
+    for (const dataDir of [restored, b.dataDir]) {
+      const node = await start({ dataDir })
+      expect(await meets(lurking, node)).toBe('UNREACHABLE')
+      await node.close()
+    }
+  })
+
+  test('doorkeeper D3: ends a connection that the peer keeps without a link', async () => {
+    const a = await start()
+    const x = await start({ name: 'x', invite: await a.invite(), ...guest })
+    await x.close()
+    const { node, connect } = await startLibp2p({
+      identity: await loadIdentity(join(x.dataDir, 'identity.key')),
+      listen: [],
+      gossip: new Gossip({ receive() {}, debug() {} }),
+      gate: new Gate({ isAllowed: () => true, warn() {} }),
+    })
+    const kept = await connect(multiaddr(addressesOf(a)[0]!), {
+      signal: AbortSignal.timeout(20_000),
+      onProgress() {},
+    })
+    await a.expel('x')
+    // Well before it would be closed for its silence.
+    await vi
+      .waitFor(() => expect(kept.status).not.toBe('open'), CONNECTION_GRACE_MS / 2)
+      .finally(() => node.stop())
+  })
+
+  test('is refused for this peer and for unknown ones; a peer that has left can be expelled', async () => {
+    const [a, b] = await meshWith('admin')
+    await expect(a.expel('a')).rejects.toMatchObject({
+      code: 'BAD_INPUT',
+      message: expect.stringContaining('mesh remove'),
+    })
+    await expect(a.expel('x')).rejects.toMatchObject({ code: 'BAD_INPUT' })
+    await b.leave()
+    expect(await a.expel('b')).toMatchObject({ away: [], invited: [] })
+    await endsAtOnce(b)
+  })
+
+  test('of the second of two peers needs no force', async () => {
+    const [a, b] = await meshWith('host')
+    const names = [...'0123456789abcdefghij']
+    const increment = () => Promise.all(names.map((name) => a.actor(Counter, name).increment()))
+    await increment()
+    expect(b.status().actorsHere).toBeGreaterThan(0)
+    await a.expel('b')
+    expect(await increment()).toEqual(names.map(() => 2))
+  })
+
+  test('finds a peer by its ID, although another has taken that as its name', async () => {
+    const [a, b] = await meshWith('call')
+    await start({ name: b.peerId, invite: await a.invite({ role: 'call' }) })
+    await insideOf(a).driver.catchUp()
+    expect(await a.expel(b.peerId)).toMatchObject({ peer: { peerId: b.peerId } })
+  })
+
+  test('of the first of two peers needs force, and then the other continues with its copies', async () => {
+    const [a, b] = await meshWith('admin')
+    const names = ['1', '2', '3', '4', '5', '6']
+    for (const name of names) await a.actor(Counter, name).increment()
+    await expect(b.expel('a')).rejects.toMatchObject({
+      code: 'MESH_UNAVAILABLE',
+      message: expect.stringContaining('Add another peer first'),
+    })
+    expect(await b.expel('a', { force: true })).toMatchObject({ invited: named('b') })
+    await b.rescueRegistry({ acceptLoss: true })
+    for (const name of names) expect(await b.actor(Counter, name).increment()).toBe(2)
+  })
+})

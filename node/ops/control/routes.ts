@@ -1,0 +1,269 @@
+// Every request on the control socket, once: the fields of its body, how long a client waits, and what the node does.
+// The server (server.ts) and the client (client.ts) both take it from here, with the types. Commands load this file, so
+// it imports nothing of the runtime. Scripts use these routes: a breaking change gets a new version in the path.
+
+import {
+  anything,
+  count,
+  type Fields,
+  flag,
+  list,
+  nullable,
+  number,
+  object,
+  optional,
+  type Reader,
+  record,
+  text,
+  where,
+} from '../../../checkpoint/shapes.ts'
+import type { KvEntry } from '../../api/kv.ts'
+import type { MeshNode } from '../../api/node.ts'
+import { handOver } from '../../hand-over.ts'
+import { role } from '../../registry-shapes.ts'
+import { toReadable } from './readable.ts'
+
+/** The members of a node that the socket offers. */
+export type ControlledNode = Pick<
+  MeshNode,
+  | 'dataDir'
+  | 'status'
+  | 'members'
+  | 'actors'
+  | 'groups'
+  | 'reports'
+  | 'figures'
+  | 'actorState'
+  | 'explainActor'
+  | 'deadLetters'
+  | 'retryDeadLetters'
+  | 'dropDeadLetters'
+  | 'terminateWorkflow'
+  | 'invite'
+  | 'invites'
+  | 'withdrawInvite'
+  | 'rotateSecret'
+  | 'setRole'
+  | 'removePeer'
+  | 'expel'
+  | 'call'
+  | 'actor'
+  | 'createActor'
+  | 'restartActor'
+  | 'deleteActor'
+  | 'backup'
+  | 'backupPeer'
+  | 'restoreActor'
+  | 'rescueRegistry'
+  | 'rescueActors'
+  | 'kv'
+  | 'leave'
+  | 'on'
+  | 'close'
+>
+
+type Readers = Readonly<Record<string, (value: unknown) => unknown>>
+type OptionalIn<R extends Readers> = {
+  [K in keyof R]: R[K] extends { readonly isOptional: true } ? K : never
+}[keyof R]
+/** The body that these readers accept. `Absent`: what else an optional field may be. */
+type Body<R extends Readers, Absent = never> = {
+  readonly [K in Exclude<keyof R, OptionalIn<R>>]: ReturnType<R[K]>
+} & { readonly [K in OptionalIn<R>]?: Exclude<ReturnType<R[K]>, undefined> | Absent }
+
+interface Operation<R extends Readers, Answer> {
+  readonly read: Reader<Body<R>>
+  /** After this time the client gives up. */
+  waitMs(body: Body<R, undefined>): number
+  /** Its result is the body of the answer, or `{}` if it has none. `actors`: the file with the node's actors, if there is one. */
+  handle(node: ControlledNode, body: Body<R>, actors: string | undefined): Answer | Promise<Answer>
+}
+
+const operation = <R extends Readers, Answer>(
+  fields: R,
+  waitMs: number | Operation<R, Answer>['waitMs'],
+  handle: Operation<R, Answer>['handle'],
+): Operation<R, Answer> => ({
+  read: object(fields as unknown as Fields<Body<R>>),
+  waitMs: typeof waitMs === 'number' ? () => waitMs : waitMs,
+  handle,
+})
+
+/** A healthy node answers from memory. If it takes longer, it is stopped, or its machine is overloaded. */
+const ANSWER_MS = 10_000
+/** The node's own deadline fires first and says more. */
+const afterCall = (timeoutMs = 30_000): number => timeoutMs + 5_000
+const ORDER_MS = afterCall()
+/** The hand-over of actors waits for other peers. */
+const LEAVE_MS = 60_000
+/** Every keeper has time to answer, and then every boot is recovered. */
+const GIVE_UP_MS = 90_000
+/** Enough for a hundred gigabytes. */
+const COPY_MS = 6 * 3600_000
+
+const filled = text(Number.POSITIVE_INFINITY, 1)
+const positive = where<number>((value) => typeof value === 'number' && value > 0, 'a positive number')
+const actor = { type: filled, name: filled }
+/** An absolute path on the node's machine. */
+const file = filled
+const ids = list(positive)
+const key = text()
+
+/** Results, states and values are readable JSON (readable.ts). */
+export const ROUTES = {
+  'GET /v1/status': operation({}, ANSWER_MS, (node) => node.status()),
+  'GET /v1/members': operation({}, ANSWER_MS, (node) => node.members()),
+  'GET /v1/groups': operation({}, ANSWER_MS, (node) => node.groups()),
+  'POST /v1/actors': operation(
+    { type: optional(filled), prefix: optional(text()), after: optional(filled), limit: optional(positive) },
+    ORDER_MS,
+    (node, query) => node.actors(query),
+  ),
+  'GET /v1/reports': operation({}, ANSWER_MS, (node) => node.reports()),
+  'GET /v1/figures': operation({}, ANSWER_MS, (node) => node.figures()),
+
+  'GET /v1/invites': operation({}, ANSWER_MS, (node) => node.invites()),
+  'POST /v1/invite': operation(
+    { role: optional(role), uses: optional(number), expiresInMs: optional(number) },
+    ORDER_MS,
+    async (node, options, actors) => ({ invite: await node.invite(options), ...(actors && { actors }) }),
+  ),
+  'POST /v1/withdraw': operation({ id: filled }, ORDER_MS, (node, { id }) => node.withdrawInvite(id)),
+  'POST /v1/rotate': operation({}, ORDER_MS, (node) => node.rotateSecret()),
+  'POST /v1/role': operation({ peer: filled, role }, GIVE_UP_MS, (node, asked) =>
+    node.setRole(asked.peer, asked.role),
+  ),
+  'POST /v1/remove': operation({ peer: filled }, COPY_MS, (node, { peer }) => node.removePeer(peer)),
+  'POST /v1/expel': operation(
+    { peer: filled, force: optional(flag) },
+    GIVE_UP_MS,
+    (node, { peer, ...options }) => node.expel(peer, options),
+  ),
+  /** Answers once the node has closed. `handedOver` is false if the others have to recover some of its actors. */
+  'POST /v1/leave': operation({}, LEAVE_MS, async (node) => ({ handedOver: await handOver(node) })),
+
+  /** `result` is left out if the method returned undefined. */
+  'POST /v1/call': operation(
+    { ...actor, method: filled, args: list(anything), timeoutMs: optional(positive) },
+    ({ timeoutMs }) => afterCall(timeoutMs),
+    async (node, { type, name, method, args, ...options }) => ({
+      result: toReadable(await node.call(type, name, method, args, options)),
+    }),
+  ),
+  'POST /v1/create': operation(
+    { ...actor, init: list(anything), options: optional(record(text(), anything)) },
+    ORDER_MS,
+    (node, { type, name, ...options }) => node.createActor(type, name, options),
+  ),
+  'POST /v1/restart': operation(
+    { ...actor, force: optional(flag) },
+    ORDER_MS,
+    (node, { type, name, ...options }) => node.restartActor(type, name, options),
+  ),
+  'POST /v1/delete': operation(
+    { ...actor, force: optional(flag), keepName: optional(flag) },
+    ORDER_MS,
+    (node, { type, name, ...options }) => node.deleteActor(type, name, options),
+  ),
+  'POST /v1/explain': operation(actor, ORDER_MS, (node, { type, name }) => node.explainActor(type, name)),
+
+  'POST /v1/state': operation(
+    { ...actor, record: optional(positive) },
+    ORDER_MS,
+    async (node, { type, name, ...options }) => {
+      const found = await node.actorState(type, name, options)
+      return { ...found, state: toReadable(found.state) }
+    },
+  ),
+  'POST /v1/history': operation(
+    { ...actor, limit: optional(positive), before: optional(positive) },
+    ORDER_MS,
+    (node, { type, name, ...page }) => node.actor(type, name).history(page),
+  ),
+  /** Answers with the number of the new record. */
+  'POST /v1/rewind': operation(
+    { ...actor, record: positive },
+    ORDER_MS,
+    async (node, { type, name, ...from }) => ({ record: await node.actor(type, name).rewind(from) }),
+  ),
+  'POST /v1/fork': operation(
+    { ...actor, as: filled, record: optional(positive) },
+    ORDER_MS,
+    (node, { type, name, as, ...from }) => node.actor(type, name).fork(as, from),
+  ),
+
+  'POST /v1/dead-letters': operation(
+    { actor: optional(filled), limit: optional(positive) },
+    ORDER_MS,
+    async (node, query) =>
+      (await node.deadLetters(query)).map((letter) => ({ ...letter, args: shortened(letter.args) })),
+  ),
+  'POST /v1/dead-letters/retry': operation({ ids }, ORDER_MS, (node, { ids }) => node.retryDeadLetters(ids)),
+  'POST /v1/dead-letters/drop': operation({ ids }, ORDER_MS, (node, { ids }) => node.dropDeadLetters(ids)),
+  'POST /v1/terminate': operation({ ...actor, id: filled }, ORDER_MS, (node, { type, name, id }) =>
+    node.terminateWorkflow(type, name, id),
+  ),
+
+  'POST /v1/backup': operation({ file }, COPY_MS, (node, { file }) => node.backup(file)),
+  'POST /v1/backup-peer': operation({ file }, ANSWER_MS, (node, { file }) => node.backupPeer(file)),
+  'POST /v1/restore-actor': operation({ ...actor, file }, COPY_MS, (node, { file, type, name }) =>
+    node.restoreActor(file, type, name),
+  ),
+  /** Answers when every boot is recovered, or after half a minute with the present state. */
+  'POST /v1/rescue-registry': operation({ acceptLoss: flag }, GIVE_UP_MS, (node, options) =>
+    node.rescueRegistry(options),
+  ),
+  'POST /v1/rescue-actors': operation(
+    { target: filled, acceptLoss: flag },
+    GIVE_UP_MS,
+    (node, { target, ...options }) => node.rescueActors(target, options),
+  ),
+
+  'POST /v1/kv/get': operation({ key }, ORDER_MS, async ({ kv }, { key }) => ({
+    entry: readable(await kv.get(key)),
+  })),
+  'POST /v1/kv/put': operation({ key, value: anything }, ORDER_MS, async ({ kv }, { key, value }) => ({
+    version: await kv.put(key, value),
+  })),
+  /** `expected`: null if there must be no such key. */
+  'POST /v1/kv/swap': operation(
+    { key, expected: nullable(count), value: anything },
+    ORDER_MS,
+    async ({ kv }, { key, expected, value }) => {
+      const done = await kv.compareAndSet(key, expected ?? undefined, value)
+      return done.ok ? done : { ok: false as const, current: readable(done.current) }
+    },
+  ),
+  'POST /v1/kv/delete': operation(
+    { key, ifVersion: optional(count) },
+    ORDER_MS,
+    async ({ kv }, { key, ...options }) => ({ deleted: await kv.delete(key, options) }),
+  ),
+  'POST /v1/kv/keys': operation({ prefix: key }, ORDER_MS, async ({ kv }, { prefix }) => ({
+    keys: await kv.keys(prefix),
+  })),
+}
+
+export type Route = keyof typeof ROUTES
+export type RequestOf<R extends Route> = Parameters<(typeof ROUTES)[R]['waitMs']>[0]
+export type AnswerOf<R extends Route> = Awaited<ReturnType<(typeof ROUTES)[R]['handle']>>
+
+/** The table for those who treat all routes alike. */
+export const OPERATIONS: Readonly<Record<Route, AnyOperation>> = ROUTES
+interface AnyOperation {
+  read(body: unknown): object
+  waitMs(body: object): number
+  handle(node: ControlledNode, body: object, actors: string | undefined): unknown
+}
+
+/** Null: no such key. */
+const readable = (entry: KvEntry | undefined): KvEntry | null =>
+  entry === undefined ? null : { ...entry, value: toReadable(entry.value) ?? null }
+
+const ARGUMENTS_LENGTH = 200
+
+/** A line of JSON. The arguments of all dead letters could be larger than an answer may be. */
+function shortened(args: readonly unknown[]): string {
+  const all = JSON.stringify(toReadable(args)).slice(1, -1)
+  return all.length <= ARGUMENTS_LENGTH ? all : `${all.slice(0, ARGUMENTS_LENGTH)}…`
+}

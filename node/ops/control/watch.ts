@@ -1,0 +1,63 @@
+// Watches over the control socket. Their answer is a line of JSON for every change, until the client hangs up.
+
+import type { ServerResponse } from 'node:http'
+import { count, object, optional, text } from '../../../checkpoint/shapes.ts'
+import type { KeyValueStore } from '../../api/kv.ts'
+import type { ActorName } from '../../api/status.ts'
+import { RECORD } from '../../api/watch.ts'
+import { toReadable } from './readable.ts'
+import type { ControlledNode } from './routes.ts'
+import { bodyOf } from './serve.ts'
+import { errorToWire } from './wire.ts'
+
+const watch = object<{ readonly key?: string; readonly prefix?: string; readonly after?: number }>({
+  key: optional(text()),
+  prefix: optional(text()),
+  after: optional(count),
+})
+
+const actor = object<ActorName>({ type: text(), name: text() })
+
+export function watchKv(kv: KeyValueStore, body: unknown, response: ServerResponse): Promise<void> {
+  const { key = '', prefix, ...from } = bodyOf(watch, body)
+  return stream(
+    response,
+    (signal) => kv.watch(prefix === undefined ? key : { prefix }, { signal, ...from }),
+    (change) => (change.kind === 'put' ? { ...change, value: toReadable(change.value) ?? null } : change),
+  )
+}
+
+export function watchActor(node: ControlledNode, body: unknown, response: ServerResponse): Promise<void> {
+  const { type, name } = bodyOf(actor, body)
+  return stream(response, (signal) => node.actor(type, name).with({ signal }).watch[RECORD]!(), Number)
+}
+
+/** Ends with the watch, or when nobody listens any more. An error is the last line. */
+async function stream<Change>(
+  response: ServerResponse,
+  begin: (signal: AbortSignal) => AsyncIterable<Change>,
+  toJson: (change: Change) => unknown,
+): Promise<void> {
+  const gone = new AbortController()
+  response.once('close', () => gone.abort())
+  const send = (line: object): boolean => response.write(`${JSON.stringify(line)}\n`)
+  const changes = begin(gone.signal)
+  response.writeHead(200, { 'content-type': 'application/x-ndjson', connection: 'close' })
+  response.flushHeaders()
+  try {
+    for await (const change of changes) {
+      if (!send({ change: toJson(change) })) await drained(response, gone.signal)
+      if (gone.signal.aborted) return
+    }
+  } catch (error) {
+    if (!gone.signal.aborted) send({ error: errorToWire(error) })
+  }
+  response.end()
+}
+
+function drained(response: ServerResponse, gone: AbortSignal): Promise<void> {
+  return new Promise((resolve) => {
+    response.once('drain', resolve)
+    gone.addEventListener('abort', () => resolve(), { once: true })
+  })
+}

@@ -1,0 +1,265 @@
+// The page in a real browser, against a real node. Skipped where there is no Chromium.
+
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { get } from 'node:http'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { type Browser, chromium, type Page } from 'playwright-core'
+import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import type { MeshNode } from '../../api/node.ts'
+import { Actor, createNode, type Workflow } from '../../index.ts'
+import { CHROMIUM } from '../../test-support/chromium.ts'
+
+/** For a browser on a busy machine. */
+const PATIENCE = { timeout: 60_000 }
+
+const thought = Promise.withResolvers<void>()
+
+class Note extends Actor<{ text: string; edits: number }> {
+  static readonly options = { retry: { attempts: 1 } }
+  override state = { text: '<img src=x onerror=alert(1)>\u001b[31m', edits: 0 }
+  write(text: string): number {
+    this.state.text = text
+    return ++this.state.edits
+  }
+  remind(): void {
+    this.schedule.after(3_600_000, this.fail)
+  }
+  publish(): void {
+    this.workflows.start('publish', this._publish)
+  }
+  async _publish(flow: Workflow): Promise<void> {
+    await flow.step('print', ({ attempt }) => attempt > 1 || this.fail(), { attempts: 2, delayMs: 1 })
+    await flow.until('approval', () => false, { timeoutMs: 3_600_000 })
+  }
+  think(): Promise<void> {
+    return thought.promise
+  }
+  fail(): void {
+    throw new RangeError('no <b>ink</b>')
+  }
+}
+
+const directory = mkdtempSync(join(tmpdir(), 'dash-'))
+let node: MeshNode
+const changes: string[] = []
+
+beforeAll(async () => {
+  const logger = { warn: (text: string) => void changes.push(text) }
+  node = await createNode({
+    dataDir: join(directory, 'data'),
+    name: 'berlin',
+    actors: { Note },
+    dashboard: true,
+    logger: { ...logger, debug: () => {}, info: () => {}, error: () => {}, fatal: () => {} } as never,
+  })
+  await node.actor(Note, 'a').write('first')
+  await node.actor(Note, 'b').write('<b>bold</b>')
+}, 60_000)
+afterAll(async () => {
+  await node.close()
+  rmSync(directory, { recursive: true, force: true, maxRetries: 3 })
+})
+
+const answer = async (path: string, options?: RequestInit) => {
+  const response = await fetch(new URL(path, node.dashboard), options)
+  return { status: response.status, text: await response.text() }
+}
+
+test('serve-dash D1: without its token, an address shows nothing', async () => {
+  const page = new URL(node.dashboard!)
+  for (const path of ['/', '/main.js', '/v1/status', `${page.pathname.slice(0, -2)}/`])
+    expect((await answer(path)).status, path).toBe(403)
+  expect((await answer('')).text).toContain('<title>actor-mesh</title>')
+})
+
+test('serve-dash D2: secrets and files cannot be asked for', async () => {
+  for (const path of ['v1/invite', 'v1/backup', 'v1/leave', 'v1/kv/put'])
+    expect((await answer(path, { method: 'POST' })).status, path).toBe(404)
+  for (const path of ['..%2fserve-dash.ts', '.%2e/serve-dash.ts', 'lib/constructor', 'toString'])
+    expect((await answer(path)).status, path).not.toBe(200)
+})
+
+test('serve-dash D4: another site gets nothing, even with the token', async () => {
+  const statusWith = async (headers: Record<string, string>): Promise<number> =>
+    (await once(get(`${node.dashboard}v1/status`, { headers }), 'response'))[0].resume().statusCode
+  for (const host of ['example.com', 'localhost.example.com:80', '127.0.0.1.example.com'])
+    expect(await statusWith({ host, origin: `http://${host}` }), host).toBe(403)
+  for (const origin of ['http://example.com', 'http://127.0.0.1:1', 'null'])
+    expect(await statusWith({ origin }), origin).toBe(403)
+  expect(await statusWith({ host: 'localhost:8080', origin: 'http://localhost:8080' })).toBe(200)
+})
+
+describe.skipIf(CHROMIUM === undefined)('in a browser', () => {
+  let browser: Browser
+  let page: Page
+  /** What went wrong on the page, and what it asked of other hosts. */
+  const wrong: string[] = []
+
+  beforeAll(async () => {
+    browser = await chromium.launch({ executablePath: CHROMIUM!, args: ['--no-sandbox'], ...PATIENCE })
+    page = await browser.newPage()
+    page.setDefaultTimeout(PATIENCE.timeout)
+    page.on('pageerror', (error) => wrong.push(error.message))
+    page.on('dialog', (dialog) => wrong.push(`a script of a state ran: ${dialog.message()}`))
+    page.on('request', (request) => {
+      if (!request.url().startsWith(node.dashboard!) && !request.url().startsWith('data:'))
+        wrong.push(request.url())
+    })
+    await page.goto(node.dashboard!)
+  }, 120_000)
+  afterAll(() => browser?.close())
+
+  const see = (text: string) => page.getByText(text).first().waitFor()
+  const open = (view: string) => page.getByRole('link', { name: view, exact: true }).click()
+
+  test('it shows what fails, live, and each view', PATIENCE, async () => {
+    await see('2 actors with 1 copy')
+    await see('Only berlin keeps copies')
+    // The only calls so far were made before the page was opened.
+    expect(await page.getByText('peak').first().textContent()).toMatch(/[1-9]/)
+    await node
+      .actor(Note, 'a')
+      .fail()
+      .catch(() => {})
+    await see('Note.fail')
+    await see('RangeError')
+    await see('Last on Note/a: no <b>ink</b>')
+    await page.setViewportSize({ width: 390, height: 800 })
+    await page.waitForFunction('document.documentElement.scrollWidth <= 390')
+    await open('Peers')
+    await see('berlin')
+    await open('Reports')
+    await see('No peer was lost.')
+    await open('Actors')
+    await page.getByRole('link', { name: 'Note/b' }).click()
+    await see('"<b>bold</b>"')
+    await page.getByText('live', { exact: true }).waitFor() // From now on, only the watch makes it read again.
+    await node.actor(Note, 'b').write('<img src=x onerror=alert(1)>\u001b[31m')
+    await node.actor(Note, 'b').remind()
+    await see('"<img src=x onerror=alert(1)>\\u001b[31m"')
+    await see('runs fail at')
+    expect(wrong).toEqual([])
+  })
+
+  test('a method is called, and an older state restored after a question', PATIENCE, async () => {
+    await open('Actors')
+    await page.getByRole('link', { name: 'Note/a' }).click()
+    await page.getByLabel('Method').fill('write')
+    await page.getByLabel('Arguments').fill('"second"')
+    await page.getByRole('button', { name: 'Call' }).click()
+    await see('Call write("second") on Note/a?')
+    await page.getByRole('button', { name: 'Yes' }).click()
+    await see('text: "second"')
+    const writes = page.getByRole('button', { name: 'write' })
+    await writes.nth(1).waitFor()
+    await writes.first().click()
+    await see('"first" → "second"')
+    await writes.nth(1).click()
+    await page.getByRole('button', { name: 'Rewind' }).click()
+    await see('Give Note/a its state of record')
+    expect(changes.filter((text) => text.includes('rewind'))).toEqual([])
+    await page.getByRole('button', { name: 'Yes' }).click()
+    await see('rewound to')
+    await see('text: "first"')
+    expect(changes.join()).toMatch(
+      /call write of Note\/a.*rewind to record \d+ of Note\/a, asked from 127\.0\.0\.1/,
+    )
+    expect(changes.join()).not.toContain('second')
+    expect(wrong).toEqual([])
+  })
+
+  test('long work is no fault', PATIENCE, async () => {
+    const thinking = node.actor(Note, 'a').think()
+    await open('Overview')
+    await see('running think() for')
+    expect(await page.getByText('do not answer').count()).toBe(0)
+    await page.getByRole('link', { name: 'Note/a' }).last().click()
+    await see('It is working')
+    thought.resolve()
+    await thinking
+  })
+
+  test('a workflow is a time line, with errors and what is due', PATIENCE, async () => {
+    await node.actor(Note, 'b').publish()
+    await open('Actors')
+    await page.getByRole('link', { name: 'Note/b' }).click()
+    await see('times out in')
+    expect(await page.locator('.timeline li').allTextContents()).toEqual([
+      expect.stringMatching(/^print step.*done .*2 attempts.*RangeError: no <b>ink<\/b>$/),
+      expect.stringMatching(/^approval until.*waiting /),
+    ])
+    expect(wrong).toEqual([])
+  })
+
+  test('an actor with a call that is set aside does not look healthy', PATIENCE, async () => {
+    await page.route('**/v1/explain*', async (route) => {
+      const explained = await node.explainActor('Note', 'b')
+      await route.fulfill({ json: { ...explained, status: { ...explained.status, cause: 'set aside' } } })
+    })
+    await open('Actors')
+    await page.getByRole('link', { name: 'Note/b' }).click()
+    await see('It answers, but a call is set aside')
+    await page.unroute('**/v1/explain*')
+    expect(wrong).toEqual([])
+  })
+
+  test('a dead letter is shown with its cause, and dropped after a question', PATIENCE, async () => {
+    await node.actor('Note', 'a').send.fail!()
+    await open('Overview')
+    const row = page.getByRole('listitem').filter({ hasText: 'send from the app' })
+    await row.getByText('RangeError: no <b>ink</b>').waitFor()
+    await row.getByRole('button', { name: 'Retry' }).waitFor()
+    await row.getByRole('button', { name: 'Drop' }).click()
+    await page.getByRole('button', { name: 'Yes' }).click()
+    await row.waitFor({ state: 'detached' })
+    expect(changes.at(-1)).toMatch(/drop dead letters \d+, asked from/)
+    expect(wrong).toEqual([])
+  })
+
+  test('actors come in pages, and are found by the beginning of their names', PATIENCE, async () => {
+    await Promise.all(Array.from({ length: 110 }, (_, n) => node.actor(Note, `n${100 + n}`).write('')))
+    await node.deleteActor('Note', 'n205', { keepName: true })
+    const shown = () => page.locator('tbody a').allTextContents()
+    await open('Actors')
+    await page.getByRole('button', { name: 'Next page' }).click()
+    await see('Note/n209')
+    expect(await shown()).not.toContain('Note/a')
+    await page.getByLabel('Type').selectOption('Note')
+    await page.getByLabel('Status').selectOption('stopped')
+    await expect.poll(shown, PATIENCE).toEqual(['Note/n205'])
+    await page.getByLabel('Status').selectOption('')
+    await page.getByLabel('Name begins with').pressSequentially('n207')
+    await expect.poll(shown, PATIENCE).toEqual(['Note/n207'])
+    await page.getByLabel('Type').selectOption('')
+    for (const text of ['n208', 'Note/n209']) {
+      await page.getByLabel('Name begins with').fill(text)
+      await expect.poll(shown, PATIENCE).toEqual([`Note/${text.slice(-4)}`])
+    }
+    await page.goto(`${node.dashboard}#/actors/Note/nobody`)
+    await see('There is no such actor.')
+    expect(wrong).toEqual([])
+  })
+
+  test('a loss accounts for every actor', PATIENCE, async () => {
+    const actors = [
+      { actor: 'Note/gone', outcome: 'dead', detail: 'no <b>copy</b> was left' },
+      { actor: 'Note/a', outcome: 'recovered', detail: `on ${node.peerId}` },
+      { actor: 'Note shard 7', count: 40, outcome: 'recovered', detail: 'elsewhere' },
+    ]
+    const json = [
+      { id: 1, kind: 'lost', at: 0, boot: `${node.peerId}/1`, cause: 'silent', actors, more: 300 },
+    ]
+    await page.route('**/v1/reports', (route) => route.fulfill({ json }))
+    await open('Reports')
+    await see('berlin was lost, and is back')
+    await page.getByText('1 actor dead').click()
+    await see('no <b>copy</b> was left; now deleted')
+    await page.getByText('41 actors recovered').click()
+    await see('40 actors of Note shard 7')
+    await see('on berlin; now running on berlin')
+    await see('300 more actors recovered')
+    expect(wrong).toEqual([])
+  })
+})

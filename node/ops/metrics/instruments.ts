@@ -1,0 +1,299 @@
+// All metrics of the mesh, with their names and units (docs/operating/observing.md lists them). They follow OpenTelemetry's
+// conventions. An actor's name is never an attribute, because there may be millions.
+
+import { type ChannelListener, subscribe, unsubscribe } from 'node:diagnostics_channel'
+import type { ChannelMessages } from '../../api/channels.ts'
+import { TIME_BOUNDS_MS } from '../../api/figures.ts'
+import { ByMethod } from '../observe/by-method.ts'
+import type { Attributes, Meter, Observe } from './meter.ts'
+import type { MeasuredNode, PeerState, TypeCalls } from './peer-state.ts'
+
+const TIMES = {
+  unit: 's',
+  advice: { explicitBucketBoundaries: TIME_BOUNDS_MS.map((ms) => ms / 1000) },
+} as const
+
+type Value = readonly [value: number, attributes?: Attributes]
+
+interface Observed {
+  readonly name: string
+  readonly isCounter?: true
+  readonly unit: string
+  readonly description: string
+  readonly values: (state: PeerState, node: MeasuredNode) => readonly Value[]
+}
+
+const ofTypes = (state: PeerState, value: (calls: TypeCalls) => number): readonly Value[] =>
+  [...state.calls].map(([type, calls]) => [value(calls), { 'actor_mesh.actor.type': type }])
+
+const OBSERVED: readonly Observed[] = [
+  {
+    name: 'actor_mesh.ready',
+    unit: '{peer}',
+    description: '1 if the peer takes part in its mesh, else 0.',
+    values: (_state, { readiness }) => [[readiness.whyAbsent === undefined ? 1 : 0]],
+  },
+  {
+    name: 'actor_mesh.heads',
+    unit: '{peer}',
+    description: '1 if the peer is the head, which writes the registry, else 0.',
+    values: ({ isHead }) => [[Number(isHead)]],
+  },
+  {
+    name: 'actor_mesh.head.changes',
+    isCounter: true,
+    unit: '{change}',
+    description: 'How often another peer became the head, as the peer saw it.',
+    values: ({ headChanges }) => [[headChanges]],
+  },
+  {
+    name: 'actor_mesh.warnings',
+    unit: '{warning}',
+    description: 'Present warnings of the peer. "mesh status" shows them.',
+    values: ({ warnings }) => [[warnings]],
+  },
+  {
+    name: 'actor_mesh.clocks.wrong',
+    unit: '{peer}',
+    description: 'Peers whose clock is far from those of the others. "mesh status" names them.',
+    values: ({ wrongClocks }) => [[wrongClocks]],
+  },
+  {
+    name: 'actor_mesh.risks',
+    unit: '{risk}',
+    description: 'Reasons why one more lost peer would stop or lose something. "mesh status" shows them.',
+    values: ({ risks }) =>
+      [false, true].map((intended) => [
+        risks.filter((risk) => risk.intended === intended).length,
+        { 'actor_mesh.risk.intended': String(intended) },
+      ]),
+  },
+  {
+    name: 'actor_mesh.members',
+    unit: '{peer}',
+    description: 'Peers of the mesh that this one does not consider lost, with itself.',
+    values: ({ members }) => [[members]],
+  },
+  {
+    name: 'actor_mesh.actors',
+    unit: '{actor}',
+    description: 'Actors that live on the peer.',
+    values: ({ actorsHere }) => [[actorsHere]],
+  },
+  {
+    name: 'actor_mesh.registry.actors',
+    unit: '{actor}',
+    description: "Actors of the whole mesh by status, in the peer's copy of the registry.",
+    values: ({ registered }) =>
+      [...registered].map(([status, count]) => [count, { 'actor_mesh.actor.status': status }]),
+  },
+  {
+    name: 'actor_mesh.mailbox.waiting',
+    unit: '{call}',
+    description: 'Calls that wait for their turn.',
+    values: (state) => ofTypes(state, ({ waiting }) => waiting),
+  },
+  {
+    name: 'actor_mesh.mailbox.longest_wait',
+    unit: 's',
+    description: 'How long the first waiting call has been waiting.',
+    values: (state) => ofTypes(state, ({ waitingMs }) => waitingMs / 1000),
+  },
+  {
+    name: 'actor_mesh.longest_run',
+    unit: 's',
+    description: 'How long the longest present run of a method has been going on.',
+    values: (state) => ofTypes(state, ({ runningMs }) => runningMs / 1000),
+  },
+  {
+    name: 'actor_mesh.keepers.missing',
+    unit: '{keeper}',
+    description: "Copies that the peer's journals lack, because keepers are lost or there are too few peers.",
+    values: ({ keepersMissing }) => [[keepersMissing]],
+  },
+  {
+    name: 'actor_mesh.sends.pending',
+    unit: '{call}',
+    description: "One-way calls of the peer's actors that are not delivered yet.",
+    values: ({ agenda }) => [[agenda.sends]],
+  },
+  {
+    name: 'actor_mesh.alarms.pending',
+    unit: '{alarm}',
+    description: "Alarms of the peer's actors.",
+    values: ({ agenda }) => [[agenda.alarms]],
+  },
+  {
+    name: 'actor_mesh.alarms.late',
+    unit: '{alarm}',
+    description: 'Alarms that were due more than a second ago, and whose run has not ended.',
+    values: ({ agenda }) => [[agenda.late]],
+  },
+  {
+    name: 'actor_mesh.watches',
+    unit: '{watch}',
+    description: 'Watches that the peer has begun, or serves. Equal ones of one peer count once.',
+    values: ({ watches }) =>
+      Object.entries(watches).map(([side, count]) => [count, { 'actor_mesh.watch.side': side }]),
+  },
+  {
+    name: 'actor_mesh.disk.used',
+    unit: 'By',
+    description: "Size of the peer's data directory by content.",
+    values: ({ disk }) =>
+      Object.entries(disk.used).map(([content, bytes]) => [bytes, { 'actor_mesh.disk.content': content }]),
+  },
+  {
+    name: 'actor_mesh.disk.free',
+    unit: 'By',
+    description: 'What the file system has left for the peer.',
+    values: ({ disk }) => [[disk.free]],
+  },
+]
+
+/** Callers can name types and methods that do not exist. All of these count as one. */
+const UNKNOWN: ReadonlySet<string | undefined> = new Set(['UNKNOWN_METHOD', 'UNKNOWN_TYPE'])
+
+interface Called {
+  readonly type: string
+  readonly method: string
+  readonly error?: string
+}
+
+/** The attributes of a call, in metrics and traces. */
+export const attributesOfCall = ({ type, method, error }: Called): Attributes => ({
+  'rpc.system.name': 'actor_mesh',
+  'rpc.method': UNKNOWN.has(error) ? '_OTHER' : `${type}/${method}`,
+  ...(error !== undefined && { 'error.type': error }),
+})
+
+/** Reports all metrics of these nodes to the meter, until the returned function is called. */
+export const report = (meter: Meter, nodes: () => Iterable<MeasuredNode>): Stop =>
+  makeInstruments(meter, nodes)()
+
+type Stop = () => void
+
+/** Returns the function that starts the reports. They can be started again after a stop. */
+export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode>): () => Stop {
+  const served = meter.createHistogram('rpc.server.call.duration', {
+    ...TIMES,
+    description: 'Runs of methods by calls, sends and alarms, without the wait before.',
+  })
+  const called = meter.createHistogram('rpc.client.call.duration', {
+    ...TIMES,
+    description: 'Calls from the peer until their answer, with all retries.',
+  })
+  const streams = meter.createCounter('actor_mesh.streams', {
+    unit: '{run}',
+    description: 'Runs of generators that have ended. Their callers set the pace.',
+  })
+  const watched = meter.createHistogram('actor_mesh.watch.run.duration', {
+    ...TIMES,
+    description:
+      'Runs of watched methods, with the search for what has changed. One serves all its watchers.',
+  })
+  const waited = meter.createHistogram('actor_mesh.mailbox.wait.duration', {
+    ...TIMES,
+    description: 'The wait of calls for their turn.',
+  })
+  const appended = meter.createHistogram('actor_mesh.append.duration', {
+    ...TIMES,
+    description: 'From the writing of a block until a majority of its keepers has it.',
+  })
+  const activated = meter.createHistogram('actor_mesh.activation.duration', {
+    ...TIMES,
+    description: 'Loading of an actor into memory.',
+  })
+  const recovered = meter.createHistogram('actor_mesh.recovery.duration', {
+    ...TIMES,
+    description:
+      'From the moment when the peer missed another one until the mesh had decided about its actors.',
+  })
+  const answered = meter.createHistogram('actor_mesh.gateway.request.duration', {
+    ...TIMES,
+    description: "Requests of a gateway's clients until their answer, or the first value of a watch.",
+  })
+  const attributesOf = (call: Called) => ({
+    call: attributesOfCall(call),
+    type: { 'actor_mesh.actor.type': call.type },
+  })
+  const known = new ByMethod((type, method) => attributesOf({ type, method }))
+  /** The same objects for all successful calls of a method, so that a meter recognises them at once. */
+  const attributes = (call: Called) =>
+    (call.error === undefined && known.at(call.type, call.method)) || attributesOf(call)
+  /** Most processes have one node. */
+  let lastMeasured: string | undefined
+  const isMeasured = (peer: string): boolean => {
+    if (peer === lastMeasured) return true
+    for (const node of nodes()) if (node.peer === peer) lastMeasured = peer
+    return peer === lastMeasured
+  }
+  // Each listener checks the peer itself: V8 cannot optimise a wrapper that all of them share.
+  const listeners: Listeners = {
+    'actor-mesh:call': (call) => {
+      if (isMeasured(call.peer)) called.record(call.durationMs / 1000, attributes(call).call)
+    },
+    'actor-mesh:execute': (run) => {
+      if (!isMeasured(run.peer)) return
+      const { call, type } = attributes(run)
+      if (run.by === 'stream') return streams.add(1, call)
+      if (run.by === 'watch') return watched.record(run.durationMs / 1000, call)
+      served.record(run.durationMs / 1000, call)
+      waited.record(run.waitedMs / 1000, type)
+    },
+    'actor-mesh:gateway': ({ peer, durationMs, transport, kind, type, method = kind, status }) => {
+      if (!isMeasured(peer)) return
+      answered.record(durationMs / 1000, {
+        'network.protocol.name': transport,
+        'actor_mesh.gateway.kind': kind,
+        'rpc.method': type === undefined ? '_OTHER' : `${type}/${method}`,
+        'http.response.status_code': String(status),
+      })
+    },
+    'actor-mesh:append': ({ peer, durationMs }) => {
+      if (isMeasured(peer)) appended.record(durationMs / 1000)
+    },
+    'actor-mesh:activation': ({ peer, type, durationMs }) => {
+      if (isMeasured(peer)) activated.record(durationMs / 1000, { 'actor_mesh.actor.type': type })
+    },
+    'actor-mesh:recovery': ({ peer, durationMs }) => {
+      if (isMeasured(peer) && durationMs !== undefined) recovered.record(durationMs / 1000)
+    },
+  }
+  const channels = Object.entries(listeners) as [string, ChannelListener][]
+  const { observe, instruments } = makeObserved(meter, nodes)
+  return () => {
+    for (const [name, listener] of channels) subscribe(name, listener)
+    meter.addBatchObservableCallback(observe, instruments)
+    return () => {
+      for (const [name, listener] of channels) unsubscribe(name, listener)
+      meter.removeBatchObservableCallback(observe, instruments)
+    }
+  }
+}
+
+type Listeners = { readonly [Name in keyof ChannelMessages]: (message: ChannelMessages[Name]) => void }
+
+function makeObserved(meter: Meter, nodes: () => Iterable<MeasuredNode>) {
+  const observed = OBSERVED.map(({ name, isCounter, unit, description, values }) => {
+    const options = { unit, description }
+    const instrument = isCounter
+      ? meter.createObservableCounter(name, options)
+      : meter.createObservableGauge(name, options)
+    return { instrument, values }
+  })
+  const instruments = observed.map(({ instrument }) => instrument)
+  const observe: Observe = async (observer) => {
+    const all = [...nodes()]
+    const observeNode = async (node: MeasuredNode): Promise<void> => {
+      const state = await node.state()
+      // Most processes have one node, and whoever collects the metrics knows its name.
+      const whose = all.length > 1 ? { 'actor_mesh.peer.name': node.name } : {}
+      for (const { instrument, values } of observed)
+        for (const [value, attributes] of values(state, node))
+          observer.observe(instrument, value, { ...attributes, ...whose })
+    }
+    await Promise.all(all.map(observeNode))
+  }
+  return { observe, instruments }
+}

@@ -1,0 +1,135 @@
+// What metrics show of a peer at a moment. It is looked up when somebody reads them.
+
+import { type PeerId, typeOfActor } from '../../../mesh/ids.ts'
+import type { Member } from '../../../mesh/membership/types.ts'
+import { livingIn, sizeOf } from '../../../mesh/registry/actor-table.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { Runtime } from '../../actors/runtime.ts'
+import type { DiskFigures } from '../../api/figures.ts'
+import type { MeshNode } from '../../api/node.ts'
+import type { Risk } from '../../api/status.ts'
+import type { MeshDriver } from '../../driver/driver.ts'
+import type { Readiness } from '../observe/readiness.ts'
+
+/** The calls of all actors of one type here. */
+export interface TypeCalls {
+  /** Calls that have not begun. */
+  waiting: number
+  /** How long the first of them has been waiting, in milliseconds. */
+  waitingMs: number
+  /** How long the longest run has been going on, in milliseconds; 0 if nothing runs. */
+  runningMs: number
+}
+
+export interface PeerState {
+  readonly isHead: boolean
+  readonly headChanges: number
+  readonly warnings: number
+  readonly risks: readonly Risk[]
+  /** Peers that are not lost, including this one. */
+  readonly members: number
+  /** Those of them whose clock is wrong. */
+  readonly wrongClocks: number
+  readonly actorsHere: number
+  /** All actors of the mesh, by what the registry says about them. */
+  readonly registered: ReadonlyMap<string, number>
+  /** By type. */
+  readonly calls: ReadonlyMap<string, TypeCalls>
+  /** Copies that this peer's journals lack. */
+  readonly keepersMissing: number
+  /** One-way calls that are not delivered yet, and alarms, of the actors here. */
+  readonly agenda: Runtime['agenda']
+  readonly watches: Runtime['watches']
+  readonly disk: DiskFigures
+}
+
+/** A peer of this process. */
+export interface MeasuredNode {
+  readonly peer: PeerId
+  readonly name: string
+  readonly readiness: Pick<Readiness, keyof Readiness>
+  readonly state: () => Promise<PeerState>
+}
+
+export interface PeerStateParts {
+  readonly driver: Pick<MeshDriver, 'boot' | 'members' | 'registry' | 'isHead'>
+  readonly runtime: Pick<Runtime, 'activity' | 'agenda' | 'watches'>
+  readonly disk: () => Promise<DiskFigures>
+  readonly warnings: { readonly texts: readonly string[] }
+  readonly risks: () => readonly Risk[]
+  readonly headChanges: () => number
+}
+
+/** Counts from now on how often another peer becomes the head. */
+export function countHeadChanges(node: Pick<MeshNode, 'on'>): () => number {
+  let last: string | undefined
+  let changes = 0
+  node.on('head:changed', ({ head }) => {
+    if (last !== undefined && head !== null && head.peerId !== last) changes++
+    last = head?.peerId ?? last
+  })
+  return () => changes
+}
+
+export async function peerState(parts: PeerStateParts): Promise<PeerState> {
+  const { driver, runtime, disk, warnings, headChanges } = parts
+  const living = driver.members().filter(({ liveness }) => liveness === 'alive' || liveness === 'suspect')
+  const groups = [...(driver.registry?.actors.values() ?? [])]
+  return {
+    disk: await disk(),
+    isHead: driver.isHead,
+    headChanges: headChanges(),
+    warnings: warnings.texts.length,
+    risks: parts.risks(),
+    members: living.length,
+    wrongClocks: living.filter(({ description }) => description.clockAheadMs !== undefined).length,
+    actorsHere: livingIn(groups.filter(({ home }) => home === driver.boot)),
+    registered: byStanding(groups),
+    calls: callsByType(runtime),
+    keepersMissing: keepersMissing(driver, living),
+    agenda: runtime.agenda,
+    watches: runtime.watches,
+  }
+}
+
+/** A daemon without a home only waits for its own peer. */
+const standingOf = ({ status, home, options }: ActorEntry): string =>
+  status.kind === 'running' && home === null && options.placement?.peer === undefined
+    ? 'waiting'
+    : status.kind
+
+function byStanding(groups: readonly ActorEntry[]): ReadonlyMap<string, number> {
+  const counts = new Map([
+    ['waiting', 0],
+    ['dead', 0],
+  ])
+  for (const group of groups)
+    counts.set(standingOf(group), (counts.get(standingOf(group)) ?? 0) + sizeOf(group))
+  return counts
+}
+
+function callsByType(runtime: Pick<Runtime, 'activity'>): ReadonlyMap<string, TypeCalls> {
+  const types = new Map<string, TypeCalls>()
+  for (const [key, { waiting, waitingMs, running }] of runtime.activity()) {
+    const type = typeOfActor(key)
+    const calls = types.get(type) ?? { waiting: 0, waitingMs: 0, runningMs: 0 }
+    calls.waiting += waiting
+    calls.waitingMs = Math.max(calls.waitingMs, waitingMs)
+    calls.runningMs = Math.max(calls.runningMs, ...running.map(({ forMs }) => forMs))
+    types.set(type, calls)
+  }
+  return types
+}
+
+function keepersMissing({ registry, boot }: PeerStateParts['driver'], living: readonly Member[]): number {
+  const stores = new Set(living.map(({ description }) => description.store))
+  let missing = 0
+  for (const journal of registry?.journals.values() ?? []) {
+    if (journal.boot !== boot || journal.status.kind !== 'open') continue
+    missing += Math.max(
+      0,
+      journal.class.keepers - journal.keepers.filter(({ store }) => stores.has(store)).length,
+    )
+  }
+  return missing
+}

@@ -1,0 +1,48 @@
+// The answer of `actors()`: one page of the mesh's actors.
+
+import { inspect } from 'node:util'
+import { actorKey } from '../../../mesh/ids.ts'
+import type { Runtime } from '../../actors/runtime.ts'
+import { type ActorPage, type ActorQuery, DEFAULT_PAGE, LARGEST_PAGE } from '../../api/actor-list.ts'
+import { BadInputError } from '../../api/errors.ts'
+import { checkNames } from '../../api/option-names.ts'
+import type { MeshDriver } from '../../driver/driver.ts'
+import { actorStatus } from './node-status.ts'
+
+const OPTIONS: Readonly<Record<keyof ActorQuery, true>> = {
+  type: true,
+  prefix: true,
+  after: true,
+  limit: true,
+}
+
+/** Throws BadInputError. */
+export async function actorPage(driver: MeshDriver, runtime: Runtime, query: ActorQuery): Promise<ActorPage> {
+  if (typeof query !== 'object' || query === null)
+    throw new BadInputError(`actors() got ${inspect(query)}. Give options, as in actors({ type: 'Cart' })`)
+  checkNames(query, OPTIONS, 'options')
+  const { prefix = '', after, limit = DEFAULT_PAGE } = query
+  const type = query.type === undefined ? undefined : runtime.typeName(query.type)
+  if (!Number.isInteger(limit) || limit < 1 || limit > LARGEST_PAGE)
+    throw new BadInputError(
+      `limit is ${inspect(limit)}: give a whole number from 1 to ${LARGEST_PAGE}, and ask for further pages with after`,
+    )
+  if (typeof prefix !== 'string') throw new BadInputError(`prefix is ${inspect(prefix)}: give a text`)
+  if (prefix !== '' && type === undefined)
+    throw new BadInputError('prefix is the beginning of names within one type: give type, too')
+  const start = type === undefined ? '' : actorKey(type, prefix)
+  if (after !== undefined && !(typeof after === 'string' && after.includes('/') && after.startsWith(start)))
+    throw new BadInputError(
+      `after is ${inspect(after)}: give the "next" of a page with the same type and prefix, or leave it out`,
+    )
+  const { actors: found, unreadable } = await runtime.directory.list({
+    prefix: start,
+    after: after ?? '',
+    limit: limit + 1,
+  })
+  return {
+    actors: found.slice(0, limit).map((entry) => actorStatus(entry, driver, runtime)),
+    next: found.length > limit ? found[limit - 1]?.key : undefined,
+    ...(unreadable.length > 0 && { unreadable }),
+  }
+}

@@ -1,0 +1,121 @@
+// One actor as people see it from another peer, with real peers in this process. What needs time to pass is in
+// in-process/actor-view.test.ts.
+
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterEach, expect, test, vi } from 'vitest'
+import { Actor, createNode, type MeshNode, type NodeOptions } from '../../index.ts'
+
+class Cart extends Actor<{ lines: string[] }> {
+  override state = { lines: [] as string[] }
+  add(line: string): number {
+    return this.state.lines.push(line)
+  }
+  fail(): void {
+    throw new RangeError('too many')
+  }
+  async ship(line: string): Promise<void> {
+    this.state.lines.push(line)
+    await shipped
+  }
+}
+
+class Broken extends Actor<object> {
+  override state = {}
+  constructor() {
+    super()
+    throw new Error('no database')
+  }
+  ping(): void {}
+}
+
+class Picky extends Actor<object> {
+  static readonly options = { labels: { gpu: 'yes' } }
+  override state = {}
+  ping(): void {}
+}
+
+let shipped: Promise<void>
+let ship: () => void
+const open: MeshNode[] = []
+const dirs: string[] = []
+afterEach(async () => {
+  ship?.()
+  await Promise.all(open.splice(0).map((node) => node.close()))
+  for (const dir of dirs.splice(0)) rmSync(dir, { recursive: true, force: true })
+})
+
+async function start(options: Partial<NodeOptions> = {}): Promise<MeshNode> {
+  const dataDir = mkdtempSync(join(tmpdir(), 'actor-view-'))
+  dirs.push(dataDir)
+  const node = await createNode({ dataDir, actors: { Cart, Broken, Picky }, ...options })
+  open.push(node)
+  return node
+}
+/** A peer with the classes, and one without any. */
+async function two(): Promise<{ host: MeshNode; other: MeshNode }> {
+  ;({ promise: shipped, resolve: ship } = Promise.withResolvers<void>())
+  const host = await start({ name: 'host' })
+  return { host, other: await start({ name: 'other', actors: {}, invite: await host.invite() }) }
+}
+
+test('a peer without the class reads states: of a busy actor, as of a record, and of a stopped one', async () => {
+  const { host, other } = await two()
+  const cart = host.actor(Cart, 'ada')
+  await cart.add('tea')
+  const { record } = await other.actorState('Cart', 'ada')
+  const late = cart.ship('cups')
+  await vi.waitFor(async () => {
+    const { state, notes } = await other.actorState('Cart', 'ada')
+    expect(state).toEqual({ lines: ['tea'] })
+    expect(notes.join()).toContain('ship has been running')
+  })
+  const { calls } = await other.explainActor('Cart', 'ada')
+  expect(calls?.running).toMatchObject([{ method: 'ship', by: 'host', waitsFor: [] }])
+  ship()
+  await late
+  expect((await other.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea', 'cups'] })
+  expect((await other.actorState('Cart', 'ada', { record })).state).toEqual({ lines: ['tea'] })
+  await expect(other.actorState('Cart', 'nobody')).rejects.toMatchObject({ code: 'BAD_INPUT' })
+  await host.deleteActor('Cart', 'ada', { keepName: true })
+  expect((await other.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea', 'cups'] })
+})
+
+test('the state of an encrypted actor needs the key', async () => {
+  const key = '5e'.repeat(32)
+  const host = await start({ encryption: { key } })
+  const keyless = await start({ actors: {}, invite: await host.invite() })
+  await host.actor(Cart, 'ada').add('tea')
+  expect((await host.actorState('Cart', 'ada')).state).toEqual({ lines: ['tea'] })
+  await expect(keyless.actorState('Cart', 'ada')).rejects.toThrow('has not the key')
+  await keyless.figures()
+  await expect(host.actor(Cart, 'ada').fail()).rejects.toThrow('too many')
+  const figures = JSON.stringify(await keyless.figures())
+  expect(figures).toContain('"text":"RangeError"')
+  expect(figures).not.toContain('too many')
+})
+
+test('explains actors that cannot start, have no home, or have ended', async () => {
+  const { host, other } = await two()
+  await expect(host.actor(Broken, 'x').ping()).rejects.toThrow('no database')
+  const picky = host.actor(Picky, 'x').with({ timeoutMs: 500 }).ping()
+  await expect(picky).rejects.toThrow()
+  await host.actor(Cart, 'ada').add('tea')
+  await other.explainActor('Cart', 'ada') // the first question begins the counting
+  await expect(host.call('Cart', 'ada', 'fail', [])).rejects.toThrow()
+  expect((await other.explainActor('Cart', 'ada')).sentences.slice(1, 3)).toEqual([
+    'Methods of Cart that failed on host: fail 1 time (mostly RangeError).',
+    expect.stringMatching(/^The last error of fail was on this actor, \d+ s ago: too many\.$/),
+  ])
+  await host.deleteActor('Cart', 'ada', { keepName: true })
+  await vi.waitFor(async () => {
+    const first = async (type: string, name: string) => (await other.explainActor(type, name)).sentences[0]
+    expect(await first('Broken', 'x')).toContain(
+      'Broken/x has ended for good: its constructor failed: Error: no database',
+    )
+    expect(await first('Picky', 'x')).toContain('because it has no home: needs a peer with gpu=yes')
+    expect(await first('Cart', 'ada')).toBe('Cart/ada was stopped, and answers no calls.')
+  })
+  await expect(other.explainActor('Cart', 'nobody')).rejects.toMatchObject({ code: 'BAD_INPUT' })
+})

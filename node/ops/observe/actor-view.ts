@@ -1,0 +1,256 @@
+// Finds out about one actor from any peer: its state, and what keeps it from answering.
+
+import { isError } from '../../../checkpoint/realms.ts'
+import { amount, flag, list, object, oneOf, optional, text } from '../../../checkpoint/shapes.ts'
+import type { WaitingRecovery } from '../../../mesh/head/recovery.ts'
+import {
+  type ActorKey,
+  actorKey,
+  type BootId,
+  type PeerId,
+  peerOfBoot,
+  typeOfActor,
+} from '../../../mesh/ids.ts'
+import { knownNames, withNames } from '../../../mesh/peer-names.ts'
+import { hasKey, hasLabels } from '../../../mesh/placement/candidates.ts'
+import { viewOf } from '../../../mesh/registry/shards.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { Saved } from '../../actors/activation/activation-log.ts'
+import { type ActivityDetails, IDLE } from '../../actors/activation/activity.ts'
+import { DEAD_LETTERS } from '../../actors/agenda/failed-work.ts'
+import type { Runtime } from '../../actors/runtime.ts'
+import type { DeadLetter } from '../../api/dead-letters.ts'
+import { BadInputError } from '../../api/errors.ts'
+import type { MethodFigures } from '../../api/figures.ts'
+import type { ActorExplained, ActorState, StateOptions } from '../../api/inspection.ts'
+import type { ActorStatus } from '../../api/status.ts'
+import type { MeshDriver } from '../../driver/driver.ts'
+import { question } from '../../driver/mesh-handle.ts'
+import { live } from '../../driver/presence.ts'
+import { checkHost } from '../../driver/rights.ts'
+import type { Clock } from '../../ports.ts'
+import { within } from '../../timing.ts'
+import { agendaText, timelines } from './agenda-text.ts'
+import { explain, type SeenActor } from './explain.ts'
+import { ANSWER_MS, FIGURES } from './figures-schema.ts'
+import { roughly } from './lasting-troubles.ts'
+
+/** Actors that wait for each other in a row: more would not help anybody. */
+const MOST_STEPS = 6
+const DEAD_LETTERS_MS = 2000
+const WORKFLOWS_MS = 5000
+
+export interface ActorViewInit {
+  readonly driver: MeshDriver
+  readonly runtime: Pick<Runtime, 'inspection' | 'deadLetters' | 'directory'>
+  readonly clock: Clock
+  readonly statusOf: (actor: ActorKey) => ActorStatus | undefined
+}
+
+const key = text<ActorKey>(10_000)
+const caller = text<ActorKey | PeerId>(10_000)
+const number = amount()
+const readLook = object<ActivityDetails>({
+  waiting: number,
+  waitingMs: number,
+  saving: number,
+  savingMs: number,
+  unsaved: number,
+  problem: text(10_000),
+  isStarting: optional(oneOf(true)),
+  running: list(
+    object({ method: text(10_000), forMs: number, by: caller, waitsFor: list(key, 1000) }),
+    10_000,
+  ),
+})
+
+/** To an actor's host: what is it doing? */
+const LOOK = question('actor', key, readLook)
+/** To an actor's host, which first writes what it has put off. No answer if the actor is not in memory. */
+const SAVE = question('save', key, optional(object<Saved>({ durable: number, unsaved: number })))
+/** To the head: what does the recovery of that boot wait for? */
+const RECOVERY = question(
+  'recovery',
+  text<BootId>(),
+  optional(object<WaitingRecovery>({ waitingFor: text(10_000), lacksKeepers: flag })),
+)
+
+interface Newest {
+  /** The last record that its keepers have, if it is in memory. */
+  readonly durable: number | undefined
+  readonly notes: readonly string[]
+  /** Why the host said nothing; empty if it did. */
+  readonly silence: string
+}
+
+export class ActorView {
+  readonly #init: ActorViewInit
+
+  constructor(init: ActorViewInit) {
+    this.#init = init
+    const { driver, runtime } = init
+    driver.answer(
+      LOOK,
+      (actor) => runtime.inspection.look(actor) ?? { ...IDLE, running: [], problem: '', unsaved: 0 },
+    )
+    driver.answer(RECOVERY, (boot) => driver.recoveries().get(boot))
+    driver.answer(SAVE, (actor) => runtime.inspection.save(actor))
+  }
+
+  async state(type: string, name: string, { record }: StateOptions = {}): Promise<ActorState> {
+    const { driver, runtime } = this.#init
+    checkHost(driver, 'reading a state')
+    const actor = actorKey(type, name)
+    const host = record === undefined ? await this.#newestAt(actor) : undefined
+    const {
+      state,
+      record: found,
+      at,
+      version,
+      agenda,
+      doubts,
+    } = await runtime.inspection.state(actor, record)
+    const why = host?.silence ? [host.silence] : doubts
+    const isNewest = why.length === 0 || (host?.durable !== undefined && found >= host.durable)
+    const doubt = `This is the newest state that was found. Later changes may be missing, and the last one may not count: ${why.join('; ')}.`
+    const nameOf = knownNames(driver)
+    return {
+      state,
+      record: found,
+      at: at === 0 ? undefined : at,
+      version,
+      agenda: agendaText(agenda),
+      notes: [...(host?.notes ?? []), ...(isNewest ? [] : [doubt])].map((note) => withNames(note, nameOf)),
+    }
+  }
+
+  async explain(type: string, name: string): Promise<ActorExplained> {
+    const { driver } = this.#init
+    checkHost(driver, 'looking into an actor')
+    const actor = actorKey(type, name)
+    const entry = await this.#init.runtime.directory.entryOf(actor).catch((error: unknown) => {
+      // What keeps everybody from knowing whether it exists is what has to be explained.
+      const view = error instanceof BadInputError ? undefined : viewOf(driver.registry, actor)
+      return view ?? Promise.reject(error)
+    })
+    const reading = this.#workflowsOf(actor)
+    const chain: SeenActor[] = [await this.#see(entry)]
+    for (let next = this.#nextOf(chain); next !== undefined; next = this.#nextOf(chain))
+      chain.push(await this.#see(next))
+    const peers = live(driver)
+    const nameOf = knownNames(driver)
+    const here = new Set<string>(peers.map(({ peer }) => peer))
+    const { labels, keyId } = entry.options
+    const able = peers.filter(
+      ({ description: each }) =>
+        each.canHost && each.types.includes(type) && hasLabels(each.labels, labels) && hasKey(each, keyId),
+    )
+    const explained = explain({
+      chain,
+      able: able.map(({ peer }) => nameOf(peer)).sort(),
+      canKeep: peers.filter(({ description }) => description.canKeep).length,
+      isLive: (peer) => here.has(peer),
+      nameOf,
+      reports: driver.registry?.reports ?? [],
+      shard: driver.registry?.actors.has(actor) ? undefined : driver.registry?.actors.shardOf(actor),
+      methods: await this.#methodsOf(chain[0]!),
+      deadLetters: await this.#deadLettersOf(actor),
+      now: this.#init.clock.wall(),
+    })
+    const workflows = await reading
+    return {
+      ...explained,
+      ...(workflows && { workflows }),
+      sentences: explained.sentences.map((sentence) => withNames(sentence, nameOf)),
+    }
+  }
+
+  /** From the log, because most actors with workflows sleep. If it cannot be read, the other findings say why. */
+  #workflowsOf(actor: ActorKey): Promise<ActorExplained['workflows']> {
+    const { runtime, clock } = this.#init
+    const read = runtime.inspection.state(actor, undefined).then(
+      ({ agenda }) => timelines(agenda),
+      () => undefined,
+    )
+    return within(clock, read, WORKFLOWS_MS, undefined)
+  }
+
+  /** None if the actor that keeps them does not answer: the trouble to explain may be just that. */
+  async #deadLettersOf(actor: ActorKey): Promise<readonly DeadLetter[]> {
+    const { driver, runtime } = this.#init
+    if (driver.registry?.actors.get(DEAD_LETTERS)?.notice === undefined) return []
+    return runtime.deadLetters.list({ actor }, DEAD_LETTERS_MS).catch(() => [])
+  }
+
+  /** What the host of an actor has counted for its type. */
+  async #methodsOf({ entry, calls }: SeenActor): Promise<readonly MethodFigures[]> {
+    if (entry.home === null || calls === undefined) return []
+    const answer = await this.#init.driver
+      .ask(peerOfBoot(entry.home), FIGURES, null, ANSWER_MS)
+      .catch(() => undefined)
+    return answer?.methods.filter(({ type }) => type === typeOfActor(entry.key)) ?? []
+  }
+
+  /** The actor for which the last one waits, unless that one is known already. */
+  #nextOf(chain: readonly SeenActor[]): ActorEntry | undefined {
+    const last = chain.at(-1)!
+    const isKnown = chain.findIndex(({ entry }) => entry.key === last.entry.key) < chain.length - 1
+    const next = last.calls?.running[0]?.waitsFor[0]
+    if (isKnown || next === undefined || chain.length >= MOST_STEPS) return undefined
+    return viewOf(this.#init.driver.registry, next as ActorKey)
+  }
+
+  async #see(entry: ActorEntry): Promise<SeenActor> {
+    const { driver, statusOf } = this.#init
+    const status = statusOf(entry.key)!
+    const isLost = entry.home !== null && !live(driver).some(({ boot }) => boot === entry.home)
+    const recovery = isLost ? await this.#recoveryOf(entry.home!) : ''
+    const seen = { entry, status, calls: undefined, problem: '', silence: '', isLost, recovery }
+    if (entry.home === null || status.cause) return seen
+    const nameOf = knownNames(driver)
+    try {
+      const { problem, unsaved: _unsaved, running, ...calls } = await this.#look(entry)
+      const named = running.map(({ by, ...run }) => ({ ...run, by: by.includes('/') ? by : nameOf(by) }))
+      return { ...seen, problem, calls: { ...calls, running: named } }
+    } catch (error) {
+      const now = viewOf(driver.registry, entry.key)
+      if (now !== undefined && now.epoch > entry.epoch) return this.#see(now) // it has moved meanwhile
+      return { ...seen, silence: messageOf(error) }
+    }
+  }
+
+  /** What the recovery of a lost boot waits for, as the head says; empty if nobody knows. */
+  async #recoveryOf(boot: BootId): Promise<string> {
+    const head = this.#init.driver.head()
+    if (head === undefined) return ''
+    const answer = await this.#init.driver.ask(head, RECOVERY, boot, ANSWER_MS).catch(() => undefined)
+    return answer?.waitingFor ?? ''
+  }
+
+  #look({ key, home }: ActorEntry): Promise<ActivityDetails> {
+    return this.#init.driver.ask(peerOfBoot(home!), LOOK, key, ANSWER_MS)
+  }
+
+  /** Has the host write what it put off, and asks what the log still lacks. Undefined if the actor has no host. */
+  async #newestAt(actor: ActorKey): Promise<Newest | undefined> {
+    const { driver } = this.#init
+    const entry = viewOf(driver.registry, actor)
+    if (entry === undefined || entry.home === null) return undefined
+    const host: PeerId = peerOfBoot(entry.home)
+    try {
+      const saved = await driver.ask(host, SAVE, actor, ANSWER_MS)
+      const { running } = await this.#look(entry)
+      const notes = running.map(
+        ({ method, forMs }) =>
+          `${method} has been running for ${roughly(forMs)}. What it changes is not in this state.`,
+      )
+      if (saved?.unsaved)
+        notes.push(`Changes of ${saved.unsaved} calls are not in this state: they wait for keepers.`)
+      return { durable: saved?.durable, notes, silence: '' }
+    } catch (error) {
+      return { durable: undefined, notes: [], silence: `its host ${host} ${messageOf(error)}` }
+    }
+  }
+}
+
+const messageOf = (error: unknown): string => (isError(error) ? error.message : String(error))

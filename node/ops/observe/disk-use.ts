@@ -1,0 +1,76 @@
+// What a data directory takes, by kind, and what its file system has left.
+
+import { readdir, stat, statfs } from 'node:fs/promises'
+import { join } from 'node:path'
+import type { LogStore } from '../../../checkpoint/store/port.ts'
+import type { LogKey } from '../../../mesh/ids.ts'
+import type { Keeper } from '../../../mesh/log-types.ts'
+import type { DiskFigures } from '../../api/figures.ts'
+import type { MeshDriver } from '../../driver/driver.ts'
+import type { Clock } from '../../ports.ts'
+import { within } from '../../timing.ts'
+
+/** Whoever asks for figures waits for two seconds. */
+const DISK_MS = 1000
+
+/** Journals and logs of the registry that this peer keeps. */
+export interface LogsOnDisk {
+  readonly journals: readonly LogKey[]
+  readonly registry: readonly LogKey[]
+}
+
+export function keptLogs({ self, registry, pointer }: MeshDriver): LogsOnDisk {
+  const isHere = ({ keepers }: { readonly keepers: readonly Keeper[] }): boolean =>
+    keepers.some(({ peer }) => peer === self)
+  const journals = [...(registry?.journals.values() ?? [])].filter(isHere).map(({ key }) => key)
+  return { journals, registry: pointer ? [pointer.key] : [] }
+}
+
+export async function diskUse(directory: string, store: LogStore, kept: LogsOnDisk): Promise<DiskFigures> {
+  const sizeOf = async (logs: readonly LogKey[]): Promise<number> =>
+    (await Promise.all(logs.map((log) => store.size(log)))).reduce((sum, size) => sum + size, 0)
+  const [all, free, journals, registry] = await Promise.all([
+    bytesIn(directory),
+    freeBytes(directory),
+    sizeOf(kept.journals),
+    sizeOf(kept.registry),
+  ])
+  const other = Math.max(0, all - journals - registry)
+  return { used: { journals, registry, other }, free }
+}
+
+/** A busy disk delays nobody: what it said last counts until it answers, or nothing if it never did. */
+export function inTime(clock: Clock, read: () => Promise<DiskFigures>): () => Promise<DiskFigures> {
+  let last: DiskFigures = { used: { journals: 0, registry: 0, other: 0 }, free: 0 }
+  let reading: Promise<DiskFigures> | undefined
+  return () => {
+    reading ??= read()
+      .then((figures) => {
+        last = figures
+        return figures
+      })
+      .finally(() => {
+        reading = undefined
+      })
+    return within(clock, reading, DISK_MS, last)
+  }
+}
+
+/** The free space of the file system for this process. */
+export async function freeBytes(directory: string): Promise<number> {
+  const { bavail, bsize } = await statfs(directory)
+  return bavail * bsize
+}
+
+/** Blocks that the files take on the disk. The store deletes files at any time. */
+async function bytesIn(directory: string): Promise<number> {
+  const entries = await readdir(directory, { recursive: true, withFileTypes: true })
+  const files = entries.filter((entry) => entry.isFile())
+  const sizes = files.map(({ parentPath, name }) =>
+    stat(join(parentPath, name)).then(
+      ({ blocks }) => blocks * 512,
+      () => 0,
+    ),
+  )
+  return (await Promise.all(sizes)).reduce((sum, size) => sum + size, 0)
+}

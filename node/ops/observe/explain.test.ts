@@ -1,0 +1,146 @@
+import { expect, test } from 'vitest'
+import { actorKey, bootId, peerId } from '../../../mesh/ids.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import type { CallsNow } from '../../api/inspection.ts'
+import type { ActorStatus } from '../../api/status.ts'
+import { explain, type Known, type SeenActor } from './explain.ts'
+
+const ref = (name: string) => ({ peerId: name, name })
+const IDLE: CallsNow = { waiting: 0, waitingMs: 0, saving: 0, savingMs: 0, running: [] }
+
+const entry = (name: string, more: Partial<ActorEntry> = {}): ActorEntry => ({
+  key: actorKey('Cart', name),
+  incarnation: 1,
+  options: { maxRestarts: -1, class: { keepers: 3 }, labels: {} },
+  init: new Uint8Array(),
+  epoch: 1,
+  home: bootId(peerId('one'), '00'),
+  sources: [],
+  restarts: 0,
+  status: { kind: 'running' },
+  ...more,
+})
+
+const seen = (name: string, more: Partial<SeenActor> = {}, status: Partial<ActorStatus> = {}): SeenActor => ({
+  entry: entry(name),
+  status: {
+    type: 'Cart',
+    name,
+    status: 'running',
+    peer: ref('one'),
+    epoch: 1,
+    restarts: 0,
+    keepers: ['one', 'two', 'three'].map(ref),
+    keepersWanted: 3,
+    ...status,
+  },
+  calls: IDLE,
+  problem: '',
+  silence: '',
+  isLost: false,
+  recovery: '',
+  ...more,
+})
+
+const known = (chain: readonly SeenActor[], more: Partial<Known> = {}): Known => ({
+  chain,
+  able: ['one', 'two'],
+  canKeep: 3,
+  isLive: () => true,
+  nameOf: (peer) => peer,
+  reports: [],
+  methods: [],
+  deadLetters: [],
+  now: 100_000,
+  ...more,
+})
+
+const runs = (method: string, ...waitsFor: string[]): Partial<SeenActor> => ({
+  calls: { ...IDLE, running: [{ method, forMs: 12_000, by: 'two', waitsFor }] },
+})
+
+test('an actor that is well: where it lives, and who keeps it', () => {
+  expect(explain(known([seen('a')]))).toMatchObject({
+    answers: true,
+    sentences: [
+      'Cart/a answers calls.',
+      'Cart/a lives on one. two could run it, too.',
+      'Complete copies of it are on one, two and three.',
+    ],
+    advice: [],
+  })
+})
+
+test('methods that fail on its host', () => {
+  const times = { sumMs: 0, maxMs: 0, buckets: [] }
+  const pay = { type: 'Cart', method: 'pay', calls: 9, errors: { NOPE: 1, TypeError: 3 }, running: 0, times }
+  const add = { ...pay, method: 'add', errors: {} }
+  expect(explain(known([seen('a')], { methods: [add, pay] })).sentences[1]).toBe(
+    'Methods of Cart that failed on one: pay 4 times (mostly TypeError).',
+  )
+})
+
+test('the last actor of a chain has the cause, and the advice is about that one', () => {
+  const chain = [seen('a', runs('ask', 'Cart/b')), seen('b', runs('ship'))]
+  const { sentences, advice } = explain(known(chain))
+  expect(sentences.slice(0, 2)).toEqual([
+    'Cart/a is busy: ask has been running for 12 s, called by two. It waits for an answer from Cart/b.',
+    'Cart/b is busy: ship has been running for 12 s, called by two.',
+  ])
+  expect(advice).toEqual([
+    'If ship hangs, "mesh restart --force Cart/b" ends it. The actor resumes from its last change.',
+  ])
+})
+
+test('actors that wait for each other are named as such', () => {
+  const [a, b] = [seen('a', runs('ask', 'Cart/b')), seen('b', runs('ask', 'Cart/a'))]
+  expect(explain(known([a, b, a])).sentences.join(' ')).toContain('They wait for each other.')
+})
+
+test('too few keepers: no change can be saved, so nothing is answered', () => {
+  const { answers, sentences, advice } = explain(known([seen('a')], { isLive: (peer) => peer === 'one' }))
+  expect(answers).toBe(false)
+  expect(sentences[0]).toBe(
+    'Cart/a answers no calls, because a majority of its 3 keepers must be here: two and three are lost.',
+  )
+  expect(advice).toEqual(['Start two and three again. The calls that wait are answered then.'])
+})
+
+test('a lost host: what its recovery waits for, and nothing about more copies', () => {
+  const lost = seen('a', { isLost: true, recovery: 'two of its keepers must answer', calls: undefined })
+  const { sentences, advice } = explain(known([lost], { canKeep: 1, isLive: (peer) => peer !== 'one' }))
+  expect(sentences[0]).toBe(
+    'Cart/a answers no calls, because its host one is lost, and its recovery waits: two of its keepers must answer.',
+  )
+  expect(advice).toHaveLength(1)
+  expect(advice[0]).toMatch(/^Start one again/)
+})
+
+test('a start that fails says how often it was tried, and when the actor is halted', () => {
+  const failing = entry('a', {
+    failures: { count: 2, cause: 'onActivate failed: no database' },
+    options: { ...entry('a').options, maxRestarts: 3 },
+  })
+  const status = { status: 'waiting', cause: 'onActivate failed: no database' } as const
+  expect(explain(known([seen('a', { entry: failing }, status)])).sentences[0]).toBe(
+    'Cart/a answers no calls, because it does not start: onActivate failed: no database. This was tried 2 times, and is tried again within 15 s. After 2 more failures it is halted.',
+  )
+})
+
+test('what happened to it: the last loss of a host, with its outcome', () => {
+  const boot = bootId(peerId('two'), '00')
+  const actors = [{ actor: actorKey('Cart', 'a'), outcome: 'recovered', detail: 'up to record 2' }] as const
+  const report = {
+    id: 1,
+    kind: 'lost',
+    at: 40_000,
+    boot,
+    cause: 'its peer is dead',
+    actors,
+    more: 0,
+  } as const
+  const { sentences } = explain(known([seen('a', {}, { restarts: 1 })], { reports: [report] }))
+  expect(sentences.at(-1)).toBe(
+    'It was restarted 1 time. 60 s ago, two was lost (its peer is dead): recovered, up to record 2.',
+  )
+})

@@ -1,0 +1,308 @@
+// Says in plain sentences what is known about one actor, and what to do.
+
+import type { PeerId } from '../../../mesh/ids.ts'
+import { majority } from '../../../mesh/quorum.ts'
+import { isHalted } from '../../../mesh/registry/endings.ts'
+import type { ActorEntry, Report } from '../../../mesh/registry/types.ts'
+import { START_MOST_MS } from '../../actors/activation/restarts.ts'
+import type { DeadLetter } from '../../api/dead-letters.ts'
+import type { MethodFigures } from '../../api/figures.ts'
+import type { ActorExplained, CallsNow } from '../../api/inspection.ts'
+import type { ActorStatus } from '../../api/status.ts'
+import { roughly } from './lasting-troubles.ts'
+import { errorsOf } from './summary.ts'
+
+/** One actor, as its host and this peer's registry show it. */
+export interface SeenActor {
+  readonly entry: ActorEntry
+  readonly status: ActorStatus
+  /** Undefined if it has no host, or the host does not answer. */
+  readonly calls: CallsNow | undefined
+  /** Why it is not ready at its host; empty if nothing is wrong. */
+  readonly problem: string
+  /** Why its host said nothing; empty if it did, or if there is none. */
+  readonly silence: string
+  /** Its host is lost. */
+  readonly isLost: boolean
+  /** What the recovery of its host waits for; empty if that is not known. */
+  readonly recovery: string
+}
+
+export interface Known {
+  /** The actor, then one for which it waits, and so on. The last one is a second time in the list if they wait for each other. */
+  readonly chain: readonly SeenActor[]
+  /** Names of the live peers that could run it, and the number of those that keep copies. */
+  readonly able: readonly string[]
+  readonly canKeep: number
+  readonly isLive: (peer: string) => boolean
+  readonly nameOf: (peer: string) => string
+  readonly reports: readonly Report[]
+  /** The key of its shard, if it is a member. Reports name only some members. */
+  readonly shard?: string | undefined
+  /** What its host has counted for the methods of its type. */
+  readonly methods: readonly MethodFigures[]
+  /** Those to it and from it. */
+  readonly deadLetters: readonly DeadLetter[]
+  /** Wall-clock milliseconds. */
+  readonly now: number
+}
+
+/** Shorter runs and waits are usual. */
+const LONG_MS = 1000
+const MOST_NAMED = 5
+const RETRY_OR_DROP =
+  'Correct the cause of a dead letter. Then "mesh dead-letters retry <id>" runs it again; "mesh dead-letters drop <id>" deletes it.'
+
+interface Answering {
+  readonly answers: boolean
+  readonly sentence: string
+  readonly advice?: string
+}
+
+export function explain(known: Known): ActorExplained {
+  const [self, ...others] = known.chain
+  const { status, calls } = self!
+  const first = answering(self!, known)
+  const behind = first.answers ? [] : others.map((each) => answering(each, known))
+  const isCircle = others.some(({ entry }) => entry.key === self!.entry.key)
+  const circle = isCircle
+    ? ['They wait for each other. The mesh refuses one of these calls, so that the others can continue.']
+    : []
+  const root = behind.findLast(({ advice }) => advice !== undefined) ?? first
+  return {
+    type: status.type,
+    name: status.name,
+    answers: first.answers,
+    sentences: [
+      first.sentence,
+      ...behind.map(({ sentence }) => sentence),
+      ...circle,
+      ...deadLetters(known),
+      ...failures(self!, known),
+      ...place(self!, known),
+      ...copies(self!, known),
+      ...history(self!, known),
+    ],
+    advice: [
+      ...(root.advice ? [root.advice] : []),
+      ...(known.deadLetters.length > 0 ? [RETRY_OR_DROP] : []),
+      ...moreKeepers(self!, known),
+    ],
+    status,
+    ...(calls && { calls }),
+  }
+}
+
+const no = (sentence: string, advice?: string): Answering => ({
+  answers: false,
+  sentence,
+  ...(advice && { advice }),
+})
+
+/** Whether it answers now, and if not, why. */
+function answering(seen: SeenActor, { isLive }: Known): Answering {
+  const { entry, status, calls, problem, silence } = seen
+  const { key, failures } = entry
+  const { cause = '' } = status
+  switch (status.status) {
+    case 'stopped':
+      return no(
+        `${key} was stopped, and answers no calls.`,
+        `"mesh create ${key}" makes a new actor of this name.`,
+      )
+    case 'dead':
+      return no(
+        `${key} has ended for good: ${ended(cause)}`,
+        `Correct the cause first. Then "mesh delete ${key}" frees the name, and the next call makes a new actor.`,
+      )
+    case 'stopping':
+      return no(`${key} is being stopped, and answers no new calls.`)
+    case 'moving':
+      return no(`${key} is moving to another peer, and answers again when it is there.`)
+    case 'waiting': {
+      if (isHalted(entry))
+        return no(
+          `${key} answers no calls: ${ended(cause)}`,
+          `Correct the cause first. Then run "mesh restart ${key}".`,
+        )
+      if (entry.home === null)
+        return no(
+          `${key} answers no calls, because it has no home: ${ended(cause || 'it gets one in a moment')}`,
+          cause ? 'Start a peer that has what is missing. The actor gets its home by itself.' : undefined,
+        )
+      if (!failures?.cause) return no(`${key} answers no calls: ${ended(cause)}`)
+      return no(
+        `${key} answers no calls, because it does not start: ${ended(cause)} ${tries(entry)}`,
+        'Correct the class or what it needs, and start its peers with that. The state is kept.',
+      )
+    }
+    case 'running':
+  }
+  if (seen.isLost) return lost(seen)
+  const away = status.keepers.filter(({ peerId }) => !isLive(peerId)).map(({ name }) => name)
+  if (status.keepers.length - away.length < majority(status.keepers.length))
+    return no(
+      `${key} answers no calls, because a majority of its ${status.keepers.length} keepers must be here: ${some(away)} ${are(away)} lost.`,
+      `Start ${some(away)} again. The calls that wait are answered then.`,
+    )
+  if (entry.trials?.some(({ lost }) => lost > 1))
+    return { answers: true, sentence: `${key} answers calls, except for one: ${ended(cause)}` }
+  if (cause || problem) return no(`${key} answers no calls: ${ended(cause || problem)}`)
+  if (silence)
+    return no(
+      `${key} answers no calls, because its host ${status.peer?.name} ${ended(silence)}`,
+      `See whether the process on ${status.peer?.name} is stopped or its machine too busy. If it stays silent, the mesh gives its actors to other peers.`,
+    )
+  return busy(key, calls)
+}
+
+function lost({ entry: { key }, status, recovery }: SeenActor): Answering {
+  const name = status.peer?.name
+  const why = status.cause ?? `its host ${name} is lost and being recovered`
+  return no(
+    recovery === ''
+      ? `${key} answers no calls: ${ended(why)}`
+      : `${key} answers no calls, because its host ${name} is lost, and its recovery waits: ${ended(recovery)}`,
+    `Start ${name} again if this lasts. The actor resumes with its state. If the disk is gone for good, "mesh status" says what can be saved.`,
+  )
+}
+
+function busy(key: string, calls: CallsNow | undefined): Answering {
+  const { waiting = 0, waitingMs = 0, saving = 0, running: [longest] = [] } = calls ?? {}
+  const crowd =
+    waiting === 0
+      ? ''
+      : ` ${count(waiting, 'call waits', 'calls wait')}, the first for ${roughly(waitingMs)}.`
+  if (longest !== undefined && longest.forMs >= LONG_MS) {
+    const { method, forMs, by, waitsFor } = longest
+    const wait = waitsFor.length === 0 ? '' : ` It waits for an answer from ${some(waitsFor)}.`
+    return no(
+      `${key} is busy: ${method} has been running for ${roughly(forMs)}, called by ${by === key ? 'itself' : by}.${wait}${crowd}`,
+      `If ${method} hangs, "mesh restart --force ${key}" ends it. The actor resumes from its last change.`,
+    )
+  }
+  if (waiting > 0 && waitingMs >= LONG_MS)
+    return calls?.isStarting === true
+      ? no(`${key} is being loaded: its constructor or onActivate has not returned.${crowd}`)
+      : no(
+          `${key} is busy with many short calls.${crowd}`,
+          'Call it less often, or divide its work among more actors.',
+        )
+  return saving > 0 && longest === undefined
+    ? { answers: true, sentence: `${key} answers calls as soon as enough keepers have its last changes.` }
+    : { answers: true, sentence: `${key} answers calls.` }
+}
+
+function tries({ failures, options }: ActorEntry): string {
+  const { count: failed = 0 } = failures ?? {}
+  const left = options.maxRestarts - failed
+  const end =
+    options.maxRestarts < 0 ? '' : ` After ${count(Math.max(1, left + 1), 'more failure')} it is halted.`
+  return `This was tried ${count(failed, 'time')}, and is tried again within ${roughly(START_MOST_MS)}.${end}`
+}
+
+function deadLetters({ deadLetters: all, now }: Known): readonly string[] {
+  const older = all.length - MOST_NAMED
+  const newest = all
+    .slice(-MOST_NAMED)
+    .map(
+      ({ id, kind, type, name, method, attempts, at, cause }) =>
+        `Dead letter ${id}: the ${kind} ${type}/${name}.${method} failed for good after ${count(attempts, 'attempt')}, ${roughly(Math.max(0, now - at))} ago: ${ended(cause)}`,
+    )
+  return older > 0 ? [...newest, `It has ${count(older, 'older dead letter')}.`] : newest
+}
+
+/** Errors are counted by type, so they may be those of other actors there. */
+function failures({ status }: SeenActor, { methods, now }: Known): readonly string[] {
+  const failing = methods
+    .filter((method) => errorsOf(method) > 0)
+    .sort((a, b) => errorsOf(b) - errorsOf(a))
+    .map((method) => {
+      const [most] = Object.entries(method.errors).sort(([, a], [, b]) => b - a)
+      return `${method.method} ${count(errorsOf(method), 'time')} (mostly ${most?.[0]})`
+    })
+  const own = methods.flatMap(({ method, lastError }) =>
+    lastError?.name === status.name
+      ? `The last error of ${method} was on this actor, ${roughly(Math.max(0, now - lastError.at))} ago: ${ended(lastError.text)}`
+      : [],
+  )
+  return failing.length === 0
+    ? []
+    : [`Methods of ${status.type} that failed on ${status.peer?.name}: ${some(failing)}.`, ...own]
+}
+
+/** Where it lives, and why there. */
+function place({ entry, status }: SeenActor, { able }: Known): readonly string[] {
+  const { labels, placement = {} } = entry.options
+  if (status.peer === null) return []
+  const at = `${entry.key} lives on ${status.peer.name}`
+  if (status.daemonOf !== undefined) return [`${at}, as this peer's daemon, and nowhere else.`]
+  if (placement.home === 'head') return [`${at}, because its type lives on the head.`]
+  const needs = [
+    ...Object.entries(labels).map(([name, value]) => `${name}=${value}`),
+    ...Object.entries(placement.resources ?? {}).map(([name, amount]) => `${amount} ${name}`),
+  ]
+  const demand = needs.length === 0 ? '' : ` It needs a peer with ${some(needs)}.`
+  const others = able.filter((name) => name !== status.peer?.name)
+  const choice = others.length === 0 ? 'No other peer here can run it' : `${some(others)} could run it, too`
+  return [`${at}.${demand} ${choice}.`]
+}
+
+/** Who keeps it, and whether copies are missing. */
+function copies({ entry, status }: SeenActor, { isLive, canKeep }: Known): readonly string[] {
+  const { keepers, keepersWanted, status: now } = status
+  const hasState = entry.home !== null || entry.sources.length > 0
+  if (now === 'stopped' || now === 'dead' || !hasState) return []
+  const here = keepers.filter(({ peerId }) => isLive(peerId)).map(({ name }) => name)
+  const away = keepers.filter(({ peerId }) => !isLive(peerId)).map(({ name }) => name)
+  const lost =
+    away.length === 0
+      ? ''
+      : ` ${some(away)} ${away.length === 1 ? 'has one, but is' : 'have one, but are'} lost.`
+  if (here.length >= keepersWanted) return [`Complete copies of it are on ${some(here)}.`]
+  const have =
+    here.length === 0 ? 'No complete copy of it is here' : `Complete copies of it are only on ${some(here)}`
+  const why =
+    canKeep < keepersWanted
+      ? `there should be ${keepersWanted}, but only ${count(canKeep, 'peer')} of this mesh can keep copies`
+      : `there should be ${keepersWanted}, and the others are being made`
+  return [`${have}: ${why}.${lost}`]
+}
+
+/** A lost peer has to return first. */
+const moreKeepers = ({ status }: SeenActor, { canKeep, isLive }: Known): readonly string[] =>
+  canKeep < status.keepersWanted &&
+  status.keepers.every(({ peerId }) => isLive(peerId)) &&
+  !['stopped', 'dead'].includes(status.status)
+    ? [`Start ${count(status.keepersWanted - canKeep, 'more peer')}, so that the loss of one does no harm.`]
+    : []
+
+/** What happened to it. */
+function history({ entry, status }: SeenActor, { reports, shard, nameOf, now }: Known): readonly string[] {
+  const blamed = (entry.trials ?? []).filter(({ lost }) => lost === 1)
+  const tried = blamed.map(
+    ({ method }) =>
+      `Its host was lost while ${method || 'it started'}${method ? ' ran' : ''}, so this is tried alone next.`,
+  )
+  const lineIn = ({ actors }: Report) =>
+    actors.find(({ actor }) => actor === entry.key) ?? actors.find(({ actor }) => actor === shard)
+  const last = reports.findLast(lineIn)
+  const outcome = last && lineIn(last)
+  const when = last && `${roughly(Math.max(0, now - last.at))} ago`
+  const loss =
+    last && outcome
+      ? ` ${when}, ${nameOf(last.boot.split('/')[0] as PeerId)} was lost (${last.cause}): ${outcome.outcome}, ${ended(outcome.detail)}`
+      : ''
+  if (status.restarts === 0 && loss === '') return tried
+  return [`It was restarted ${count(status.restarts, 'time')}.${loss}`, ...tried]
+}
+
+export const count = (n: number, one: string, many = `${one}s`): string => `${n} ${n === 1 ? one : many}`
+const are = (names: readonly string[]): string => (names.length === 1 ? 'is' : 'are')
+const ended = (text: string): string => (/[.!?]$/.test(text) ? text : `${text}.`)
+
+function some(names: readonly string[]): string {
+  const more = names.length - MOST_NAMED
+  const all = [...names.slice(0, MOST_NAMED), ...(more > 0 ? [`${more} more`] : [])]
+  return all.length < 2 ? all.join('') : `${all.slice(0, -1).join(', ')} and ${all.at(-1)}`
+}

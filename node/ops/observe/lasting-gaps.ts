@@ -1,0 +1,44 @@
+// Finds links that have been missing for long, for the log, which names each once. A link that comes and goes counts as
+// missing all the time.
+
+import type { MissingLink } from '../../api/node.ts'
+
+/** Shorter gaps repair themselves, or the peer is declared lost, which the log reports anyway. */
+const LASTING_MS = 10_000
+/** If a link has worked for this long, its next gap is reported again. */
+const MENDED_MS = 60_000
+
+interface Gap {
+  readonly link: MissingLink
+  readonly since: number
+  seen: number
+  isReported: boolean
+}
+
+export class LastingGaps {
+  readonly #gaps = new Map<string, Gap>()
+  readonly #mended: (link: MissingLink) => void
+
+  /** `mended`: called when a link that {@link news} has returned is missing no more. */
+  constructor(mended: (link: MissingLink) => void) {
+    this.#mended = mended
+  }
+
+  /** The links that have been missing for long and were not returned before. `now` in monotonic milliseconds. */
+  news(missing: readonly MissingLink[], now: number): readonly MissingLink[] {
+    for (const [peer, { link, seen, isReported }] of this.#gaps) {
+      if (now - seen < MENDED_MS) continue
+      this.#gaps.delete(peer)
+      if (isReported) this.#mended(link)
+    }
+    return missing.filter((link) => {
+      const { peerId } = link.to
+      const gap = this.#gaps.get(peerId) ?? { link, since: now, seen: now, isReported: false }
+      this.#gaps.set(peerId, gap)
+      gap.seen = now
+      if (gap.isReported || now - gap.since < LASTING_MS) return false
+      gap.isReported = true
+      return true
+    })
+  }
+}

@@ -1,0 +1,181 @@
+// What is wrong with the mesh, as this peer sees it: lost majorities, and actors that wait.
+
+import { whoLacks } from '../../../mesh/features.ts'
+import { isShard, peerOfBoot } from '../../../mesh/ids.ts'
+import { describeDamage } from '../../../mesh/logs/damage.ts'
+import { knownNames, withNames } from '../../../mesh/peer-names.ts'
+import { namesIn, sizeOf } from '../../../mesh/registry/actor-table.ts'
+import { isHalted, whyHalted } from '../../../mesh/registry/endings.ts'
+import { viewOf } from '../../../mesh/registry/shards.ts'
+import { isSetAside } from '../../../mesh/registry/trials.ts'
+import type { ActorEntry } from '../../../mesh/registry/types.ts'
+import { setAside } from '../../actors/activation/trials.ts'
+import { DEAD_LETTERS } from '../../actors/agenda/failed-work.ts'
+import type { MeshDriver } from '../../driver/driver.ts'
+import { live, missingRegistryKeepers } from '../../driver/presence.ts'
+import { roughly, type Trouble } from './lasting-troubles.ts'
+import { risksOf } from './risks.ts'
+
+export const isHomeless = ({ status, home }: ActorEntry): boolean =>
+  status.kind === 'running' && home === null
+
+/** The first peer that returns has to reach the others. After this long it shows which ones are missing. */
+const REACHING_MS = 5000
+/** A missing peer is often just being started. */
+const ALONE_MS = 10_000
+
+/** What is wrong with the mesh, as this peer sees it. */
+export function meshTroubles(driver: MeshDriver, uptimeMs: number): readonly Trouble[] {
+  const nameOf = knownNames(driver)
+  const { registry, pointer } = driver
+  const troubles: Trouble[] = [...driver.apart()].map(([peer, text]) => ({
+    key: `apart ${peer}`,
+    code: 'REFUSED',
+    text,
+    over: `${nameOf(peer)} is refused no more, or is gone`,
+  }))
+  const features = [...(registry?.peers.values() ?? [])].flatMap((peer) => peer.features ?? [])
+  const lacking = features.map((feature) => whoLacks(registry!, feature)).find(Boolean)
+  if (lacking !== undefined)
+    troubles.push({
+      key: 'releases',
+      code: 'OLDER_PEERS',
+      text: `some features are off, because ${lacking}`,
+      over: 'all peers have the same features',
+    })
+  const missing = missingRegistryKeepers(driver)
+  if (pointer && missing.length > 0 && uptimeMs >= REACHING_MS) {
+    const isHere = new Set(live(driver).map(({ peer }) => peer))
+    const names = missing.map(({ peer }) => {
+      const name = nameOf(peer)
+      return isHere.has(peer) ? `the data directory that ${name} had before` : name
+    })
+    troubles.push({
+      key: 'registry',
+      code: 'NO_MAJORITY',
+      text: `only ${pointer.keepers.length - missing.length} of the registry's ${pointer.keepers.length} keepers are here. Until a majority is, no actor can be created or recovered. Start ${names.join(', ')} again. If too many of their disks are gone for good, "mesh rescue" on one peer says what can be saved`,
+      over: "a majority of the registry's keepers is here again",
+    })
+  }
+  for (const [boot, { waitingFor, lacksKeepers }] of driver.recoveries()) {
+    // Accepting a loss is a command of the registry, so it needs the registry's own majority.
+    const canGiveUp = lacksKeepers && missing.length === 0
+    const help = canGiveUp
+      ? `. If their disks are gone for good, "mesh rescue ${boot}" says what can be saved`
+      : ''
+    const actors = `actors of ${nameOf(peerOfBoot(boot))}`
+    if (waitingFor)
+      troubles.push({
+        key: `recovery ${boot}`,
+        code: 'ACTORS_WAIT',
+        text: `${actors} wait: ${waitingFor}${help}`,
+        over: `${actors} do not wait any more`,
+      })
+  }
+  const letters = registry?.actors.get(DEAD_LETTERS)?.notice
+  if (letters !== undefined)
+    troubles.push({
+      key: 'dead letters',
+      code: 'DEAD_LETTERS',
+      text: letters,
+      over: 'there are no dead letters any more',
+    })
+  return [
+    ...troubles,
+    ...busyPeers(driver),
+    ...wrongClocks(driver),
+    ...damagedCopies(driver),
+    ...waitingActors(driver),
+    ...unintendedRisks(driver),
+  ].map((trouble) => ({
+    ...trouble,
+    text: withNames(trouble.text, nameOf),
+  }))
+}
+
+const busyPeers = (driver: MeshDriver): readonly Trouble[] =>
+  driver
+    .members()
+    .filter(({ liveness }) => liveness === 'busy')
+    .map(({ peer, description: { name } }) => ({
+      key: `busy ${peer}`,
+      code: 'PEER_BUSY',
+      text: `${name} is busy or frozen: its process is there, but does not answer. Calls to its actors wait, and the actors move after ${roughly(driver.settings.busyTimeoutMs)} of silence. When it continues, its own log names the cause`,
+      over: `${name} is not busy any more`,
+      afterMs: 0,
+    }))
+
+const wrongClocks = (driver: MeshDriver): readonly Trouble[] =>
+  live(driver).flatMap(({ peer, description: { name, clockAheadMs } }) =>
+    clockAheadMs === undefined
+      ? []
+      : {
+          key: `clock ${peer}`,
+          code: 'WRONG_CLOCK',
+          text: `the clock of ${name} is ${roughly(Math.abs(clockAheadMs))} ${clockAheadMs > 0 ? 'ahead of' : 'behind'} the mesh's time, so it gets no actors that another peer can run. Check "date -u" on all machines, and turn on NTP where it is wrong`,
+          over: `the clock of ${name} agrees with the others again, or that peer is gone`,
+        },
+  )
+
+const damagedCopies = (driver: MeshDriver): readonly Trouble[] =>
+  driver.damagedCopies().map((copy) => {
+    const command = copy.class === 'registry' ? 'mesh rescue' : `mesh rescue ${copy.writer}`
+    const when =
+      copy.holders.length > 0 ? 'If their disks are gone for good' : 'If actors wait because of that'
+    // Nobody can give up the journal of a boot that is still running.
+    const restart = copy.writer === driver.boot ? 'restart this peer. Then ' : ''
+    return {
+      key: 'damaged copies',
+      code: 'COPY_DAMAGED',
+      text: `${describeDamage(copy)}. ${when}, ${restart}"${command}" says what can be saved, and "mesh restore" goes back to a backup`,
+      over: 'all copies on this disk are sound again. If it damages more of them, replace it',
+    }
+  })
+
+const unintendedRisks = (driver: MeshDriver): readonly Trouble[] =>
+  risksOf(driver)
+    .filter(({ intended }) => !intended)
+    .map(({ text }) => ({
+      key: 'risks',
+      code: 'AT_RISK',
+      text,
+      over: 'the mesh is as safe again as it was set up to be',
+      afterMs: ALONE_MS,
+    }))
+
+/** A daemon only ever waits for its own peer, and the list of members shows whether that is away. */
+const isBound = ({ options }: ActorEntry): boolean => options.placement?.peer !== undefined
+
+/** `mesh status` names this many waiting actors; `mesh actors` lists all. */
+const WAITING_LISTED = 3
+
+function waitingActors(driver: MeshDriver): readonly Trouble[] {
+  let more = 0
+  const listed: string[] = []
+  for (const actor of driver.registry?.actors.unusual() ?? []) {
+    if (actor.status.kind !== 'running' || (isHomeless(actor) && isBound(actor))) continue
+    const blamed = actor.trials?.flatMap((trial) => trial.actor ?? []) ?? []
+    for (const name of new Set([...namesIn(actor), ...blamed])) {
+      const why =
+        isShard(name) && !isHomeless(actor) ? '' : whyItWaits(viewOf(driver.registry, name)!, driver)
+      if (why !== '' && listed.length < WAITING_LISTED) listed.push(why)
+      else if (why !== '') more += isShard(name) ? sizeOf(actor) - actor.census!.known.length : 1
+    }
+  }
+  if (more > 0) listed.push(`${more} more actors wait. "mesh actors" lists them`)
+  const trouble = { key: 'waiting', code: 'ACTORS_WAIT', over: 'no actor waits any more' }
+  return listed.map((text) => ({ ...trouble, text }))
+}
+
+/** Empty if it does not, or is about to get a home. */
+function whyItWaits(actor: ActorEntry, driver: MeshDriver): string {
+  const { key, trials = [], failures } = actor
+  if (isHalted(actor)) return `${key} waits: ${whyHalted(actor)}`
+  if (isHomeless(actor)) {
+    const why = driver.whyNoHome(key)
+    return why && `${key} waits for a home: ${why}`
+  }
+  const aside = trials.find(isSetAside)
+  if (aside !== undefined) return setAside(actor, aside)
+  return failures?.cause ? `${key} does not start: ${failures.cause}` : ''
+}

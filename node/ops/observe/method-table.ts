@@ -1,0 +1,136 @@
+// Counts runs, errors and times by method, from what one peer of this process publishes (api/channels.ts). It listens
+// from its creation until `stop`.
+
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { isReserved } from '../../actors/type/reserved.ts'
+import type { CallEnded, ChannelMessages, MethodRan } from '../../api/channels.ts'
+import { type MethodFigures, TIME_BOUNDS_MS, type Totals } from '../../api/figures.ts'
+import { ByMethod } from './by-method.ts'
+
+const MAX_ERROR_TEXT = 300
+/** The codes of errors come from the app, so they need a limit. Further ones are counted together. */
+const MAX_ERRORS = 20
+const OTHERS = 'OTHERS'
+const SAMPLE_MS = 5000
+/** Ten minutes. */
+const MAX_SAMPLES = 120
+
+type Sample = Omit<Totals, 'agoMs'> & { readonly at: number }
+
+interface Counts {
+  readonly type: string
+  readonly method: string
+  calls: number
+  readonly errors: Record<string, number>
+  lastError?: MethodFigures['lastError']
+  sumMs: number
+  maxMs: number
+  readonly buckets: number[]
+}
+
+export class MethodTable {
+  readonly #peer: string
+  readonly #methods = new ByMethod<Counts>((type, method) => {
+    const buckets = Array.from({ length: TIME_BOUNDS_MS.length + 1 }, () => 0)
+    return { type, method, calls: 0, errors: Object.create(null), sumMs: 0, maxMs: 0, buckets }
+  })
+  readonly #samples: Sample[] = [this.#sumsAt(performance.now())]
+
+  constructor(peer: string) {
+    this.#peer = peer
+    subscribe(RUNS, this.#ran)
+    subscribe(CALLS, this.#called)
+  }
+
+  stop(): void {
+    unsubscribe(RUNS, this.#ran)
+    unsubscribe(CALLS, this.#called)
+  }
+
+  /** To be called every second or so. Here and below, `now` is `performance.now()`. */
+  sample(now: number): void {
+    if (now - this.#samples.at(-1)!.at < SAMPLE_MS) return
+    if (this.#samples.push(this.#sumsAt(now)) > MAX_SAMPLES) this.#samples.shift()
+  }
+
+  trend(now: number): readonly Totals[] {
+    return [...this.#samples, this.#sumsAt(now)].map(({ at, ...sums }) => ({ agoMs: now - at, ...sums }))
+  }
+
+  #sumsAt(at: number): Sample {
+    const sums = { at, calls: 0, errors: 0, sumMs: 0 }
+    for (const { calls, errors, sumMs } of this.#methods.values) {
+      sums.calls += calls
+      sums.sumMs += sumMs
+      for (const count of Object.values(errors)) sums.errors += count
+    }
+    return sums
+  }
+
+  /** `running`: the runs that have not ended. */
+  figures(running: readonly Pick<MethodFigures, 'type' | 'method'>[]): readonly MethodFigures[] {
+    const now = new Map<Counts, number>()
+    for (const { type, method } of running) {
+      const counts = this.#countsOf(type, method)
+      if (counts !== undefined) now.set(counts, (now.get(counts) ?? 0) + 1)
+    }
+    return this.#methods.values.map((counts) => {
+      const { type, method, calls, errors, lastError, sumMs, maxMs, buckets } = counts
+      const times = { sumMs, maxMs, buckets: [...buckets] }
+      return {
+        type,
+        method,
+        calls,
+        errors: { ...errors },
+        running: now.get(counts) ?? 0,
+        times,
+        ...(lastError && { lastError }),
+      }
+    })
+  }
+
+  readonly #ran = (message: unknown): void => {
+    const { peer, type, name, method, by, durationMs, error, errorText } = message as MethodRan
+    const counts = peer === this.#peer ? this.#countsOf(type, method) : undefined
+    if (counts === undefined) return
+    counts.calls++
+    if (error !== undefined) {
+      countError(counts, error)
+      counts.lastError = {
+        name,
+        at: Date.now(),
+        text: errorText?.slice(0, MAX_ERROR_TEXT).toWellFormed() || error,
+      }
+    }
+    if (by === 'stream') return
+    counts.sumMs += durationMs
+    if (durationMs > counts.maxMs) counts.maxMs = durationMs
+    counts.buckets[bucketOf(durationMs)]!++
+  }
+
+  readonly #called = (message: unknown): void => {
+    const { peer, type, method, error, hasThrown } = message as CallEnded
+    if (error === undefined || hasThrown === true || peer !== this.#peer) return
+    const counts = this.#countsOf(type, method)
+    if (counts !== undefined) countError(counts, error)
+  }
+
+  #countsOf(type: string, method: string): Counts | undefined {
+    return isReserved(type) ? undefined : this.#methods.at(type, method)
+  }
+}
+
+const RUNS: keyof ChannelMessages = 'actor-mesh:execute'
+const CALLS: keyof ChannelMessages = 'actor-mesh:call'
+
+function countError({ errors }: Counts, error: string): void {
+  const isKnown = errors[error] !== undefined || Object.keys(errors).length < MAX_ERRORS
+  const as = isKnown ? error : OTHERS
+  errors[as] = (errors[as] ?? 0) + 1
+}
+
+function bucketOf(durationMs: number): number {
+  let index = 0
+  while (index < TIME_BOUNDS_MS.length && durationMs > TIME_BOUNDS_MS[index]!) index++
+  return index
+}

@@ -1,0 +1,311 @@
+// The answers of `status()` and `members()`, and the status of an actor: the registry and the view in the app's terms.
+
+import { generationOf, withinGeneration } from '../../../mesh/generation.ts'
+import {
+  type ActorKey,
+  type BootId,
+  indexOfShard,
+  nameOfActor,
+  type PeerId,
+  peerOfBoot,
+  typeOfActor,
+} from '../../../mesh/ids.ts'
+import type { Keeper } from '../../../mesh/log-types.ts'
+import type { PeerDescription } from '../../../mesh/membership/types.ts'
+import { knownNames, withNames } from '../../../mesh/peer-names.ts'
+import { isExpelled, memberOf } from '../../../mesh/registry/access.ts'
+import { livingIn, sizeOf } from '../../../mesh/registry/actor-table.ts'
+import { wholeKeepers } from '../../../mesh/registry/archived.ts'
+import { sameClass } from '../../../mesh/registry/class.ts'
+import { isHalted, whyHalted } from '../../../mesh/registry/endings.ts'
+import { memberEntry, viewOf } from '../../../mesh/registry/shards.ts'
+import { isSetAside } from '../../../mesh/registry/trials.ts'
+import type { ActorEntry, Source } from '../../../mesh/registry/types.ts'
+import { amountOf, type Resources } from '../../../mesh/resources.ts'
+import { START, setAside } from '../../actors/activation/trials.ts'
+import type { Runtime } from '../../actors/runtime.ts'
+import { isReserved } from '../../actors/type/reserved.ts'
+import type { MemberStatus, MissingLink, NodeStatus, ResourceStatus } from '../../api/node.ts'
+import type { ActorStatus, GroupStatus, PeerRef } from '../../api/status.ts'
+import type { MeshDriver } from '../../driver/driver.ts'
+import { live, missingRegistryKeepers } from '../../driver/presence.ts'
+import { encryptionStatus } from '../../encryption-key.ts'
+import type { LibP2pNetwork } from '../../net/transport/index.ts'
+import { isHomeless } from './mesh-troubles.ts'
+import { missingLinks } from './missing-links.ts'
+import { relayedLinks } from './relayed-links.ts'
+import { risksOf, unsoundCopiesOf } from './risks.ts'
+import type { Warnings } from './warnings.ts'
+
+export interface StatusParts {
+  readonly name: string
+  /** On the driver's clock. */
+  readonly startedAt: number
+  readonly driver: MeshDriver
+  readonly network: Pick<LibP2pNetwork, 'missing'>
+  readonly runtime: Runtime
+  readonly warnings: Pick<Warnings, 'full'>
+}
+
+export function peerRef(driver: MeshDriver, peer: PeerId): PeerRef {
+  const name =
+    driver.members().find((member) => member.peer === peer)?.description.name ??
+    driver.registry?.peers.get(peer)?.name
+  return { peerId: peer, name: name ?? peer.slice(-8) }
+}
+
+export function nodeStatus(parts: StatusParts): NodeStatus {
+  const { name, startedAt, driver, warnings } = parts
+  const { registry, pointer } = driver
+  const head = driver.head()
+  const { rss, heapUsed } = process.memoryUsage()
+  const groups = [...(registry?.actors.values() ?? [])]
+  const encryption = registry && encryptionStatus(registry)
+  return {
+    peerId: driver.self,
+    name,
+    boot: driver.boot,
+    meshId: pointer?.meshId ?? '',
+    head: head ? peerRef(driver, head) : null,
+    isHead: driver.isHead,
+    generation: generationOf(pointer?.term ?? 0),
+    term: pointer ? withinGeneration(pointer.term) : -1,
+    members: live(driver).length,
+    actorsHere: livingIn(groups.filter(({ home }) => home === driver.boot)),
+    actorsTotal: livingIn(groups),
+    countsComplete: areCountsComplete(driver),
+    resources: resourcesOf(driver, driver.boot, registry?.peers.get(driver.self)?.resources),
+    registryKeepers: pointer?.keepers.length ?? 0,
+    registrySafe: driver.registrySafe,
+    admitted: driver.admitted,
+    ...(encryption && { encryption }),
+    missingLinks: missingLinksOf(parts),
+    relayedLinks: relayedLinks(driver.members()),
+    unsoundCopies: unsoundCopiesOf(driver),
+    risks: risksOf(driver),
+    warnings: warnings.full,
+    uptimeMs: Math.round(driver.now - startedAt),
+    memory: { rss, heapUsed },
+    messages: driver.messages,
+  }
+}
+
+/** The last births at a lost host are counted when the next home reads its journal (cleaner L2). */
+function areCountsComplete({ admitted, hearsHead, registry }: MeshDriver): boolean {
+  if (!admitted || !hearsHead || registry === undefined) return false
+  const isUnread = ({ journal }: Source): boolean => {
+    const { status, archive } = registry.journals.get(journal)!
+    return status.kind === 'sealed' && archive === undefined
+  }
+  return registry.actors
+    .values()
+    .every(
+      ({ census, home, sources }) =>
+        !census ||
+        ((home === null || registry.boots.get(home)?.status === 'live') && !sources.some(isUnread)),
+    )
+}
+
+export const missingLinksOf = ({
+  driver,
+  network,
+}: Pick<StatusParts, 'driver' | 'network'>): readonly MissingLink[] =>
+  missingLinks({
+    self: driver.self,
+    members: driver.members(),
+    dials: network.missing(),
+    refOf: (peer) => peerRef(driver, peer),
+  })
+
+export function memberStatuses(driver: MeshDriver): MemberStatus[] {
+  const head = driver.head()
+  const { now } = driver
+  const relayTo = (peer: PeerId): Pick<MemberStatus, 'relay'> => {
+    const relay = driver.reach().relayBetween(driver.self, peer)
+    return relay ? { relay: peerRef(driver, relay) } : {}
+  }
+  const hosted = Map.groupBy(driver.registry?.actors.values() ?? [], ({ home }) => home)
+  const { registry } = driver
+  const nameOf = knownNames(driver)
+  const rightsOf = (peer: PeerId): Pick<MemberStatus, 'role' | 'invitedBy'> => {
+    const [role, by] = [driver.roleOf(peer), registry && memberOf(registry, peer)?.invitedBy]
+    return { ...(role && { role }), ...(by && { invitedBy: { peerId: by, name: nameOf(by) } }) }
+  }
+  // The registry decides what a peer is used for. Gossip can still have what it offered before its admission.
+  const dutiesOf = (
+    peer: PeerId,
+    boot: BootId,
+    offer: PeerDescription,
+  ): Pick<MemberStatus, 'host' | 'keep'> => {
+    const entry = registry?.peers.get(peer)
+    const { canHost, canKeep } = entry?.boot === boot ? entry : offer
+    return { host: canHost, keep: canKeep }
+  }
+  const seen = driver.members().map(
+    ({ peer, boot, liveness, since, description }): MemberStatus => ({
+      peerId: peer,
+      name: description.name,
+      liveness,
+      ...(driver.registry && isExpelled(driver.registry, peer) && { expelled: true }),
+      ...rightsOf(peer),
+      self: peer === driver.self,
+      head: peer === head,
+      addresses: description.addresses,
+      ...relayTo(peer),
+      labels: description.labels,
+      resources: resourcesOf(driver, boot, description.resources),
+      types: description.types.filter((type) => !isReserved(type)),
+      actors: livingIn(hosted.get(boot) ?? []),
+      ...dutiesOf(peer, boot, description),
+      ...(description.keyId !== undefined && { keyId: description.keyId }),
+      sinceMs: Math.max(0, Math.round(now - since)),
+    }),
+  )
+  // Every key that can open a link is listed, whether gossip knows it or not.
+  const isSeen = new Set(seen.map(({ peerId }) => peerId))
+  const unseen = (registry?.access.members ?? [])
+    .filter(({ peer }) => !isSeen.has(peer))
+    .map(({ peer, name }): MemberStatus => {
+      const entry = registry?.peers.get(peer)
+      return {
+        peerId: peer,
+        name,
+        liveness: entry ? 'dead' : 'left',
+        ...rightsOf(peer),
+        self: false,
+        head: peer === head,
+        addresses: entry?.addresses ?? [],
+        labels: entry?.labels ?? {},
+        resources: {},
+        types: [],
+        actors: livingIn((entry && hosted.get(entry.boot)) ?? []),
+        host: entry?.canHost === true,
+        keep: entry?.canKeep === true,
+        sinceMs: 0,
+      }
+    })
+  return [...seen, ...unseen]
+}
+
+function resourcesOf(
+  driver: MeshDriver,
+  boot: BootId,
+  offered: Resources = {},
+): Readonly<Record<string, ResourceStatus>> {
+  const used = driver.registry?.actors.at(boot).resources ?? {}
+  return Object.fromEntries(
+    Object.entries(offered).map(([name, amount]) => [name, { offered: amount, used: amountOf(used, name) }]),
+  )
+}
+
+/** Undefined if this peer knows neither the actor nor its shard. */
+export function actorStatusOf(
+  driver: MeshDriver,
+  runtime: Runtime,
+  actor: ActorKey,
+): ActorStatus | undefined {
+  const entry = viewOf(driver.registry, actor)
+  return entry && actorStatus(entry, driver, runtime)
+}
+
+export function groupStatuses(driver: MeshDriver, runtime: Runtime): readonly GroupStatus[] {
+  const { registry } = driver
+  if (registry === undefined) return []
+  const single = (entry: ActorEntry): GroupStatus => {
+    const { name, durable: _, unsaved: __, ...status } = actorStatus(entry, driver, runtime)
+    return { ...status, count: 1, names: [name] }
+  }
+  return [...registry.actors.values()].flatMap((group) => {
+    const { key, census, trials = [] } = group
+    if (census === undefined) return single(group)
+    const member = (actor: ActorKey): GroupStatus => single(memberEntry(group, { ...group, actor }))
+    // What is set aside concerns one member, and not its shard.
+    const aside = new Set(trials.filter(isSetAside).flatMap(({ actor }) => actor ?? []))
+    const names = census.known.filter((actor) => !aside.has(actor)).map(nameOfActor)
+    const count = Math.max(names.length, sizeOf(group) - aside.size)
+    const shard = { index: indexOfShard(key), of: registry.actors.shards }
+    return [{ ...member(key), shard, count, names }, ...[...aside].map(member)]
+  })
+}
+
+export function actorStatus(actor: ActorEntry, driver: MeshDriver, runtime: Runtime): ActorStatus {
+  const waiting =
+    isHomeless(actor) || (actor.status.kind === 'running' && (isHalted(actor) || doesNotStart(actor)))
+  const cause = causeOf(actor, waiting, driver, runtime)
+  return {
+    type: typeOfActor(actor.key),
+    name: nameOfActor(actor.key),
+    status: waiting ? 'waiting' : actor.status.kind,
+    peer: actor.home ? peerRef(driver, peerOfBoot(actor.home)) : null,
+    epoch: actor.epoch,
+    restarts: actor.restarts,
+    ...(cause ? { cause } : {}),
+    keepers: keepersOf(driver, actor).map(({ peer }) => peerRef(driver, peer)),
+    keepersWanted: actor.options.class.keepers,
+    ...(actor.options.placement?.peer && { daemonOf: actor.options.placement.peer }),
+    ...(actor.home === driver.boot ? runtime.savedOf(actor.key) : undefined),
+  }
+}
+
+function causeOf(actor: ActorEntry, waiting: boolean, driver: MeshDriver, runtime: Runtime): string {
+  if (actor.status.kind === 'dead') return actor.status.cause
+  if (waiting && isHalted(actor)) return whyHalted(actor)
+  const [aside] = actor.trials?.filter(isSetAside) ?? []
+  if (aside !== undefined && !isHomeless(actor)) return setAside(actor, aside)
+  if (waiting && doesNotStart(actor)) return actor.failures?.cause ?? ''
+  if (waiting) return driver.whyNoHome(actor.key)
+  if (actor.home === driver.boot) return runtime.problemOf(actor.key)
+  return actor.home ? causeOfLost(actor.home, driver) : ''
+}
+
+/** Why actors on that boot do not answer; empty if no reason is known. */
+function causeOfLost(home: BootId, driver: MeshDriver): string {
+  const here = new Set(live(driver).map(({ peer }) => peer))
+  const peer = peerOfBoot(home)
+  const nameOf = knownNames(driver)
+  const name = nameOf(peer)
+  // This comes first: a head that has lost its majority still remembers recoveries, but cannot finish any.
+  if (!here.has(peer) && missingRegistryKeepers(driver).length > 0)
+    return `its host ${name} is lost, and so is the majority of the registry. "mesh status" says what to do`
+  const waiting = driver.recoveries().get(home)?.waitingFor
+  if (waiting) return withNames(waiting, nameOf)
+  if (here.has(peer)) return ''
+  const head = driver.head()
+  return head === undefined || head === driver.self
+    ? `its host ${name} is lost and being recovered`
+    : `its host ${name} is lost and being recovered. "mesh status" on ${nameOf(head)} says what is missing`
+}
+
+const doesNotStart = ({ failures, trials }: ActorEntry): boolean =>
+  (failures !== undefined && failures.cause !== '') ||
+  trials?.some((trial) => isSetAside(trial) && trial.method === START.method) === true
+
+/**
+ * The keepers that have everything that a recovery of the actor would need. Between a change of home or of keepers and
+ * the next copy, this can be more than one journal. Then only peers that keep all of them count.
+ * Archives are spread over the mesh for good, so no peer needs to have them all. The part that is worst off counts.
+ */
+function keepersOf(driver: MeshDriver, actor: ActorEntry): readonly Keeper[] {
+  const { registry } = driver
+  if (registry === undefined) return []
+  const own = [...registry.journals.values()].filter(
+    ({ boot, class: of, status }) =>
+      boot === actor.home && status.kind === 'open' && sameClass(of, actor.options.class),
+  )
+  const sources = actor.sources.flatMap(({ journal }) => registry.journals.get(journal) ?? [])
+  const [first, ...others] = [...own, ...sources]
+    .filter(({ archive }) => !archive)
+    .map(({ keepers }) => keepers)
+  const inAll = ({ store }: Keeper): boolean =>
+    others.every((keepers) => keepers.some((keeper) => keeper.store === store))
+  // A peer that returned without its disk keeps nothing until it is chosen as a keeper again.
+  const hasDisk = ({ peer, store }: Keeper): boolean => (registry.peers.get(peer)?.store ?? store) === store
+  const archives = sources.filter(({ archive }) => archive).map(wholeKeepers)
+  const parts = [...(first ? [first.filter(inAll)] : []), ...archives].map((part) => part.filter(hasDisk))
+  if (parts.length < 2) return parts[0] ?? []
+  const here = new Set(live(driver).map(({ peer }) => peer))
+  const copies = (part: readonly Keeper[]): number => part.filter(({ peer }) => here.has(peer)).length
+  return parts.reduce((worst, part) =>
+    (copies(part) - copies(worst) || worst.length - part.length) < 0 ? part : worst,
+  )
+}

@@ -1,0 +1,159 @@
+// Whether a machine may be ended now. Gossip is seconds late, which is good enough for a warning, but not for a program
+// that acts on the answer at once. So this file gathers fresh facts, and risks.ts judges them.
+//
+//  D1 An answer rests only on what was heard after the question: the head has confirmed the registry, and each peer that
+//     hosts or keeps has answered. So a loss counts before the mesh has noticed it.
+//  D2 A copy counts only if its keeper says that it has all that was acknowledged before the question.
+//  D3 A peer that has begun to serve does not stop for a mere risk. Before that, it waits for what the mesh mends by itself.
+//  D4 A peer serves only while a head with a majority answers it, and most actors have the copies that they need.
+
+import { anything, count, list, object, text, tuple } from '../../../checkpoint/shapes.ts'
+import { SharedRun } from '../../../checkpoint/store/shared-run.ts'
+import type { BootId, LogKey, PeerId } from '../../../mesh/ids.ts'
+import { isLive, isLost } from '../../../mesh/membership/facts.ts'
+import { majorityLength } from '../../../mesh/quorum.ts'
+import { isOnDisks } from '../../../mesh/registry/archived.ts'
+import type { PeerEntry } from '../../../mesh/registry/types.ts'
+import type { MeshDriver } from '../../driver/driver.ts'
+import { question } from '../../driver/mesh-handle.ts'
+import type { Clock } from '../../ports.ts'
+import { sleep } from '../../timing.ts'
+import { type Obstacle, obstaclesOf, outageOf } from './risks.ts'
+
+/** For all steps of a check together, so that it ends within the five seconds of a usual probe. */
+const CHECK_MS = 4000
+/** Under load, the last copy always lacks the newest blocks. It has this long to get them. */
+const LAG_MS = 200
+
+interface Copies {
+  readonly boot: BootId
+  readonly lengths: readonly (readonly [LogKey, number])[]
+}
+
+export const COPIES = question(
+  'copies',
+  anything,
+  object<Copies>({ boot: text(), lengths: list(tuple(text(), count)) }),
+  'call',
+)
+
+/** The copies of each boot that has answered. */
+type Survey = ReadonlyMap<BootId | undefined, ReadonlyMap<LogKey, number>>
+
+const passing = (text: string): Obstacle => ({ text, isPassing: true })
+
+export class Readiness {
+  readonly #driver: MeshDriver
+  readonly #clock: Clock
+  readonly #isEnding: () => boolean
+  readonly #checks = new SharedRun(() => this.#check()) // D1
+  #hasServed = false
+
+  constructor(driver: MeshDriver, clock: Clock, isEnding: () => boolean) {
+    this.#driver = driver
+    this.#clock = clock
+    this.#isEnding = isEnding
+    driver.answer(COPIES, () => ({
+      boot: driver.boot,
+      // There can be thousands of archives, and the registry knows who has them.
+      lengths: driver.soundCopies().filter(([log]) => {
+        const journal = driver.registry?.journals.get(log)
+        return journal === undefined || !isOnDisks(journal)
+      }),
+    }))
+  }
+
+  /** Why this peer does not take part in its mesh. Here and below: a sentence, or undefined if all is well. */
+  get whyAbsent(): string | undefined {
+    if (this.#isEnding()) return 'the peer is leaving its mesh'
+    return this.#driver.admitted
+      ? undefined
+      : 'the mesh has not admitted this peer yet. Its log says what it waits for'
+  }
+
+  /** Why the mesh could not bear the loss of some other peer now. */
+  async whyNotReady(): Promise<string | undefined> {
+    return (await this.#checks.request())[0]?.text
+  }
+
+  /** Why this peer should get no requests. A rolling deployment that knows only this answer waits for the copies, too. */
+  async whyNotServing(): Promise<string | undefined> {
+    const why = this.#hasServed // D3
+      ? (this.whyAbsent ?? (await this.#whyNoHead()))
+      : (await this.#checks.request()).find(({ isPassing }) => isPassing)?.text
+    return why ?? outageOf(this.#driver) // D4
+  }
+
+  #whyNoHead(): Promise<string | undefined> {
+    return this.#driver.catchUp(CHECK_MS).then(
+      () => undefined,
+      () => 'no head answers. If that lasts, "mesh status" says what to do',
+    )
+  }
+
+  async #check(): Promise<readonly Obstacle[]> {
+    const found = this.whyAbsent === undefined ? await this.#obstacles() : []
+    if (this.whyAbsent !== undefined) return [passing(this.whyAbsent)]
+    this.#hasServed ||= !found.some(({ isPassing }) => isPassing)
+    return found
+  }
+
+  async #obstacles(): Promise<readonly Obstacle[]> {
+    const deadline = this.#clock.now() + CHECK_MS
+    const noHead = await this.#whyNoHead() // D1
+    if (noHead !== undefined) return [passing(noHead)]
+    const first = await this.#survey(deadline)
+    const found = this.#judge(first, first)
+    if (!found.some(({ isPassing }) => isPassing) || this.#clock.now() + LAG_MS >= deadline) return found
+    await sleep(this.#clock, LAG_MS)
+    return this.#judge(first, await this.#survey(deadline))
+  }
+
+  /** The peers that host or keep, and that the registry has not given up. */
+  #working(): readonly PeerEntry[] {
+    const { peers, boots } = this.#driver.registry!
+    return [...peers.values()].filter(
+      ({ boot, canHost, canKeep }) => (canHost || canKeep) && boots.get(boot)?.status === 'live',
+    )
+  }
+
+  async #survey(deadline: number): Promise<Survey> {
+    const leftMs = Math.max(0, deadline - this.#clock.now())
+    const lost = new Set(
+      this.#driver.members().flatMap(({ boot, liveness }) => (isLost(liveness) ? boot : [])),
+    )
+    const answers = this.#working().map(async ({ peer, boot }) => {
+      if (lost.has(boot)) return [] // waiting for it would use up the time
+      const answer = await this.#driver.ask(peer, COPIES, undefined, leftMs).catch(() => undefined)
+      return answer?.boot === boot ? [[boot, new Map(answer.lengths)] as const] : []
+    })
+    return new Map((await Promise.all(answers)).flat())
+  }
+
+  /** `first` shows what was acknowledged, and `last` who has it. */
+  #judge(first: Survey, last: Survey): readonly Obstacle[] {
+    const { peers, journals } = this.#driver.registry!
+    const members = new Map(this.#driver.members().map((member) => [member.boot, member]))
+    const ofPeers = this.#working().flatMap(({ boot, name, leaving }) => {
+      const member = members.get(boot)
+      const hasAnswered = first.has(boot) && last.has(boot) // D1
+      // Its recovery may wait for a person. If it does not, its journals say so below.
+      if (!member || isLost(member.liveness))
+        return { text: `${name} is lost, and not recovered yet`, isPassing: hasAnswered }
+      if (!isLive(member.liveness) || !hasAnswered) return passing(`${name} does not answer`)
+      return leaving ? passing(`${name} is still handing over`) : []
+    })
+    const lengthAt = (survey: Survey, peer: PeerId, log: LogKey): number =>
+      survey.get(peers.get(peer)?.boot)?.get(log) ?? -1
+    const ofCopies = obstaclesOf(this.#driver, (peer, { key, keepers }) => {
+      const journal = journals.get(key)
+      if (journal && isOnDisks(journal)) return !last.has(peers.get(peer)?.boot)
+      const acknowledged =
+        journal && journal.status.kind !== 'open'
+          ? journal.status.length
+          : Math.max(0, majorityLength(keepers.map((keeper) => lengthAt(first, keeper.peer, key))))
+      return lengthAt(last, peer, key) < acknowledged // D2
+    })
+    return [...ofPeers, ...ofCopies]
+  }
+}

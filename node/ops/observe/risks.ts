@@ -1,0 +1,409 @@
+// What one more lost peer would stop or lose. Status, warnings, the page and the metrics all take it from here. It needs
+// only the registry and the gossip, so every peer gives the same answer.
+//
+// There are two kinds: a log that would lack a majority of its keepers, and actors that would find no other home.
+
+import {
+  type BootId,
+  compareIds,
+  type LogKey,
+  type PeerId,
+  peerOfBoot,
+  typeOfActor,
+} from '../../../mesh/ids.ts'
+import type { JournalClass, Keeper } from '../../../mesh/log-types.ts'
+import { Reach } from '../../../mesh/membership/reach.ts'
+import type { Member } from '../../../mesh/membership/types.ts'
+import { knownNames } from '../../../mesh/peer-names.ts'
+import { type HostCandidate, hasRoom, isOpen, suits } from '../../../mesh/placement/fit.ts'
+import { goesOnAlone, mayKeep } from '../../../mesh/placement/keepers.ts'
+import { majority, meetsEveryMajority } from '../../../mesh/quorum.ts'
+import { livingIn } from '../../../mesh/registry/actor-table.ts'
+import { isOnDisks, wholeKeepers } from '../../../mesh/registry/archived.ts'
+import { sameClass } from '../../../mesh/registry/class.ts'
+import type { ActorEntry, JournalEntry, RegistryState } from '../../../mesh/registry/types.ts'
+import { KV_TYPE } from '../../actors/kv/shard.ts'
+import { isReserved } from '../../actors/type/reserved.ts'
+import type { Risk } from '../../api/status.ts'
+import type { MeshHandle } from '../../driver/mesh-handle.ts'
+import { live } from '../../driver/presence.ts'
+
+/** The fewest keepers that can lose one. */
+const SAFE_KEEPERS = 3
+/** A sentence names this many peers or types. */
+const MOST_NAMED = 5
+
+const REGISTRY = 'the registry'
+const BEING_COPIED = 'actors that are being copied'
+
+interface Seen {
+  readonly registry: RegistryState
+  readonly here: ReadonlyMap<PeerId, Member>
+  readonly reach: Reach
+  readonly nameOf: (peer: string) => string
+  readonly lacks?: Lacks
+}
+
+/** Whether a keeper lacks a part of a log, for a caller who knows that better than the gossip. */
+type Lacks = (peer: PeerId, log: Pick<Log, 'key' | 'keepers'>) => boolean
+
+/** A reason not to end another peer. */
+export interface Obstacle {
+  readonly text: string
+  /** The mesh removes it by itself. */
+  readonly isPassing: boolean
+}
+
+/** Findings with the same `why` become one sentence. */
+interface Finding {
+  /** The loss of any one of them is enough. */
+  readonly peers: readonly PeerId[]
+  readonly mayLoseData: boolean
+  readonly what: readonly string[]
+  /** The cause, and what to do about it. */
+  readonly why: string
+  readonly intended: boolean
+  /** The mesh mends it by itself. */
+  readonly isPassing?: boolean
+}
+
+interface Log {
+  readonly key: LogKey
+  readonly what: readonly string[]
+  /** The mesh replaces its lost keepers: it is open, or an archive. */
+  readonly isRenewed: boolean
+  /** For an archive: the keepers that have all of it. */
+  readonly whole?: readonly Keeper[]
+  /** The one of two keepers that can do without the other. */
+  readonly alone?: Keeper | undefined
+  readonly writer: PeerId
+  readonly keepers: readonly Keeper[]
+  readonly class: JournalClass
+}
+
+/** Undefined while this peer has not seen the registry. */
+function look(mesh: MeshHandle): { readonly seen: Seen; readonly logs: readonly Log[] } | undefined {
+  const { registry, pointer } = mesh
+  if (!registry || !pointer) return undefined
+  const members = live(mesh)
+  const here = new Map(members.map((member) => [member.peer, member]))
+  const seen: Seen = { registry, here, reach: new Reach(members), nameOf: knownNames(mesh) }
+  const archived = contentOfArchives(registry)
+  const logs: readonly Log[] = [
+    {
+      key: pointer.key,
+      what: [REGISTRY],
+      isRenewed: true,
+      writer: peerOfBoot(pointer.writer),
+      keepers: pointer.keepers,
+      class: { keepers: Math.max(SAFE_KEEPERS, registry.copies) },
+    },
+    ...[...registry.journals.values()].map((journal) => ({
+      ...journal,
+      what: journal.archive ? [...archived.get(journal.key)!] : contentOf(journal, registry),
+      isRenewed: journal.status.kind === 'open' || journal.archive !== undefined,
+      // The keepers of a new archive need a moment to report their copies, and that is no risk.
+      ...(isOnDisks(journal) && { whole: wholeKeepers(journal) }),
+      writer: peerOfBoot(journal.boot),
+      alone: goesOnAlone(journal.keepers, pointer.keepers),
+    })),
+  ]
+  return { seen, logs }
+}
+
+/**
+ * A sentence for each keeper that is there, but whose copies do not count yet. With enough other keepers, that is no
+ * risk.
+ */
+export function unsoundCopiesOf(mesh: MeshHandle): readonly string[] {
+  const found = look(mesh)
+  if (found === undefined) return []
+  const { seen, logs } = found
+  const sentences = logs.flatMap((log) =>
+    log.keepers.flatMap((keeper) => {
+      const flaw = log.what.length > 0 && flawOf(keeper, log, seen)
+      return flaw === 'behind' || flaw === 'damaged' ? `${seen.nameOf(keeper.peer)} ${FLAWS[flaw][0]}` : []
+    }),
+  )
+  return [...new Set(sentences)].sort()
+}
+
+/** Empty if the mesh survives the loss of any one peer, and while this peer has not seen the registry. */
+export function risksOf(mesh: MeshHandle): readonly Risk[] {
+  const found = look(mesh)
+  if (found === undefined) return []
+  const { seen, logs } = found
+  const { registry } = seen
+  const keeping = [...registry.peers.values()].filter(({ canKeep }) => canKeep)
+  // One peer, perhaps with others that only call or host, is a way to run a mesh. The last of several is not.
+  if (keeping.length !== 1 || leftKeepers(registry).length > 0)
+    return inSentences([...logs.flatMap((log) => ofLog(log, seen)), ...ofHomes(seen)], seen)
+  const { peer } = keeping[0]!
+  const name = seen.nameOf(peer)
+  const text = `only ${name} keeps copies. While it is down, actors wait, and if its disk is lost, so are they. Make backups, or run three peers`
+  const ofHosts = ofHomes(seen).filter(({ peers }) => !peers.includes(peer))
+  return [{ peers: [{ peerId: peer, name }], text }, ...inSentences(ofHosts, seen)].map((risk) => ({
+    ...risk,
+    intended: true,
+  }))
+}
+
+/** The risks that the end of another peer would meet, except those that a class has asked for, and all copies under way. */
+export function obstaclesOf(mesh: MeshHandle, lacks: Lacks): readonly Obstacle[] {
+  const found = look(mesh)!
+  const seen = { ...found.seen, lacks }
+  // A recovery has to seal the journals without actors, too.
+  const logs = found.logs.map((log) => (log.what.length > 0 ? log : { ...log, what: ['a recovery'] }))
+  const findings = [...logs.flatMap((log) => ofLog(log, seen)), ...ofHomes(seen)].filter(
+    ({ intended, isPassing, peers }) =>
+      !intended && (isPassing || peers.length !== 1 || peers[0] !== mesh.self),
+  )
+  return [...Map.groupBy(findings, ({ isPassing = false }) => isPassing)].flatMap(([isPassing, alike]) =>
+    inSentences(alike, seen).map(({ text }) => ({ text, isPassing })),
+  )
+}
+
+/**
+ * Says that half of the actors, or more, wait for peers that are away. Fewer are no reason to turn away the requests for
+ * all others.
+ */
+export function outageOf(mesh: MeshHandle): string | undefined {
+  const { seen, logs } = look(mesh)!
+  const { registry, here } = seen
+  const unreadable = new Set<LogKey>()
+  const unrecoverable = new Set<BootId>()
+  for (const log of logs) {
+    const journal = registry.journals.get(log.key)
+    if (journal === undefined) continue
+    const flaws = (log.whole ?? log.keepers).map((keeper) => flawOf(keeper, log, seen))
+    const present = flaws.filter((flaw) => flaw !== 'lost' && flaw !== 'new disk')
+    if (here.get(log.writer)?.boot === journal.boot) continue // It has a copy, and replaces lost keepers.
+    if (present.length === 0) unreadable.add(log.key)
+    const witnesses = present.filter((flaw) => flaw !== 'damaged').length
+    if (
+      journal.status.kind === 'open'
+        ? witnesses < meetsEveryMajority(flaws.length)
+        : present.length === 0 && !journal.archive
+    )
+      unrecoverable.add(journal.boot)
+  }
+  const hasHost = [...here.keys()].some((peer) => registry.peers.get(peer)?.canHost)
+  const waits = ({ home, sources }: ActorEntry): boolean =>
+    !hasHost ||
+    (home !== null && unrecoverable.has(home)) ||
+    sources.some(({ journal }) => unreadable.has(journal))
+  const groups = [...registry.actors.values()]
+  const [waiting, all] = [livingIn(groups.filter(waits)), livingIn(groups)]
+  if (waiting === 0 || 2 * waiting < all) return undefined
+  return `${waiting} of ${all} actors wait for peers that are away. "mesh status" says what to do`
+}
+
+function inSentences(findings: readonly Finding[], { nameOf }: Seen): readonly Risk[] {
+  const risks = [...Map.groupBy(findings, ({ why }) => why)].map(([why, alike]): Risk => {
+    const peers = [...new Set(alike.flatMap(({ peers }) => peers))].sort()
+    const lost = peers.length > 0 ? ` (${listed(peers.map(nameOf), 'or')})` : ''
+    const harm = alike.some(({ mayLoseData }) => mayLoseData) ? 'could take the last copy of' : 'would stop'
+    const what = alike.flatMap((finding) => finding.what)
+    return {
+      peers: peers.map((peerId) => ({ peerId, name: nameOf(peerId) })),
+      text: `one more loss${lost} ${harm} ${listed(what)}: ${why}`,
+      intended: alike[0]!.intended,
+    }
+  })
+  return risks.sort((a, b) => compareIds(a.text, b.text))
+}
+
+const leftKeepers = ({ access }: RegistryState): readonly PeerId[] =>
+  access.members.flatMap(({ peer, left }) => (left?.kept ? peer : []))
+
+/** Whose state may be in the journal. Empty if nobody's is. */
+function contentOf(journal: JournalEntry, { actors }: RegistryState): readonly string[] {
+  if (journal.status.kind === 'open')
+    return actors
+      .alikeAt(journal.boot)
+      .flatMap(({ type, options }) => (sameClass(options.class, journal.class) ? titleOf(type) : []))
+  // Their homes are copying the others into open journals. Nobody does that for an actor without a home.
+  const waiting = actors
+    .unusual()
+    .filter(({ home, sources }) => home === null && sources.some((source) => source.journal === journal.key))
+  return waiting.length > 0 ? waiting.map(({ key }) => titleOf(typeOfActor(key))) : [BEING_COPIED]
+}
+
+/** The same for all archives, in one pass over the groups. */
+function contentOfArchives({ actors, journals }: RegistryState): ReadonlyMap<LogKey, ReadonlySet<string>> {
+  const titles = new Map<LogKey, Set<string>>()
+  for (const { key, archive } of journals.values()) if (archive) titles.set(key, new Set())
+  if (titles.size === 0) return titles
+  for (const { key, sources } of actors.values()) {
+    const title = titleOf(typeOfActor(key))
+    for (const { journal } of sources) titles.get(journal)?.add(title)
+  }
+  return titles
+}
+
+function titleOf(type: string): string {
+  if (!isReserved(type)) return `${type} actors`
+  return type === KV_TYPE ? 'the key-value store' : "the mesh's own actors"
+}
+
+function ofLog(log: Log, seen: Seen): readonly Finding[] {
+  const sound = log.keepers.filter((keeper) => !flawOf(keeper, log, seen)).map(({ peer }) => peer)
+  // Whichever of them writes or recovers the log has to reach a majority.
+  const areEnough = (peers: readonly PeerId[]): boolean =>
+    peers.some(
+      (one) =>
+        one === log.alone?.peer ||
+        peers.filter((other) => !seen.reach.areApart(one, other)).length >= majority(log.keepers.length),
+    )
+  const needed = sound.filter((lost) => !areEnough(sound.filter((peer) => peer !== lost)))
+  if (log.what.length === 0 || (needed.length === 0 && sound.length > 0)) return []
+  // Every peer follows the registry, so a rescue finds copies of it beyond its keepers.
+  const mayLoseData = log.what[0] !== REGISTRY && (sound.length === 1 || !areEnough(sound))
+  return [{ peers: needed, mayLoseData, what: log.what, ...whyTooFew(log, sound, seen) }]
+}
+
+type Flaw = 'lost' | 'left' | 'new disk' | 'damaged' | 'behind'
+
+/** Why a keeper's copy does not count. */
+function flawOf(
+  { peer, store }: Keeper,
+  { key, writer, keepers, whole }: Log,
+  { registry, here, lacks }: Seen,
+): Flaw | undefined {
+  const member = here.get(peer)
+  const entry = registry.peers.get(peer)
+  if (entry?.leaving && registry.boots.get(entry.boot)?.planned) return 'left'
+  if (member === undefined) return 'lost'
+  if (member.description.store !== store) return 'new disk'
+  if (member.description.damaged) return 'damaged'
+  const isIt = (keeper: Keeper): boolean => keeper.store === store
+  if (keepers.some(isIt) && lacks?.(peer, { key, keepers })) return 'behind'
+  if (whole) return keepers.some(isIt) && !whole.some(isIt) ? 'behind' : undefined
+  return here.get(writer)?.behind?.some((copy) => copy.log === key && copy.peer === peer)
+    ? 'behind'
+    : undefined
+}
+
+/** What is said of one peer, and of several. */
+const FLAWS: Readonly<Record<Flaw, readonly [string, string]>> = {
+  lost: ['is lost', 'are lost'],
+  left: ['has stopped', 'have stopped'],
+  'new disk': ['has lost its disk', 'have lost their disks'],
+  damaged: ['has damaged copies', 'have damaged copies'],
+  behind: ['is behind with its copies', 'are behind with their copies'],
+}
+
+function whyTooFew(
+  log: Log,
+  sound: readonly PeerId[],
+  seen: Seen,
+): Pick<Finding, 'why' | 'intended' | 'isPassing'> {
+  const { registry, here, nameOf } = seen
+  const asked = Math.min(SAFE_KEEPERS, log.class.keepers, log.class.peers?.length ?? SAFE_KEEPERS)
+  if (asked < SAFE_KEEPERS && sound.length >= asked)
+    return { why: 'their options ask for fewer than three keepers', intended: true }
+  const isPicky = (log.class.labels ?? log.class.peers) !== undefined
+  const allowed = [...registry.peers.values()].filter((peer) => mayKeep(peer, log.class))
+  const able = allowed.filter(({ peer, leaving }) => here.has(peer) && !leaving).length
+  // Five copies stay five, and need four peers to survive a loss.
+  const fixed = Math.min(log.class.keepers, registry.copies)
+  const isShort = able < asked || (fixed > SAFE_KEEPERS && able <= majority(fixed))
+  // A log that began without a missing peer does not name it, but would have it as a keeper.
+  const flaws = new Map<PeerId, Flaw | undefined>(
+    isShort && !isPicky ? leftKeepers(registry).map((peer) => [peer, 'left']) : [],
+  )
+  for (const each of [...(isShort ? allowed : []), ...log.keepers])
+    flaws.set(each.peer, flawOf(each, log, seen))
+  const having = (...kinds: readonly string[]): readonly string[] =>
+    [...flaws].flatMap(([peer, flaw]) => (flaw && kinds.includes(flaw) ? nameOf(peer) : []))
+  const flawed = Object.entries(FLAWS).flatMap(([flaw, [one, several]]) => {
+    const names = having(flaw)
+    return names.length === 0 ? [] : `${listed(names)} ${names.length === 1 ? one : several}`
+  })
+  const apart = missingLinks(sound, seen)
+  const readable = log.keepers.filter(
+    ({ peer }) => here.has(peer) && [undefined, 'behind', 'left'].includes(flaws.get(peer)),
+  )
+  const isCopied =
+    (log.isRenewed || log.what[0] === BEING_COPIED) && readable.length >= majority(log.keepers.length)
+  const said = (remedy: string, otherwise = '') => ({
+    why: `${[...flawed, ...apart].join('; ') || otherwise}. ${remedy}`,
+    intended: false,
+    isPassing: isCopied && !isShort && apart.length === 0,
+  })
+  const away = having('lost', 'left')
+  const another = isPicky ? 'a peer that their options allow as a keeper' : 'a peer'
+  // Without a majority, no new peer can get a copy.
+  if (away.length > 0 && sound.length < majority(log.keepers.length))
+    return said(`Start ${listed(away)} again`)
+  if (away.length > 0 && isShort) {
+    const fewer =
+      able !== 2 && !isPicky ? '. If you want no more peers than run now, "mesh remove" the others' : ''
+    return said(`Start ${listed(away)} again, or add ${another}${fewer}`)
+  }
+  if (away.length > 0 && !log.isRenewed) return said(`If that lasts, start ${listed(away)} again`)
+  if (isShort) return said(`Add ${another}`, 'fewer than three peers can keep copies')
+  if (apart.length > 0) return said('"mesh doctor" says why')
+  if (having('damaged').length > 0) return said('"mesh status" there says more')
+  if (having('behind').length > 0) return said('If that lasts, run "mesh doctor" there')
+  return said('The mesh is making new copies', 'there are too few copies')
+}
+
+const missingLinks = (peers: readonly PeerId[], { reach, nameOf }: Seen): readonly string[] =>
+  peers
+    .toSorted()
+    .flatMap((one, at, all) =>
+      all
+        .slice(at + 1)
+        .flatMap((other) =>
+          reach.areApart(one, other) ? `${nameOf(one)} has no link to ${nameOf(other)}` : [],
+        ),
+    )
+
+/** Tries to place the actors of each peer on the others. */
+function ofHomes({ registry, here }: Seen): readonly Finding[] {
+  const hosts = [...registry.peers.values()]
+    .map(
+      (peer): HostCandidate => ({
+        ...peer,
+        live: here.has(peer.peer),
+        head: true, // any of them may be the next one
+        occupancy: registry.actors.at(peer.boot),
+      }),
+    )
+    .filter(isOpen)
+  return hosts.flatMap((lost) => {
+    const others = hosts.flatMap((host) =>
+      host === lost ? [] : { ...host, occupancy: host.occupancy.copy() },
+    )
+    return registry.actors.alikeAt(lost.boot).flatMap(({ type, options, version, count }): Finding[] => {
+      if (options.placement?.peer !== undefined) return [] // a daemon is meant to end with its peer
+      const actor = { ...options, type, version }
+      const suitable = others.filter((host) => suits(host, actor))
+      const found = (why: string): Finding[] => [
+        { peers: [lost.peer], mayLoseData: false, what: [titleOf(type)], why, intended: false },
+      ]
+      if (suitable.length === 0)
+        return found(
+          'no other peer can run them. Start one with their class, and the labels and key that they need',
+        )
+      // One actor stands for all, unless they use something up.
+      const takesRoom = options.placement?.resources ?? options.placement?.apartFrom
+      // A shard takes room once, however many members it has.
+      for (let left = takesRoom ? Math.min(count, lost.occupancy.load) : 1; left > 0; left--) {
+        const home = suitable.find(({ resources, occupancy }) => hasRoom(actor, resources, occupancy))
+        if (home === undefined) return found('the other peers have no room for them. Add a peer that has')
+        home.occupancy.count(actor, { load: 1, room: 1 })
+      }
+      return []
+    })
+  })
+}
+
+/** `a, b and c`: sorted, each once. */
+function listed(names: readonly string[], word = 'and'): string {
+  const all = [...new Set(names)].sort()
+  const shown =
+    all.length > MOST_NAMED ? [...all.slice(0, MOST_NAMED), `${all.length - MOST_NAMED} more`] : all
+  return shown.length > 1 ? `${shown.slice(0, -1).join(', ')} ${word} ${shown.at(-1)}` : shown.join()
+}

@@ -1,0 +1,229 @@
+// Warnings in simulated time: of real actors on a mesh in memory, and of what a peer's machine does.
+
+import { expect, test } from 'vitest'
+import { parseActorKey } from '../../../mesh/ids.ts'
+import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
+import { Actor } from '../../api/actor.ts'
+import { CallTroubles } from './call-troubles.ts'
+import { DiskTrend } from './disk-trend.ts'
+import { HeadChanges } from './head-changes.ts'
+import type { Trouble } from './lasting-troubles.ts'
+import { Warnings } from './warnings.ts'
+
+interface Watched {
+  readonly mesh: RuntimeMesh
+  readonly warnings: Warnings
+  /** What the log got. */
+  readonly told: string[]
+  /** Lets time pass, with a look at every second of it. */
+  readonly pass: (seconds: number) => Promise<void>
+}
+
+const GB = 2 ** 30
+
+/** A mesh of one peer that has the actors. */
+async function watched(ofMesh: () => readonly Trouble[] = () => []): Promise<Watched> {
+  const mesh = runtimeMesh()
+  const sleep = (ms: number): Promise<void> => new Promise((resolve) => void mesh.clock.set(ms, resolve))
+  class Ship extends Actor<{ sent: number }> {
+    override state = { sent: 0 }
+    async send(ms: number): Promise<void> {
+      await sleep(ms)
+      this.state.sent++
+    }
+    async tow(other: string): Promise<void> {
+      const ship = this.context.actor('Ship', other) as unknown as Ship
+      await ship.send(60_000)
+    }
+  }
+  class Slow extends Actor<object> {
+    override state = {}
+    override async onActivate(): Promise<void> {
+      await sleep(20_000)
+    }
+    ping(): void {}
+  }
+  const { runtime } = await mesh.add('a', [Ship, Slow])
+  const told: string[] = []
+  const warnings = new Warnings({
+    runtime,
+    ofMesh,
+    head: () => 'a',
+    busyTimeoutMs: 10_000,
+    freeBytes: async () => 100 * GB,
+    warn: (code, text) => void told.push(`${code} ${text}`),
+  })
+  const pass = async (seconds: number): Promise<void> => {
+    for (let second = 0; second < seconds; second++) {
+      await mesh.clock.run(1000)
+      warnings.look(mesh.clock.now)
+    }
+  }
+  return { mesh, warnings, told, pass }
+}
+
+const call = ({ mesh }: Watched, type: string, name: string, method: string, ...args: unknown[]): void =>
+  void mesh
+    .node('a')
+    .runtime.call(type, name, method, args, { timeoutMs: 600_000 })
+    .catch(() => {})
+
+test('a method that hangs is told once, with its actor, who waits and what to do, and again when it is over', async () => {
+  const peer = await watched()
+  call(peer, 'Ship', 'x', 'send', 60_000)
+  for (let calls = 0; calls < 3; calls++) call(peer, 'Ship', 'x', 'send', 1)
+  await peer.pass(4)
+  expect(peer.warnings.full).toEqual([])
+  await peer.pass(10)
+  expect(peer.told).toEqual([
+    expect.stringMatching(
+      /^LONG_CALL Ship\.send has been running on Ship\/x for [78] s, and 3 calls wait for it\. If it hangs, "mesh restart --force Ship\/x"/,
+    ),
+  ])
+  expect(peer.warnings.full).toEqual([expect.stringContaining('on Ship/x for 14 s')])
+  await peer.pass(50)
+  expect(peer.warnings.full).toEqual([])
+  await peer.pass(10)
+  expect(peer.told.slice(1)).toEqual([
+    'LONG_CALL over: Ship.send runs no longer than usual on any actor here',
+  ])
+})
+
+test('a method that waits for another actor is told with what it waits for', async () => {
+  const peer = await watched()
+  call(peer, 'Ship', 'x', 'tow', 'y')
+  await peer.pass(10)
+  expect(peer.told).toEqual([
+    expect.stringMatching(/^LONG_CALL Ship\.tow .* on Ship\/x for \d s\. It waits for an answer of Ship\/y$/),
+    expect.stringMatching(
+      /^LONG_CALL Ship\.send .* on Ship\/y for \d s\. If it hangs, "mesh restart --force Ship\/y"/,
+    ),
+  ])
+})
+
+test('an actor that always has reads on their way to its keepers is no trouble, and one whose reads stay there is', () => {
+  const actor = parseActorKey('Ship/x')
+  const told = (savingMs: number): number => {
+    const reads = { waiting: 0, waitingMs: 0, saving: 5, savingMs, running: [] }
+    const troubles = new CallTroubles({
+      activity: () => [[actor, reads]],
+      problemOf: () => '',
+      savedOf: () => ({ durable: 7, unsaved: 0 }),
+    })
+    return Array.from({ length: 20 }, (_, second) => troubles.look(second * 1000)).flat().length
+  }
+  expect(told(3)).toBe(0)
+  expect(told(8000)).toBeGreaterThan(0)
+})
+
+test('somebody who watches the key-value store causes no warning', async () => {
+  const peer = await watched()
+  const { kv } = peer.mesh.node('a').runtime
+  const over = new AbortController()
+  const watching = (async () => {
+    for await (const _ of kv.watch('x', { signal: over.signal }));
+  })().catch(() => {})
+  await peer.pass(30)
+  expect(peer.mesh.node('a').runtime.watches.served).toBe(1)
+  expect(peer.told).toEqual([])
+  over.abort()
+  await peer.mesh.await(watching)
+})
+
+test('a method that usually takes long is told only when it takes much longer', async () => {
+  const peer = await watched()
+  for (let runs = 0; runs < 4; runs++) {
+    call(peer, 'Ship', 'x', 'send', 10_000)
+    await peer.pass(30)
+  }
+  peer.told.length = 0
+  call(peer, 'Ship', 'x', 'send', 25_000)
+  await peer.pass(50)
+  expect(peer.told).toEqual([])
+  call(peer, 'Ship', 'x', 'send', 60_000)
+  await peer.pass(40)
+  expect(peer.told).toEqual([expect.stringMatching(/for \d\d s \(usually \d+ s\)/)])
+})
+
+test('60 calls that wait for one slow actor are told, and a burst that is over within a second is not', async () => {
+  const peer = await watched()
+  for (let calls = 0; calls < 60; calls++) call(peer, 'Ship', 'burst', 'send', 10)
+  await peer.pass(20)
+  expect(peer.told).toEqual([])
+  for (let calls = 0; calls < 60; calls++) call(peer, 'Ship', 'x', 'send', 500)
+  await peer.pass(10)
+  expect(peer.told).toEqual([
+    expect.stringMatching(
+      /^LONG_MAILBOX \d\d calls wait for Ship\/x, the first one for \d s: .* Make Ship\.send faster/,
+    ),
+  ])
+  await peer.pass(60)
+  expect(peer.told).toHaveLength(2)
+  expect(peer.told[1]).toContain('over: ')
+})
+
+test('an actor that does not get ready is told, with what others may not hear apart', async () => {
+  const peer = await watched()
+  call(peer, 'Slow', 'x', 'ping')
+  await peer.pass(15)
+  expect(peer.told).toEqual([
+    expect.stringMatching(
+      /^NOT_READY Slow\/x has not been ready for \d s, and 1 call waits for it: its constructor or onActivate/,
+    ),
+  ])
+  expect(peer.warnings.texts).toEqual([expect.stringMatching(/1 call waits for it$/)])
+  await peer.pass(30)
+  expect(peer.told).toHaveLength(2)
+})
+
+test('calls that wait for silent keepers are told', async () => {
+  const peer = await watched()
+  for (const name of 'bc') await peer.mesh.add(name, [])
+  await peer.mesh.await(peer.mesh.node('a').runtime.call('Ship', 'x', 'send', [1]))
+  peer.mesh.lose(['append', 'confirm'])
+  call(peer, 'Ship', 'x', 'send', 1)
+  await peer.pass(15)
+  expect(peer.told).toEqual([expect.stringMatching(/^NOT_SAVED calls of Ship\/x .* for \d s/)])
+})
+
+test('a trouble of the mesh that comes and goes is told once, and one of a moment never', async () => {
+  const trouble = { key: 'x', code: 'X', text: 'it is bad', over: 'it is good' }
+  let present: readonly Trouble[] = []
+  const peer = await watched(() => present)
+  present = [trouble]
+  await peer.pass(1)
+  present = []
+  await peer.pass(20)
+  expect(peer.told).toEqual([])
+  for (let times = 0; times < 10; times++) {
+    present = [trouble]
+    await peer.pass(4)
+    present = []
+    await peer.pass(4)
+  }
+  expect(peer.told).toEqual(['X it is bad'])
+  await peer.pass(10)
+  expect(peer.told).toEqual(['X it is bad', 'X over: it is good'])
+})
+
+test('a head that changes often is a trouble, and one that is replaced is not', () => {
+  const changes = new HeadChanges()
+  const at = (head: string | undefined, second: number) => changes.look(head, second * 1000)
+  expect([at('a', 0), at(undefined, 5), at('b', 10), at('b', 11), at('a', 20)].flat()).toEqual([])
+  expect(at('b', 60)).toMatchObject([{ text: expect.stringMatching(/changed 3 times .* now to b\./) }])
+  expect(at('b', 131)).toEqual([])
+})
+
+test('a disk that will be full is told in time, and one that a backup fills for a moment is not', () => {
+  const trend = new DiskTrend()
+  const minute = 60_000
+  for (let at = 0; at < 5; at++) trend.measured((100 - 5 * at) * GB, at * minute)
+  expect(trend.look()).toEqual([])
+  for (let at = 5; at < 70; at++) trend.measured(100 * GB, at * minute)
+  expect(trend.look()).toEqual([])
+  for (let at = 70; at < 140; at++) trend.measured((100 - 0.2 * (at - 70)) * GB, at * minute)
+  expect(trend.look()).toMatchObject([{ text: expect.stringMatching(/full in about 7 h/) }])
+  const small = new DiskTrend()
+  small.measured(GB / 8, 0)
+  expect(small.look()).toMatchObject([{ text: expect.stringContaining('has 134 MB left. ') }])
+})

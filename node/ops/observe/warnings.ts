@@ -1,0 +1,78 @@
+// Everything that a person should know of about this peer and its mesh: for `status()`, for the log, and for others that ask.
+
+import type { Runtime } from '../../actors/runtime.ts'
+import type { Block } from '../../blocked-loop.ts'
+import { Blocks } from './blocks.ts'
+import { CallTroubles, runsOf } from './call-troubles.ts'
+import { DiskTrend } from './disk-trend.ts'
+import { HeadChanges } from './head-changes.ts'
+import { inFull, LastingTroubles, type Trouble } from './lasting-troubles.ts'
+
+export interface WarningsInit {
+  readonly runtime: Pick<Runtime, 'activity' | 'problemOf' | 'savedOf'>
+  /** What is wrong with the mesh, as this peer sees it. */
+  readonly ofMesh: () => readonly Trouble[]
+  /** The name of the present head. */
+  readonly head: () => string | undefined
+  /** Bytes that the peer's disk has left. */
+  readonly freeBytes: () => Promise<number>
+  readonly busyTimeoutMs: number
+  /** Called once when a trouble has lasted for a moment, and once when it is over. */
+  readonly warn: (code: string, text: string) => void
+}
+
+const DISK_EVERY_MS = 60_000
+
+export class Warnings {
+  readonly #init: WarningsInit
+  readonly #calls: CallTroubles
+  readonly #blocks: Blocks
+  readonly #head = new HeadChanges()
+  readonly #disk = new DiskTrend()
+  readonly #lasting = new LastingTroubles()
+  #diskAt = Number.NEGATIVE_INFINITY
+  #ofPeer: readonly Trouble[] = []
+
+  constructor(init: WarningsInit) {
+    this.#init = init
+    this.#calls = new CallTroubles(init.runtime)
+    this.#blocks = new Blocks(init.busyTimeoutMs)
+  }
+
+  /** At this moment, without the causes that only this peer may tell. */
+  get texts(): readonly string[] {
+    return this.#present.map(({ text }) => text)
+  }
+  /** At this moment, in full. */
+  get full(): readonly string[] {
+    return this.#present.map(inFull)
+  }
+
+  get #present(): readonly Trouble[] {
+    return [...this.#init.ofMesh(), ...this.#ofPeer]
+  }
+
+  /** The event loop has just been blocked. */
+  blocked(block: Block, now: number): void {
+    const awaiting = [...this.#init.runtime.activity()].flatMap(runsOf).map(({ method }) => method)
+    const text = this.#blocks.news(block, awaiting, now)
+    if (text !== undefined) this.#init.warn('BLOCKED', text)
+  }
+
+  /** To be called every second or so; `now` in monotonic milliseconds. */
+  look(now: number): void {
+    if (now - this.#diskAt >= DISK_EVERY_MS) {
+      this.#diskAt = now
+      this.#init.freeBytes().then(
+        (free) => this.#disk.measured(free, now),
+        () => {}, // a disk that can't be asked fails at the next write, which stops the peer
+      )
+    }
+    this.#ofPeer = [
+      ...this.#calls.look(now),
+      ...this.#head.look(this.#init.head(), now),
+      ...this.#disk.look(),
+    ]
+    for (const { code, text } of this.#lasting.news(this.#present, now)) this.#init.warn(code, text)
+  }
+}

@@ -1,0 +1,115 @@
+// The files in a peer's data directory, and errors about the directory in words.
+
+import { mkdir } from 'node:fs/promises'
+import { join } from 'node:path'
+import { isError } from '../../../checkpoint/realms.ts'
+import { count, list, object, record, text } from '../../../checkpoint/shapes.ts'
+import { hasOlderFormat } from '../../../checkpoint/store/facts-journal.ts'
+import type { LogStore } from '../../../checkpoint/store/port.ts'
+import { FEATURES, quoted } from '../../../mesh/features.ts'
+import { DataDirectoryError } from '../../api/errors.ts'
+import type { DiskWatch } from '../../driver/disk-watch.ts'
+import { readOrDiscard, writeCheckedFile } from '../../net/transport/checked-file.ts'
+import { isStoreGone, openOwnStore, storeIn, storeIsGone } from './own-store.ts'
+import { IDENTITY_FILE, type Past, readMembership } from './peer-file.ts'
+
+export interface DataDirectory extends Past {
+  readonly path: string
+  readonly identity: string
+  readonly secret: string
+  /** The file with the members of the mesh, and its secrets. */
+  readonly access: string
+  /** The file with the IDs of the encryption keys with which the peer was last admitted. */
+  readonly keyId: string
+  readonly store: LogStore
+  /** Features that a release needs to read this directory, and to take part in its mesh. */
+  readonly usedFeatures: readonly string[]
+  /** Adds to them, for good. */
+  rememberFeatures(used: readonly string[]): Promise<void>
+  /** The last ports, by the configured listen address. */
+  readonly lastPorts: Readonly<Record<string, number>>
+  rememberPorts(ports: Readonly<Record<string, number>>): Promise<void>
+}
+
+export interface DirectoryOpening {
+  readonly disk: DiskWatch
+  readonly moved: boolean
+  /** The peer was told where to find a mesh. */
+  readonly isJoining: boolean
+  readonly warn: (text: string) => void
+}
+
+const byAddress = record(text(), count)
+const features = object<{ readonly used: readonly string[] }>({ used: list(text()) })
+const FEATURES_FILE = 'features.json'
+
+/** Creates or opens the directory, and holds the store's lock from then on. Throws {@link DataDirectoryError}. */
+export async function openDataDirectory(
+  path: string,
+  { disk, moved, isJoining, warn }: DirectoryOpening,
+): Promise<DataDirectory> {
+  try {
+    await mkdir(path, { recursive: true, mode: 0o700 })
+  } catch (cause) {
+    const why = isError(cause) ? cause.message : String(cause)
+    throw new DataDirectoryError(
+      'DATA_DIR_UNREADABLE',
+      `cannot use the data directory ${path}: ${why}. Choose another with --data-dir.`,
+      { cause },
+    )
+  }
+  await refuseOlder(path)
+  let used = await readFeatures(path, warn)
+  let written = Promise.resolve()
+  const ports = join(path, 'listen.json')
+  const lastPorts = (await readOrDiscard(ports, byAddress, warn)) ?? {}
+  const past = await readMembership(path, warn)
+  const { wasMember, hasOthers } = past
+  // Before a new store takes the place where a person would put the old one back.
+  if (wasMember && !hasOthers && !isJoining && (await isStoreGone(path))) throw storeIsGone(path)
+  return {
+    path,
+    identity: join(path, IDENTITY_FILE),
+    secret: join(path, 'mesh.secret'),
+    access: join(path, 'access.json'),
+    keyId: join(path, 'key.id'),
+    store: disk.around(await openOwnStore(path, { moved, hasOthers, warn })),
+    ...past,
+    get usedFeatures() {
+      return used
+    },
+    rememberFeatures: async (features) => {
+      if (features.every((feature) => used.includes(feature))) return
+      used = [...new Set([...used, ...features])]
+      const write = (): Promise<void> => writeCheckedFile(join(path, FEATURES_FILE), { used })
+      written = written.then(write, write)
+      await written
+    },
+    lastPorts,
+    rememberPorts: async (value) => {
+      if (JSON.stringify(value) !== JSON.stringify(lastPorts)) await disk.wait(writeCheckedFile(ports, value))
+    },
+  }
+}
+
+/**
+ * Runs before anything else in the directory is touched, because a newer release may have changed any format. If the
+ * file is lost, the registry has the list too, and the other peers refuse a release that is too old.
+ */
+async function readFeatures(path: string, warn: (text: string) => void): Promise<readonly string[]> {
+  const used = (await readOrDiscard(join(path, FEATURES_FILE), features, warn))?.used ?? []
+  const unknown = used.filter((feature) => !FEATURES.includes(feature))
+  if (unknown.length === 0) return used
+  throw new DataDirectoryError(
+    'DATA_DIR_TOO_NEW',
+    `${path} was written by a newer release of actor-mesh, and needs ${quoted(unknown)}, which this release lacks. Nothing was changed. Start the peer with that release or a later one`,
+  )
+}
+
+async function refuseOlder(path: string): Promise<void> {
+  if (!(await hasOlderFormat(join(storeIn(path), 'facts')))) return
+  throw new DataDirectoryError(
+    'DATA_DIR_UNREADABLE',
+    `${path} was written by an older release of actor-mesh, whose files this one cannot read: start the peer with that release, or use a new data directory`,
+  )
+}

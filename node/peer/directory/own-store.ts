@@ -1,0 +1,93 @@
+// Opens the store of a data directory, also if it is gone or damaged.
+//
+// O1 A member without its store never founds a mesh: callers would get empty actors in place of theirs.
+// O2 If it knows of other members, it continues with a new store, which has another ID and has promised nothing.
+// O3 A damaged store is never deleted, and the only store of a mesh is not even moved.
+
+import { mkdir, readdir, realpath, rename } from 'node:fs/promises'
+import { join } from 'node:path'
+import {
+  codeOf,
+  reasonOf,
+  StoreDamagedError,
+  StoreError,
+  type StoreErrorCode,
+} from '../../../checkpoint/store/errors.ts'
+import { openHypercoreStore } from '../../../checkpoint/store/hypercore-store.ts'
+import type { LogStore } from '../../../checkpoint/store/port.ts'
+import { type DataDirectoryCode, DataDirectoryError } from '../../api/errors.ts'
+import { realRandom } from '../../real-world.ts'
+
+/** Files that a file system or a desktop puts into an empty directory. */
+export const STRAYS = new Set(['lost+found', '.DS_Store'])
+
+export const storeIn = (dataDir: string): string => join(dataDir, 'store')
+
+export interface StoreOpening {
+  readonly moved: boolean
+  /** Other members may have copies of all that the store has (O2). */
+  readonly hasOthers: boolean
+  readonly warn: (text: string) => void
+}
+
+const CODES: Partial<Record<StoreErrorCode, DataDirectoryCode>> = {
+  DIRECTORY_IN_USE: 'DATA_DIR_IN_USE',
+  STORE_COPIED: 'DATA_DIR_COPIED',
+}
+
+/** Throws {@link DataDirectoryError}. */
+export async function openOwnStore(
+  dataDir: string,
+  { moved, hasOthers, warn }: StoreOpening,
+): Promise<LogStore> {
+  const directory = storeIn(dataDir)
+  const open = () => openHypercoreStore({ directory, random: realRandom.id, moved })
+  try {
+    return await open().catch(async (error: unknown) => {
+      if (!(error instanceof StoreDamagedError) || !hasOthers) throw error // O3
+      const aside = await setAside(directory, error)
+      warn(`${error.what}. It is kept in ${aside}: delete that once "mesh status" has no warning`)
+      return open()
+    })
+  } catch (cause) {
+    if (!(cause instanceof StoreError)) throw cause
+    throw new DataDirectoryError(CODES[cause.code] ?? 'DATA_DIR_UNREADABLE', cause.message, { cause })
+  }
+}
+
+/** In one step, so that a crash leaves no half of a store. A link to the store stays as it is. */
+async function setAside(directory: string, damage: StoreDamagedError): Promise<string> {
+  try {
+    const real = await realpath(directory)
+    const aside = `${real}.damaged-${new Date().toISOString().replace(/\W/g, '')}`
+    await rename(real, aside)
+    await mkdir(real, { mode: 0o700 })
+    return aside
+  } catch (cause) {
+    throw unreadable(
+      `${damage.what}, and it cannot be set aside (${reasonOf(cause)}). Move all that is in ${directory} elsewhere, and start again: the peer then gets its copies from the others`,
+      cause,
+    )
+  }
+}
+
+export async function isStoreGone(dataDir: string): Promise<boolean> {
+  try {
+    return (await readdir(storeIn(dataDir))).every((name) => STRAYS.has(name))
+  } catch (error) {
+    return codeOf(error) === 'ENOENT' // The opening explains other errors.
+  }
+}
+
+/** What a person can do if no peer has a store of the mesh. */
+export const WITHOUT_ANY_STORE =
+  'put the store back, or use an empty data directory: for "mesh restore" of a backup, or for a new mesh'
+
+/** O1 */
+export const storeIsGone = (dataDir: string): DataDirectoryError =>
+  unreadable(
+    `${dataDir} is of a member of a mesh, but its store is gone, and it knows of no other member. If one runs, start this peer with an invite. Otherwise ${WITHOUT_ANY_STORE}`,
+  )
+
+const unreadable = (text: string, cause?: unknown): DataDirectoryError =>
+  new DataDirectoryError('DATA_DIR_UNREADABLE', text, { cause })

@@ -1,0 +1,94 @@
+// A real node for a test file, with as many gateways as its tests want.
+
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { createServer, type Server } from 'node:http'
+import type { AddressInfo, Socket } from 'node:net'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import { afterAll, onTestFinished, vi } from 'vitest'
+import { z } from 'zod'
+import { Actor, createNode, PublicError } from '../../../index.ts'
+import { type Access, createGateway, expose, type GatewayLimits, USER } from '../../http/index.ts'
+import { type ClientOptions, createClient } from '../index.ts'
+
+type User = { id: string }
+
+/** Called within `say`: after the call has arrived, and before its answer. */
+export const onSay = vi.fn((_text: string): unknown => undefined)
+
+class Room extends Actor<{ said: { from: string; text: string }[] }, { user: User; value: string }> {
+  static readonly options = { readOnly: ['last', 'here', 'echo'] }
+  override state = { said: [] as { from: string; text: string }[] }
+  async say(user: User, text: string) {
+    await onSay(text)
+    return this.state.said.push({ from: user.id, text })
+  }
+  last(count: number) {
+    return this.state.said.slice(-count)
+  }
+  here() {
+    return [...this.context.present.values()].map(({ user, value }) => `${user.id} ${value}`)
+  }
+  echo(value: unknown) {
+    return value
+  }
+  refuse() {
+    throw new PublicError('FULL', 'the room is full', { data: { until: new Date(5) } })
+  }
+  unlisted() {}
+}
+
+const dataDir = mkdtempSync(join(tmpdir(), 'client-'))
+const node = await createNode({ dataDir, actors: { Room } })
+afterAll(async () => {
+  await node.close()
+  rmSync(dataDir, { recursive: true, force: true, maxRetries: 3 })
+})
+
+export async function listening(server: Server) {
+  const sockets = new Set<Socket>()
+  server.on('connection', (socket) => sockets.add(socket.on('close', () => sockets.delete(socket))))
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  const kill = (): void => {
+    server.close()
+    for (const socket of sockets) socket.destroy()
+  }
+  onTestFinished(kill)
+  return { url: `http://127.0.0.1:${(server.address() as AddressInfo).port}/mesh`, sockets, kill }
+}
+
+export async function serve(limits: Partial<GatewayLimits> = {}) {
+  const allow = vi.fn((_user: User, { name }: Access) => name !== 'private')
+  const gateway = createGateway(node, {
+    limits,
+    user(request) {
+      const id = request.headers.get('authorization')?.slice('Bearer '.length)
+      return id === undefined ? undefined : { id }
+    },
+    actors: {
+      Room: expose(Room, {
+        allow,
+        methods: { say: [USER, z.string()], last: [z.number()], here: [], echo: [z.unknown()], refuse: [] },
+        presence: z.string().max(10),
+      }),
+    },
+  })
+  const server = createServer()
+  gateway.attach(server)
+  onTestFinished(() => void onSay.mockReset())
+  const asked = () => allow.mock.calls.map(([, { kind }]) => kind)
+  return { gateway, asked, allow, ...(await listening(server)) }
+}
+
+export function clientOf(options: ClientOptions) {
+  const client = createClient<Awaited<ReturnType<typeof serve>>['gateway']>({ token: 'ada', ...options })
+  onTestFinished(client.close)
+  return client
+}
+
+/** The first value of a watch for which `holds` is true. */
+export async function until<T>(watch: AsyncIterable<T>, holds: (value: T) => boolean): Promise<T> {
+  for await (const value of watch) if (holds(value)) return value
+  throw new Error('the watch has ended')
+}

@@ -1,0 +1,142 @@
+// Puts a gateway on a server of node:http or node:https, beside whatever else it serves.
+
+import type { EventEmitter } from 'node:events'
+import { type IncomingMessage, type Server, type ServerResponse, STATUS_CODES } from 'node:http'
+import { type Duplex, pipeline, Readable } from 'node:stream'
+import { WebSocketServer } from 'ws'
+import { inTurns } from '../../http-turns.ts'
+import { ClientConnection } from './connection.ts'
+import type { Guard } from './guard.ts'
+import { RequestRefused } from './problems.ts'
+import { SUBPROTOCOL } from './protocol.ts'
+import { answer, problemReply, type ReadBody, type Reply } from './requests.ts'
+import { Visit } from './visit.ts'
+
+/** Time for a client to read a refusal while it still sends. A connection that is cut at once loses the answer. */
+const LINGER_MS = 1000
+
+/** Stands for all gateways of a server. Node.js announces upgrades only if somebody listens. */
+const wantUpgrades = (): void => {}
+
+export function attach(guard: Guard, server: Server): void {
+  const sockets = new WebSocketServer({
+    noServer: true,
+    clientTracking: false,
+    autoPong: false, // they would pile up for a client that does not read
+    maxPayload: guard.settings.limits.maxMessageBytes,
+    handleProtocols: () => SUBPROTOCOL,
+  })
+  const serve = inTurns((incoming, response) => void respond(guard, incoming, response))
+  // Each listener of a server hears each request, and frameworks add theirs at any time. So ours are taken out before.
+  const events: EventEmitter = server
+  const emit = events.emit.bind(server)
+  const isFirst = !server.listeners('upgrade').includes(wantUpgrades)
+  if (isFirst) listenForSockets(server)
+  events.emit = (event, ...args) => {
+    if (event !== 'request' && event !== 'upgrade') return emit(event, ...args)
+    const [incoming, to, head] = args
+    // What nobody else will answer gets our 404.
+    const isWanted = !isFirst || appListens(server, event)
+    if (isWanted && !guard.owns(pathOf(incoming))) return emit(event, ...args)
+    if (event === 'request') serve(incoming, to)
+    else upgrade(guard, sockets, incoming, to, head)
+    return true
+  }
+}
+
+const appListens = (server: Server, event: string): boolean =>
+  server.listeners(event).some((listener) => listener !== wantUpgrades)
+
+/** Java's client offers an upgrade to HTTP/2 with each request. Since Node.js 22.21, that can stay an ordinary request. */
+function listenForSockets(
+  server: Server & { shouldUpgradeCallback?: (incoming: IncomingMessage) => boolean },
+): void {
+  server.on('upgrade', wantUpgrades)
+  const isUpgrade = server.shouldUpgradeCallback?.bind(server)
+  if (isUpgrade === undefined) return
+  server.shouldUpgradeCallback = (incoming) =>
+    isUpgrade(incoming) &&
+    (incoming.headers.upgrade?.toLowerCase() === 'websocket' || appListens(server, 'upgrade'))
+}
+
+const pathOf = ({ url = '' }: IncomingMessage): string => url.split('?', 1)[0]!
+
+/** Without its body. */
+function requestOf({ socket, headers, url, method = 'GET' }: IncomingMessage): Request {
+  try {
+    const { origin } = new URL(`${'encrypted' in socket ? 'https' : 'http'}://${headers.host ?? 'localhost'}`)
+    const request = new Request(`${origin}${url}`, { method })
+    for (const name in headers) request.headers.set(name, String(headers[name]))
+    return request
+  } catch {
+    throw new RequestRefused('BAD_REQUEST', 'The method, the URL or a header is impossible.')
+  }
+}
+
+const readerOf =
+  (incoming: IncomingMessage): ReadBody =>
+  (take) =>
+    new Promise((resolve, reject) => {
+      if (incoming.destroyed) return reject(incoming.errored)
+      const pass = (chunk: Buffer): void => {
+        if (take(chunk)) return
+        incoming.off('data', pass)
+        resolve()
+      }
+      incoming.on('data', pass).on('end', resolve).on('error', reject)
+    })
+
+async function respond(guard: Guard, incoming: IncomingMessage, response: ServerResponse): Promise<void> {
+  let reply: Reply
+  try {
+    reply = await answer(guard, requestOf(incoming), readerOf(incoming))
+  } catch (error) {
+    reply = new Visit(guard, 'http').failed(error, problemReply)
+  }
+  const { status, headers, body } = reply
+  if (typeof body === 'string') headers['content-length'] = String(Buffer.byteLength(body))
+  if (body instanceof ReadableStream) {
+    if (response.destroyed) return body.cancel()
+    pipeline(Readable.fromWeb(body), response.writeHead(status, headers), () => {}) // either end destroys the other
+    return
+  }
+  response.writeHead(status, headers).end(body)
+  if (response.writableLength > 0) response.setTimeout(guard.settings.limits.readTimeoutMs)
+  if (!incoming.complete) setTimeout(() => incoming.complete || incoming.destroy(), LINGER_MS).unref()
+}
+
+function upgrade(
+  guard: Guard,
+  sockets: WebSocketServer,
+  incoming: IncomingMessage,
+  raw: Duplex,
+  head: Buffer,
+): void {
+  raw.on('error', () => {}) // it closes, too
+  try {
+    const request = requestOf(incoming)
+    guard.checkOrigin(request)
+    if (pathOf(incoming).replace(/\/$/, '') !== guard.settings.path)
+      throw new RequestRefused('NOT_FOUND', 'No upgrade is possible here. Use plain HTTP/1.1.')
+    if (
+      !request.headers
+        .get('sec-websocket-protocol')
+        ?.split(',')
+        .some((name) => name.trim() === SUBPROTOCOL)
+    )
+      throw new RequestRefused('BAD_REQUEST', `Offer the subprotocol ${SUBPROTOCOL}.`)
+    const seat = guard.seats.take()
+    const free = (): void => guard.seats.free(seat)
+    raw.once('close', free) // ws may refuse the handshake
+    sockets.handleUpgrade(incoming, raw, head, (socket) => {
+      raw.off('close', free)
+      new ClientConnection(guard, seat, request, socket, raw)
+    })
+  } catch (error) {
+    const { status, headers, body } = new Visit(guard, 'websocket').failed(error, problemReply)
+    const lines = Object.entries({ ...headers, connection: 'close' }).map((header) => header.join(': '))
+    raw.end([`HTTP/1.1 ${status} ${STATUS_CODES[status]}`, ...lines, '', body].join('\r\n'), () =>
+      raw.destroy(),
+    )
+  }
+}

@@ -1,0 +1,203 @@
+import { once } from 'node:events'
+import { describe, expect, it } from 'vitest'
+import { WebSocket, WebSocketServer } from 'ws'
+import { type Patch, patched } from '../../../checkpoint/records/patches.ts'
+import { realPause } from '../../real-world.ts'
+import { connect, LOBBY, SESSION, served } from './test-support/served.ts'
+
+const ADA = { id: 'ada' }
+const problem = (kind: string, code: string) => ({ kind, body: { code } })
+
+describe('a WebSocket of a gateway', () => {
+  it('gets the patch of a call before its result', async () => {
+    const { signIn, lobby } = await served()
+    await lobby.say(ADA, 'one')
+    const ada = await signIn()
+    ada.watch(0, 'view')
+    expect(await ada.next()).toMatchObject({ kind: 'value', live: true, body: ['ada: one'] })
+    ada.call(0, 'say', 'two')
+    const { body } = await ada.next()
+    expect(JSON.stringify(body)).not.toContain('one')
+    expect(patched(['ada: one'], body as Patch)).toEqual(['ada: one', 'ada: two'])
+    expect(await ada.next()).toEqual({ kind: 'result', n: 0, body: 2 })
+  })
+
+  it('begins calls to a new actor in order, however long each takes to be allowed', async () => {
+    let turns = 0
+    const { signIn, lobby } = await served({ allow: () => turns++ % 2 === 1 || realPause().then(() => true) })
+    const ada = await signIn()
+    const numbers = [...Array(20).keys()]
+    for (const n of numbers) ada.call(n, 'say', String(n))
+    for (const _ of numbers) await ada.next()
+    expect(await lobby.view()).toEqual(numbers.map((n) => `ada: ${n}`))
+  })
+
+  it('lets a client wait that sends too fast, and loses none of its messages', async () => {
+    const { signIn } = await served({ limits: { maxBytesPerSecond: 20 * 1024 } })
+    const ada = await signIn()
+    const since = performance.now()
+    for (let n = 0; n < 40; n++) ada.call(n, 'say', 'hi')
+    for (let n = 0; n < 40; n++) expect(await ada.next()).toMatchObject({ kind: 'result' })
+    expect(performance.now() - since).toBeGreaterThan(900)
+  })
+
+  it("repeats a session's results and public errors on a new connection, but not for another user", async () => {
+    const { signIn } = await served()
+    for (const [user, count] of [
+      ['ada', 1],
+      ['ada', 1],
+      ['bob', 2],
+    ] as const) {
+      const client = await signIn(user)
+      client.call(0, 'say', 'hi')
+      expect((await client.next()).body).toBe(count)
+      client.call(1, 'say', 'rude')
+      expect((await client.next()).body).toMatchObject({
+        code: 'RUDE',
+        status: 409,
+        data: { words: new Set(['rude']) },
+      })
+    }
+  })
+
+  it('is present until it closes, and not after a refused value', async () => {
+    const { signIn, lobby } = await served()
+    await lobby.clear()
+    const ada = await signIn()
+    for (const [id, value] of [
+      [0, 5],
+      [0, 'ghost'],
+      [1, 'x'.repeat(2000)],
+      [2, 'here'],
+      [2, 'typing'],
+    ] as const)
+      ada.send({ kind: 'present', ...LOBBY, id }, value)
+    expect(await ada.next()).toMatchObject(problem('ended', 'INVALID_ARGUMENTS'))
+    expect(await ada.next()).toMatchObject(problem('ended', 'TOO_LARGE'))
+    await expect.poll(() => lobby.who()).toEqual([{ user: ADA, value: 'typing' }])
+    ada.socket.terminate()
+    await expect.poll(() => lobby.who()).toEqual([])
+  })
+
+  it('gets one patch for all changes while its connection was full', async () => {
+    const { signIn, lobby, server } = await served()
+    await lobby.clear()
+    const [[raw], slow] = await Promise.all([once(server, 'connection'), signIn()])
+    const fast = await signIn('bob')
+    raw.cork() // as if the buffers of the system were full
+    for (const client of [slow, fast]) client.watch(0, 'banner', 100_000)
+    await expect.poll(() => raw.writableNeedDrain).toBe(true)
+    for (let n = 0; n < 10; n++) {
+      fast.call(n, 'say', 'more')
+      while ((await fast.next()).kind !== 'result');
+    }
+    expect(raw.writableLength).toBeLessThan(101_000)
+    raw.uncork()
+    expect(patched((await slow.next()).body, (await slow.next()).body as Patch)).toBe('K'.repeat(100_000))
+  })
+
+  it('stays open after calls and watches that are refused', async () => {
+    const { signIn } = await served({ limits: { maxCalls: 1, maxWatches: 1 } })
+    const ada = await signIn()
+    const steps: [() => void, object][] = [
+      [() => ada.call(0, 'clear'), problem('failed', 'NOT_FOUND')],
+      [() => ada.call(1, 'say', 5), problem('failed', 'INVALID_ARGUMENTS')],
+      [() => ada.call(2, 'say', 'bug'), problem('failed', 'INTERNAL')],
+      [
+        () => ada.send({ kind: 'call', ...LOBBY, name: 'bob', method: 'view', n: 3, floor: 0 }, []),
+        problem('failed', 'FORBIDDEN'),
+      ],
+      [() => ada.watch(0, 'say', 'hi'), problem('ended', 'METHOD_NOT_ALLOWED')],
+      [() => ada.send({ kind: 'present', ...LOBBY, name: 'bob', id: 1 }, ''), problem('ended', 'FORBIDDEN')],
+      [() => ada.watch(9, 'echo', 'x'.repeat(70_000)), problem('ended', 'TOO_LARGE')],
+      [() => ada.watch(2, 'view'), { kind: 'value' }],
+      [() => ada.watch(3, 'view'), problem('ended', 'TOO_MANY_REQUESTS')],
+      [() => [4, 5].map((n) => ada.call(n, 'say', 'hi')), problem('failed', 'TOO_MANY_REQUESTS')],
+    ]
+    for (const [step, answer] of steps) {
+      step()
+      expect(await ada.next()).toMatchObject(answer)
+    }
+  })
+
+  it("shares a limit with its user's others, so that one user cannot fill an actor", async () => {
+    const { signIn } = await served({ limits: { maxConnectionsPerUser: 2, maxWatches: 4 } })
+    const [ada, again, bob] = [await signIn(), await signIn(), await signIn('bob')]
+    const watched = async (client: typeof ada, id: number) => {
+      client.watch(id, 'echo', id)
+      return (await client.next()).body
+    }
+    for (const id of [0, 1, 2]) ada.send({ kind: 'present', ...LOBBY, id }, '')
+    expect(await watched(ada, 3)).toBe(3)
+    expect(await watched(again, 4)).toMatchObject({ code: 'TOO_MANY_REQUESTS' })
+    expect(await watched(bob, 5)).toBe(5)
+    ada.send({ kind: 'end', id: 0 })
+    expect(await watched(ada, 6)).toBe(6)
+  })
+
+  it('is asked for its token again, and loses what is no longer allowed', async () => {
+    let isAllowed = true
+    const { signIn } = await served({ allow: () => isAllowed, limits: { renewMs: 1 } })
+    const ada = await signIn()
+    expect((await ada.next()).kind).toBe('renew')
+    ada.watch(0, 'view')
+    await ada.next()
+    isAllowed = false
+    ada.send({ kind: 'hello', session: SESSION, token: 'ada' })
+    expect(await ada.next()).toMatchObject(problem('ended', 'FORBIDDEN'))
+    expect([await ada.next(), await ada.next()]).toMatchObject([{ kind: 'welcome' }, { kind: 'renew' }])
+    ada.send({ kind: 'hello', session: SESSION, token: 'bob' })
+    expect(await ada.next()).toMatchObject(problem('closing', 'UNAUTHENTICATED'))
+  })
+
+  it('is refused for a foreign origin, another protocol, no user, and a user with too many', async () => {
+    const { url, signIn } = await served({ limits: { maxConnectionsPerUser: 1 } })
+    await expect(connect(url, { origin: 'https://evil.example' })).rejects.toThrow('403')
+    await expect(once(new WebSocket(url), 'open')).rejects.toThrow('400')
+    expect((await signIn('')).first).toMatchObject(problem('closing', 'UNAUTHENTICATED'))
+    const ada = await signIn('ada', { origin: new URL(url).origin })
+    expect((await signIn()).first).toMatchObject(problem('closing', 'TOO_MANY_REQUESTS'))
+    ada.socket.close()
+    await expect.poll(async () => (await signIn()).first.kind).toBe('welcome')
+  })
+
+  it('is closed for nonsense, a call before hello, and large messages', async () => {
+    const { url, signIn } = await served()
+    const [babbler, early, large, stranger] = await Promise.all([
+      signIn(),
+      connect(url),
+      signIn(),
+      connect(url),
+    ])
+    babbler.socket.send('{"kind":"constructor"}')
+    early.call(0, 'view')
+    large.call(0, 'say', 'x'.repeat(2 ** 20))
+    stranger.socket.send('x'.repeat(100_000), { fin: false })
+    for (const client of [babbler, early])
+      expect(await client.next()).toMatchObject(problem('closing', 'BAD_REQUEST'))
+    expect([await large.closed, await stranger.closed]).toEqual([1009, 1006])
+  })
+
+  it('is closed if it says no hello, or answers no ping', async () => {
+    const mute = await connect((await served({ limits: { sendTimeoutMs: 1 } })).url)
+    expect(await mute.next()).toMatchObject(problem('closing', 'TOO_SLOW'))
+    const deaf = await connect((await served({ limits: { readTimeoutMs: 10 } })).url, { autoPong: false })
+    expect(await deaf.closed).toBe(1006)
+  })
+
+  it('is closed with its node', async () => {
+    const { mesh, signIn } = await served()
+    const ada = await signIn()
+    await mesh.close()
+    expect(await ada.next()).toMatchObject(problem('closing', 'UNAVAILABLE'))
+  })
+
+  it("leaves other paths to the app's own sockets", async () => {
+    const { server, url, signIn } = await served()
+    await expect(connect(`${url}es`)).rejects.toThrow('404')
+    const own = new WebSocketServer({ server })
+    await connect(`${url}es`)
+    expect((await signIn()).first.kind).toBe('welcome')
+    expect(own.clients.size).toBe(1)
+  })
+})

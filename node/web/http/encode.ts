@@ -1,0 +1,49 @@
+// Writes values for clients. All equal watches of a peer share their values, so each is compared and written only once.
+
+import { types } from 'node:util'
+import { isBytes } from '../../../checkpoint/realms.ts'
+import { Reference } from '../../../checkpoint/records/reference.ts'
+import { difference, isObject } from '../../actors/execute/diff.ts'
+import type { WatchState } from '../../api/watch.ts'
+import type { Encoding } from './decode.ts'
+import { encodeBody } from './protocol.ts'
+
+/** One line. Throws for a reference to an actor. */
+export const encodeValue = (value: unknown, encoding: Encoding): string =>
+  encoding === 'devalue' ? encodeBody(value) : JSON.stringify(value ?? null, forJson)
+
+/** JSON.stringify alone would turn a Map into `{}`, and throw at a BigInt. */
+function forJson(this: Readonly<Record<string, unknown>>, key: string, converted: unknown): unknown {
+  const value = this[key] // before its `toJSON`
+  if (!isObject(value)) return typeof value === 'bigint' ? String(value) : value
+  if (value instanceof Reference)
+    throw new TypeError('a client cannot use a reference to an actor: give it the name')
+  if (isBytes(value)) return Buffer.from(value).toString('base64')
+  return types.isMap(value) || types.isSet(value) || types.isTypedArray(value) ? [...value] : converted
+}
+
+type State = WatchState<unknown>
+
+// Weak, so that a text goes with the last client that has its value.
+const wholes = { json: new WeakMap<object, string>(), devalue: new WeakMap<object, string>() }
+const patches = new WeakMap<object, WeakMap<object, string | undefined>>()
+
+const keyOf = (state: State): object => (isObject(state.value) ? state.value : state)
+
+function once<Made>(known: WeakMap<object, Made>, state: State, make: () => Made): Made {
+  const key = keyOf(state)
+  if (!known.has(key)) known.set(key, make())
+  return known.get(key)!
+}
+
+export const wholeText = (state: State, encoding: Encoding): string =>
+  once(wholes[encoding], state, () => encodeValue(state.value, encoding))
+
+/** Undefined if the values are equal. */
+export function patchText(before: State, after: State): string | undefined {
+  const toAfter = once(patches, after, () => new WeakMap())
+  return once(toAfter, before, () => {
+    const patch = difference(before.value, after.value)
+    return patch && encodeBody(patch)
+  })
+}

@@ -1,0 +1,127 @@
+// How an app says what clients may reach, and the types that keep its schemas true to its methods.
+
+import type { StandardSchemaV1 } from '@standard-schema/spec'
+import type { ActorClass, ActorRef, AnyActor } from '../../api/actor.ts'
+import type { ActorApi } from './api.ts'
+
+/** In a list of schemas: the gateway puts the user here, and clients leave this argument out. */
+export const USER: unique symbol = Symbol.for('actor-mesh: user')
+
+/** What the app's `user` returns: plain data. The ID scopes idempotency keys and limits. */
+export interface GatewayUser {
+  readonly id: string
+}
+
+/** What a user asks for. */
+export interface Access {
+  readonly kind: 'call' | 'watch' | 'presence'
+  /** The name of the actor. */
+  readonly name: string
+  /** Undefined for presence. */
+  readonly method: string | undefined
+  /** False if a call would make a new actor. */
+  readonly exists: boolean
+}
+
+type Schemas<Args> = { readonly [At in keyof Args]: StandardSchemaV1<unknown, Args[At]> | typeof USER }
+
+/** For each public method that is no generator: a schema for each argument. */
+export type MethodSchemas<A extends AnyActor> = {
+  readonly [K in keyof A & keyof ActorRef<A> as ActorRef<A>[K] extends (...args: never) => Promise<unknown>
+    ? K
+    : never]?: A[K] extends (...args: infer Args) => unknown ? Schemas<Args> : never
+}
+
+export interface ExposeOptions<User, Methods, Presence> {
+  /** Runs before each call, watch and presence, and every ten minutes for those that last. Only `true` allows. */
+  readonly allow: (user: User, access: Access) => boolean | Promise<boolean>
+  /** The methods that clients may call, each with a Standard Schema for each argument. Those in `readOnly` can be watched. */
+  readonly methods: Methods
+  /** Opens presence. Reads see `{ user, value }` in `this.context.present`. */
+  readonly presence?: Presence
+}
+
+type Input<Schema> = Schema extends StandardSchemaV1 ? StandardSchemaV1.InferInput<Schema> : never
+
+/** The arguments of a client. The last ones are optional if their schemas accept `undefined`. */
+type Inputs<List> = List extends readonly [infer First, ...infer Rest]
+  ? First extends typeof USER
+    ? Inputs<Rest>
+    : [undefined, []] extends [Input<First>, Inputs<Rest>]
+      ? [Input<First>?, ...Inputs<Rest>]
+      : [Input<First>, ...Inputs<Rest>]
+  : []
+
+/** What the arguments in the places of USER need a user to be. */
+type Needs<List, Args> = List extends readonly [infer First, ...infer Rest]
+  ? Args extends readonly [(infer Arg)?, ...infer Others]
+    ? (First extends typeof USER ? Arg : unknown) & Needs<Rest, Others>
+    : unknown
+  : unknown
+
+type NeedsOf<A, Methods> = {
+  [K in keyof Methods & keyof A]: (
+    user: A[K] extends (...args: infer Args) => unknown ? Needs<Methods[K], Args> : unknown,
+  ) => void
+}[keyof Methods & keyof A] extends (user: infer All) => void
+  ? All
+  : never
+
+interface ApiFrom<A, Methods, Presence> {
+  readonly methods: {
+    readonly [K in keyof Methods & keyof A]: {
+      readonly args: Inputs<Methods[K]>
+      readonly returns: A[K] extends (...args: never) => infer Result ? Result : never
+    }
+  }
+  readonly presence: Input<Presence>
+}
+
+/** A class with what clients may do with it. It accepts users of the type `User`. */
+export interface Exposed<User = never, Api = ActorApi>
+  extends ExposeOptions<
+    User,
+    Readonly<Record<string, readonly (StandardSchemaV1 | typeof USER)[]>>,
+    StandardSchemaV1 | undefined
+  > {
+  readonly type: ActorClass
+  /** Only a type. */
+  readonly '~api'?: Api
+}
+
+/**
+ * Says which methods of a class clients may call, and who may.
+ *
+ *     expose(Chat, {
+ *       allow: (user, { name }) => name.startsWith(`${user.id}:`),
+ *       methods: { say: [USER, z.string().max(8000)], view: [] },
+ *     })
+ *
+ * If `allow` needs more of the user than the methods do, give its first parameter a type.
+ */
+export function expose<
+  A extends AnyActor,
+  const Methods extends MethodSchemas<A>,
+  Presence extends StandardSchemaV1 | undefined = undefined,
+  User = GatewayUser & NeedsOf<A, Methods>,
+>(
+  type: ActorClass<A>,
+  options: ExposeOptions<
+    User,
+    Methods & Record<Exclude<keyof Methods, keyof MethodSchemas<A>>, never>,
+    Presence
+  >,
+): NoInfer<Exposed<User & NeedsOf<A, Methods>, ApiFrom<A, Methods, Presence>>> {
+  return { ...options, type } as Exposed<User & NeedsOf<A, Methods>, ApiFrom<A, Methods, Presence>>
+}
+
+/** The exposed classes by their names in URLs. */
+export type ExposedActors = Readonly<Record<string, Exposed>>
+
+/** The user that all of these classes need. */
+export type UserOf<Actors extends ExposedActors> = Actors[keyof Actors]['allow'] extends (
+  user: infer User,
+  access: Access,
+) => unknown
+  ? GatewayUser & User
+  : never

@@ -1,0 +1,51 @@
+// A gateway, as an app sees it.
+
+import type { Server } from 'node:http'
+import type { MeshNode } from '../../api/node.ts'
+import type { HasApi } from './api.ts'
+import { attach } from './attach.ts'
+import type { ExposedActors } from './expose.ts'
+import { Guard } from './guard.ts'
+import { type GatewayOptions, settingsOf } from './options.ts'
+import { answer } from './requests.ts'
+
+type ApiOfActors<Actors extends ExposedActors> = {
+  readonly [Name in keyof Actors]: NonNullable<Actors[Name]['~api']>
+}
+
+/** Lets clients outside the mesh call and watch actors. Its type is what a typed client needs. */
+export interface Gateway<Actors extends ExposedActors = ExposedActors> extends HasApi<ApiOfActors<Actors>> {
+  /** Answers a call, or a watch with server-sent events. Never rejects. */
+  readonly fetch: (request: Request) => Promise<Response>
+  /** Serves the same and WebSockets on a server of node:http or node:https. Its own handlers get all other paths. */
+  attach(server: Server): void
+  /** Ends WebSockets and event streams, and answers new requests with 503. Running calls go on. The end of the node does it, too. */
+  close(): Promise<void>
+}
+
+/** Makes a gateway (docs/guide/gateway.md). The node needs the exposed classes. Throws BadInputError. */
+export function createGateway<Actors extends ExposedActors>(
+  node: MeshNode,
+  options: GatewayOptions<Actors>,
+): Gateway<Actors> {
+  const guard = new Guard(node, settingsOf(options as unknown as GatewayOptions))
+  const close = (): Promise<void> => guard.seats.close()
+  void node.closed.then(close)
+  return {
+    async fetch(request) {
+      const { body, ...init } = await answer(guard, request, async (take) => {
+        for await (const chunk of request.body ?? []) if (!take(chunk)) return
+      })
+      return new Response(body, init)
+    },
+    attach: (server) => attach(guard, server),
+    close,
+  }
+}
+
+/** Only gives types to options. `mesh node --http` serves what its module exports as `gateway`, and its type fits a client. */
+export function defineGateway<Actors extends ExposedActors>(
+  options: GatewayOptions<Actors>,
+): GatewayOptions<Actors> & HasApi<ApiOfActors<Actors>> {
+  return options
+}

@@ -1,0 +1,34 @@
+// Serves the files of a page beside a gateway, so that a small app needs no web server.
+
+import type { Stats } from 'node:fs'
+import type { RequestListener } from 'node:http'
+import { pipeline } from 'node:stream'
+import send from '@fastify/send'
+import { inTurns } from '../../http-turns.ts'
+
+/**
+ * Hidden files, such as `.env`, are not served. Without a folder, nothing is. Symbolic links are followed. A client that
+ * reads nothing for `patienceMs` is cut off, because it keeps a file open.
+ */
+export const servePage = (folder: string | undefined, patienceMs = 30_000): RequestListener =>
+  inTurns(async (request, response) => {
+    if (!folder || !request.url!.startsWith('/')) return void response.writeHead(404).end()
+    if (request.method !== 'GET' && request.method !== 'HEAD')
+      return void response.writeHead(405, { allow: 'GET, HEAD' }).end()
+    const path = request.url!.split('?')[0]!
+    const found = await send(request, path, { root: folder, dotfiles: 'ignore', onFile }).catch(
+      () => undefined,
+    )
+    // Strangers do not learn why a path has no file.
+    if (found === undefined || [400, 403].includes(found.statusCode))
+      return void response.writeHead(404).end()
+    // The client has hung up, and `pipeline` would throw.
+    if (response.destroyed) return void found.stream.on('error', () => {}).destroy()
+    response.writeHead(found.statusCode, found.headers)
+    pipeline(found.stream, response.setTimeout(patienceMs), () => {})
+  })
+
+/** Opening a named pipe would block one of the few threads that do all work on files. */
+function onFile(path: string, stats: Stats): void {
+  if (!stats.isFile()) throw new Error(`${path} is no regular file`)
+}

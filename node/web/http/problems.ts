@@ -1,0 +1,70 @@
+// What clients learn of an error. The mesh's own messages name peers, addresses and private methods, so none is passed on.
+
+import { STATUS_CODES } from 'node:http'
+import { ActorError, type Executed, MeshError, PublicError } from '../../api/errors.ts'
+import type { Problem } from './protocol.ts'
+
+const STATUSES = {
+  BAD_REQUEST: 400,
+  INVALID_ARGUMENTS: 400,
+  UNAUTHENTICATED: 401,
+  FORBIDDEN: 403,
+  FOREIGN_ORIGIN: 403,
+  NOT_FOUND: 404,
+  METHOD_NOT_ALLOWED: 405,
+  TOO_SLOW: 408,
+  TOO_LARGE: 413,
+  TOO_MANY_REQUESTS: 429,
+  UNAVAILABLE: 503,
+} as const
+
+/** The gateway's own no, before anything has reached an actor. Clients see its text. */
+export class RequestRefused extends Error {
+  readonly problem: Problem
+
+  constructor(code: keyof typeof STATUSES, detail: string, data?: unknown) {
+    super(detail)
+    this.problem = problem(STATUSES[code], code, detail, 'no', data)
+  }
+}
+
+type Shown = readonly [status: number, code: string, detail: string]
+
+const AWAY: Shown = [503, 'UNAVAILABLE', 'The actor cannot be reached now. Try again later.']
+const BUSY: Shown = [429, 'OVERLOADED', 'There are too many calls. Try again after a pause.']
+
+/** The errors of the mesh about which a client can do something. */
+const SHOWN: ReadonlyMap<string, Shown> = new Map([
+  ['CALL_EXPIRED', [409, 'CALL_EXPIRED', 'The result of this call is no longer known.']],
+  ['ACTOR_DIED', [410, 'ACTOR_DIED', 'The actor was stopped or deleted.']],
+  ['KEY_REUSED', [422, 'KEY_REUSED', 'This key was used for another call. Choose a new one.']],
+  ['TOO_MANY_KEYS', [429, 'TOO_MANY_KEYS', 'The actor takes no new keys now. Try again later.']],
+  ['MAILBOX_FULL', BUSY],
+  ['OVERLOADED', BUSY],
+  ['ACTOR_UNAVAILABLE', AWAY],
+  ['MESH_UNAVAILABLE', AWAY],
+  ['SET_ASIDE', AWAY],
+  ['CALL_CANCELLED', AWAY],
+  ['CALL_TIMEOUT', [504, 'CALL_TIMEOUT', 'The actor has not answered in time.']],
+])
+
+export const INTERNAL = 'INTERNAL'
+
+/** `executed`: `unknown` once the call was made. Even a method that throws may have called others before. */
+export function problemOf(error: unknown, executed: Executed): Problem {
+  if (error instanceof RequestRefused) return error.problem
+  if (error instanceof PublicError) {
+    const data = Object.keys(error.data).length > 0 ? error.data : undefined
+    return problem(error.status, error.code, error.message, executed, data)
+  }
+  if (error instanceof MeshError && !(error instanceof ActorError)) {
+    const shown = SHOWN.get(error.code)
+    if (shown !== undefined) return problem(...shown, error.executed === 'no' ? 'no' : executed)
+  }
+  return problem(500, INTERNAL, 'Something went wrong. The log of the server says what.', executed)
+}
+
+function problem(status: number, code: string, detail: string, executed: Executed, data?: unknown): Problem {
+  const title = STATUS_CODES[status] ?? 'Error'
+  return { title, status, code, detail, executed, ...(data !== undefined && { data }) }
+}
