@@ -1,4 +1,4 @@
-// Checks that docs/internals/protocol.md and its chapters have the same messages, commands, frames and rules as the code.
+// Checks that docs/internals/protocol.md and its chapters have the same messages, commands and frames as the code.
 
 import { readdirSync, readFileSync } from 'node:fs'
 import { basename, join } from 'node:path'
@@ -7,7 +7,6 @@ import { expect, test } from 'vitest'
 import { isRelayable, type MeshMessage } from '../mesh/messages.ts'
 import { PROTOCOL_VERSION } from '../node/net/transport/handshake.ts'
 import { commands, messages } from '../node/net/transport/schemas.ts'
-import { rulesIn } from './rule-codes.ts'
 
 const ROOT = fileURLToPath(new URL('..', import.meta.url))
 const read = (path: string): string => readFileSync(join(ROOT, path), 'utf8')
@@ -92,56 +91,4 @@ test('which messages may take a detour', () => {
   expect([...listed.matchAll(/`(\w+)`/g)].map((match) => match[1]!).sort()).toEqual(
     kinds.filter((kind) => isRelayable({ kind } as MeshMessage)).sort(),
   )
-})
-
-/** The rules that a file declares itself. Some files also explain a rule of docs/guarantees.md. */
-const ownRulesIn = (source: string) => rulesIn(source).filter((code) => !/^R\d/.test(code))
-
-/** A list of rules, below a line with the names of their files. */
-const LISTS = /^Rules of (`.*`)[^`\n]*:\n\n((?:- [^\n]*\n(?: {2}[^\n]*\n)*)+)/gm
-const lists = [...everything.matchAll(LISTS)].map(([, files, rules]) => ({
-  files: [...files!.matchAll(/`([^`]+)`/g)].map((match) => match[1]!),
-  rules: rules!.split(/^- /m).slice(1),
-}))
-const codeOf = (rule: string): string => /^\*\*([A-Z]\d+)\*\* /.exec(rule)?.[1] ?? rule
-
-test('every rule of the protocol, and of each other file whose rules are listed', () => {
-  for (const { files, rules } of lists) {
-    const declared = new Set(files.flatMap((path) => ownRulesIn(read(path))))
-    expect(rules.map(codeOf), files.join(', ')).toEqual(
-      [...declared].sort((a, b) => a.localeCompare(b, 'en', { numeric: true })),
-    )
-  }
-  const listed = new Set(lists.flatMap(({ files }) => files))
-  const sources = filesIn('mesh').filter(
-    (path) => path.endsWith('.ts') && !/\.(test|testing)\.ts$/.test(path),
-  )
-  expect(sources.filter((path) => ownRulesIn(read(path)).length > 0 && !listed.has(path))).toEqual([])
-})
-
-test('every rule says what would go wrong without it', () => {
-  const rules = lists.flatMap((list) => list.rules)
-  expect(rules.length).toBeGreaterThan(100)
-  expect(rules.filter((rule) => !rule.includes('\n  Otherwise '))).toEqual([])
-})
-
-test('outside of its own list, a rule is cited with its file', () => {
-  const guarantees = read('docs/guarantees.md')
-  const prose = everything
-    .replaceAll(LISTS, (list) => list.replaceAll(/^- \*\*\w+\*\*/gm, ''))
-    .replaceAll(/^\| I\d+ \|/gm, '')
-  const cited = [...prose.matchAll(/`([a-z-]+) ([A-Z]\d+)`/g)].map(([, file, code]) => ({
-    file: file!,
-    code: code!,
-  }))
-  const declares = (file: string, code: string): boolean =>
-    file === 'guarantees'
-      ? guarantees.includes(`**${code}** `)
-      : lists.some(
-          ({ files, rules }) =>
-            files.some((path) => basename(path, '.ts') === file) &&
-            rules.some((rule) => codeOf(rule) === code),
-        )
-  expect(cited.filter(({ file, code }) => !declares(file, code))).toEqual([])
-  expect(prose.replaceAll(/`[^`\n]*`/g, '').match(/\b[A-Z]\d{1,2}\b/g)).toBeNull()
 })

@@ -28,7 +28,7 @@ const CITED_IN_FILE = new RegExp(
 )
 
 /** Those that a source file declares. */
-export const rulesIn = (source: string): readonly string[] =>
+const rulesIn = (source: string): readonly string[] =>
   [...source.matchAll(/^\/\/ +([A-Z]\d+) /gm)].map((match) => match[1]!)
 
 const rulesInDocument = (text: string): readonly string[] =>
