@@ -208,7 +208,7 @@ test.each([
   expect((await cli(argv, { node, isInteractive: true, input: 'y' })).code).not.toBe(2)
 })
 
-test('history, rewind and fork', async () => {
+test('history, rewind and terminate', async () => {
   const node = await fakeNode()
   const { out } = await cli(['history', 'Counter/a', '--limit', '7', '--before', '9'], { node })
   expect(out.split('\n').map((line) => line.replaceAll(/ +/g, ' '))).toEqual([
@@ -226,15 +226,11 @@ test('history, rewind and fork', async () => {
   expect((await cli(['rewind', 'Counter/a', '8', '-y'], { node })).out).toBe(
     'Counter/a has its state of record 8 again, as record 9\n',
   )
-  expect((await cli(['fork', 'Counter/a', 'b'], { node })).out).toBe('Counter/b is a copy of Counter/a\n')
-  await cli(['fork', 'Counter/a', 'b', '--record', '3'], { node })
   await cli(['terminate', 'Counter/a', 'w', '-y'], { node })
   expect(node.asked).toEqual([
     'history Counter/a {"limit":7,"before":9}',
     'history Counter/a {"limit":50}',
     'rewind Counter/a 8',
-    'fork Counter/a b undefined',
-    'fork Counter/a b 3',
     'terminate Counter/a w',
   ])
 })
@@ -340,7 +336,6 @@ test.each([
   ['backup', 'a.backup'],
   ['rewind', 'A/a', '3'],
   ['restore', 'a.backup', 'A/a'],
-  ['fork', 'A/a', 'b'],
   ['terminate', 'A/a', 'w'],
   ['rescue'],
   ['rescue', 'shop-2'],

@@ -26,7 +26,6 @@ const GROUPS: Readonly<Record<string, Readonly<Record<string, () => Promise<Comm
     create: async () => (await import('./create.ts')).createCommand,
     restart: async () => (await import('./restart.ts')).restartCommand,
     rewind: async () => (await import('./rewind.ts')).rewindCommand,
-    fork: async () => (await import('./fork.ts')).forkCommand,
     delete: async () => (await import('./delete.ts')).deleteCommand,
     terminate: async () => (await import('./terminate.ts')).terminateCommand,
     'dead-letters': async () => (await import('./dead-letters.ts')).deadLettersCommand,

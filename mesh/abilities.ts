@@ -6,7 +6,7 @@ export interface Ability {
   readonly version: number
   /** Names of its methods, including those that only its alarms call. */
   readonly methods: readonly string[]
-  /** Those of them that change nothing: reads and generators. Left out if there are none. */
+  /** Those of them that change nothing. Left out if there are none. */
   readonly readOnly?: readonly string[]
   /** Each peer has an actor of this type. */
   readonly daemon?: true
@@ -35,8 +35,8 @@ export const isReadOnly = (peer: Able, type: string, method: string): boolean =>
 export const isDaemon = (peer: Able, type: string): boolean => abilityOf(peer, type)?.daemon === true
 
 /** Whether a call of the method needs an actor that is stored. Callers cannot reach a method whose name begins with `_`. */
-export const needsActor = (peer: Able, type: string, method: string, isStream: boolean): boolean =>
+export const needsActor = (peer: Able, type: string, method: string): boolean =>
   isDaemon(peer, type) ||
-  (!isStream && hasMethod(peer, type, method) && !isReadOnly(peer, type, method) && !method.startsWith('_'))
+  (hasMethod(peer, type, method) && !isReadOnly(peer, type, method) && !method.startsWith('_'))
 
 export const optionsAt = (peer: Able, type: string): number | undefined => abilityOf(peer, type)?.options

@@ -102,7 +102,6 @@ export {
 } from './api/figures.ts'
 export type {
   ActorHistory,
-  ForkOptions,
   HistoryKind,
   HistoryOptions,
   HistoryPromised,

@@ -122,14 +122,12 @@ describe.each([
     expect(await actor.get()).toBe(8)
   })
 
-  test('nested calls, references in the state, generators, wait, cancelling', async () => {
+  test('nested calls, references in the state, wait, cancelling', async () => {
     const actor = here('calls')
     expect(await actor.forward(`nested ${type.name}`, 3)).toBe(3)
     expect(await (await actor.keep(plain(`friend ${type.name}`))).add(1)).toBe(2)
     expect(await actor.callFriend()).toBe(3)
     expect(String(await failure(actor.loop()))).toContain(`${type.name}/calls → ${type.name}/calls`)
-    expect(await actor.sum(`numbers ${type.name}`, 300)).toBe(44_850)
-    expect(await actor.sum(`numbers ${type.name}`, 5000)).toBe(499_500)
     expect(await actor.first(`first ${type.name}`)).toBe('done')
     expect(await actor.giveUp(`given-up ${type.name}`)).toBe('CALL_CANCELLED: enough')
     const controller = new AbortController()
@@ -137,29 +135,6 @@ describe.each([
     await sleep(100)
     controller.abort()
     expect(await failure(held)).toMatchObject({ code: 'CALL_CANCELLED' })
-  })
-
-  test('its own generators: items, an early end, an error, no change of the state', async () => {
-    const actor = here('items')
-    await actor.add(10)
-    const got: number[] = []
-    for await (const n of actor.items(200)) got.push(n)
-    expect(got).toEqual(Array.from({ length: 200 }, (_, n) => n + 10))
-    for await (const n of actor.items(1_000_000)) if (n === 15) break
-    const seen: number[] = []
-    const error = await failure(
-      (async () => {
-        for await (const n of actor.items(10, 3)) seen.push(n)
-      })(),
-    )
-    expect(seen).toEqual([10, 11, 12])
-    expect(error).toMatchObject({ name: 'RangeError', message: 'no 3' })
-    const refused = await failure(
-      (async () => {
-        for await (const _ of actor.changing());
-      })(),
-    )
-    expect(String(refused)).toContain('generator and changed the state')
   })
 
   test('sends and alarms are part of the call that makes them', async () => {
@@ -178,10 +153,9 @@ describe.each([
     const refused = { ok: false, current: { key: name, value: { value: 7 }, version: 1 } }
     expect(await actor.reach(name)).toEqual([7, refused, [name], true])
     expect(await actor.restoreTo(name, 1)).toBe(0)
-    expect(await failure(actor.forkIt(name))).toMatchObject({ code: 'BAD_INPUT' })
   })
 
-  test('its own history and copies', async () => {
+  test('its own history', async () => {
     const actor = here('history')
     for (const by of [1, 2, 3]) await actor.add(by)
     const { records } = await actor.history()
@@ -189,8 +163,6 @@ describe.each([
     const [, second] = records
     await actor.rewind({ record: second!.record })
     expect(await actor.add(10)).toBe(13)
-    await actor.fork(`copy of ${type.name}`)
-    expect(await here(`copy of ${type.name}`).add(1)).toBe(14)
   })
 })
 
@@ -292,16 +264,10 @@ describe('the end of a worker affects only its actor, which continues from its l
     expect(await actor.starts()).toBe(2)
   })
 
-  test('a stream that was begun ends with an error, and an alarm goes on', async () => {
-    const actor = isolated('stream')
+  test('an alarm goes on after a crash', async () => {
+    const actor = isolated('planned')
     await actor.plan(300)
-    let seen = 0
-    const error = await failure(
-      (async () => {
-        for await (const _ of actor.items(1_000_000)) if (++seen === 10) void failure(actor.crashLater())
-      })(),
-    )
-    expect(error).toBeInstanceOf(ActorUnavailableError)
+    await failure(actor.crashLater())
     await expect.poll(() => actor.get(), { timeout: 10_000 }).toBe(10)
   })
 

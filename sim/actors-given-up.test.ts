@@ -5,16 +5,6 @@ import type { PeerId } from '../mesh/ids.ts'
 import type { Answer } from '../node/actors/messages/frames.ts'
 import type { ActorMesh, SentFrame } from './actor-mesh.ts'
 import { meshOf, watch } from './actor-stage.ts'
-import { Ledger, WideLedger } from './ledger.ts'
-
-/** A ledger with a generator. */
-class ReadLedger extends Ledger {
-  static readonly actorName = 'Ledger'
-
-  async *each(): AsyncGenerator<string> {
-    yield* this.state.tokens
-  }
-}
 
 /** Without pings, the links would be opened again and again. */
 const SIGNS_OF_LIFE = new Set(['ping', 'pong'])
@@ -135,23 +125,6 @@ test('outgoing-call C5: a host never says that a call was not executed if it had
     { kind: 'expired', executed: 'no' },
   ])
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
-})
-
-test('outgoing-call C5: a generator whose caller is fenced before the first item begins again under the next boot', async () => {
-  const at = await meshOf(5, { types: [ReadLedger, WideLedger] })
-  const [, one, , three] = at.ids as [PeerId, PeerId, PeerId, PeerId]
-  await at.place('a', one, 'a1')
-  const tell = await giveUpUnheard(at, three)
-  const items = (async () => {
-    const seen: unknown[] = []
-    for await (const item of at.runtimes.get(three)!.iterate('Ledger', 'a', 'each', [])) seen.push(item)
-    return seen
-  })()
-  const seen = watch(items)
-  await at.mesh.clock.run(1000)
-  expect(seen.settled).toBe(false)
-  tell()
-  expect(await at.mesh.await(items)).toEqual(['a1'])
 })
 
 test('a key-value read is repeated after its peer was fenced, even if a host may have got it', async () => {

@@ -1,8 +1,10 @@
-// Directed scenarios of histories, restores and forks during faults.
+// Directed scenarios of histories and restores during faults.
 
 import { expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
+import { toSend } from '../node/actors/activation/system-calls.ts'
 import { START } from '../node/actors/activation/trials.ts'
+import { makeTarget } from '../node/actors/call/target.ts'
 import { BECOME } from '../node/actors/type/reserved.ts'
 import type { ActorHistory } from '../node/api/history.ts'
 import type { ActorMesh } from './actor-mesh.ts'
@@ -89,54 +91,58 @@ test.each([
     const spies = at
       .keepers('a')
       .map((peer) => vi.spyOn(at.mesh.peers.get(peer)!.store, 'prove').mockImplementation(prove))
-    const fork = () => ref(at, reader, 'a').with({ timeoutMs: 1000 }).fork('copy', { record })
-    for (const asked of [fork, () => at.runtimes.get(reader)!.inspection.state(at.key('a'), record)])
-      await expect(at.mesh.await<unknown>(asked())).rejects.toMatchObject({
-        name: 'MeshUnavailableError',
-        code: 'MESH_UNAVAILABLE',
-        executed: 'no',
-      })
+    const asked = () => at.runtimes.get(reader)!.inspection.state(at.key('a'), record)
+    await expect(at.mesh.await(asked())).rejects.toMatchObject({
+      name: 'MeshUnavailableError',
+      code: 'MESH_UNAVAILABLE',
+      executed: 'no',
+    })
     for (const spy of spies) spy.mockRestore()
-    await at.mesh.await(fork())
-    expect(await at.tokens(reader, 'copy')).toEqual(['a1'])
+    expect((await at.mesh.await(asked())).state).toMatchObject({ tokens: ['a1'] })
     expect(await code(at.mesh.await(ref(at, reader, 'a').rewind(undefined as never)))).toBe('BAD_INPUT')
   },
 )
 
-test('fork-state N1: hosts of a copy die while it is made: nobody sees it with another state than the original’s', async () => {
+/** Makes the ledger `copy` as if it was deleted, and a backup had it with the state of `a`. */
+async function restoreCopy(at: ActorMesh, from: PeerId): Promise<void> {
+  const { backups, inspection } = at.runtimes.get(from)!
+  const state = (await inspection.state(at.key('a'), undefined)).state as object
+  const first = toSend({ state, version: 0, fields: Object.keys(state) })
+  await backups.recreate(makeTarget('Ledger', 'copy', undefined, []), at.entry('a')!, first)
+}
+
+test('first-state N1: hosts of a copy die while it is made: nobody sees it with another state than the original’s', async () => {
   for (let moment = 0; moment < 8; moment++) {
     const at = await meshOf(5, { seed: moment + 1 })
     const [zero, one] = at.ids as [PeerId, PeerId]
     await at.place('a', one, 'a1')
     await at.call(zero, 'a', 'add', 'a2')
     const origin = await at.call<Listed>(zero, 'a', 'all')
-    const forking = at.mesh.await(ref(at, zero, 'a').fork('copy'), 90_000)
-    forking.catch(() => {})
+    const restoring = at.mesh.await(restoreCopy(at, zero), 90_000)
+    restoring.catch(() => {})
     await at.mesh.until('the copy is in the registry', () => isReserved(at, zero))
     const early = at.send(zero, 'copy', 'all')
     await at.mesh.clock.run(moment * 3)
     const home = at.home('copy', zero)
     if (home !== zero) at.mesh.kill(home)
-    await forking
+    await restoring
     expect(await at.mesh.await(early, 90_000)).toEqual(origin)
     expect(await at.tokens(zero, 'copy')).toEqual(['a1', 'a2'])
     expect(await at.tokens(zero, 'a')).toEqual(['a1', 'a2'])
   }
 })
 
-test('fork-state N2: a copy without its creator is abandoned at its home, and keeps no journal of lost peers', async () => {
+test('first-state N2: a copy without its creator is abandoned at its home, and keeps no journal of lost peers', async () => {
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
   await at.place('a', zero, 'a1')
-  ref(at, one, 'a')
-    .fork('copy')
-    .catch(() => {})
+  restoreCopy(at, one).catch(() => {})
   await at.mesh.until('the copy is in the registry', () => isReserved(at, one))
   at.mesh.kill(one)
   expect(await code(at.mesh.await(at.send(zero, 'copy', 'all', [], 2000)))).toBe('ACTOR_UNAVAILABLE')
   await at.mesh.until('it is given up', () => at.entry('copy')?.status.kind === 'dead', 120_000)
   expect(at.entry('copy')!.sources).toEqual([])
-  await at.mesh.await(ref(at, zero, 'a').fork('copy'))
+  await at.mesh.await(restoreCopy(at, zero))
   expect(await at.tokens(zero, 'copy')).toEqual(['a1'])
 })
 
@@ -146,8 +152,8 @@ test('trials B1: a copy that waits for its state is not blamed for the loss of i
   await at.place('a', zero, 'a1')
   let isHeld = true
   at.onFrame = ({ frame }) => !(isHeld && 'method' in frame && frame.method === BECOME)
-  const forking = ref(at, zero, 'a').with({ timeoutMs: 90_000 }).fork('copy')
-  forking.catch(() => {})
+  const restoring = restoreCopy(at, zero)
+  restoring.catch(() => {})
   await at.mesh.until('the copy is in the registry', () => isReserved(at, zero))
   const reading = at.send(zero, 'copy', 'all')
   for (let losses = 0; losses < 4; losses++) {
@@ -161,7 +167,7 @@ test('trials B1: a copy that waits for its state is not blamed for the loss of i
     expect(at.entry('copy')!.trials ?? []).not.toContainEqual(expect.objectContaining(START))
   }
   isHeld = false
-  await at.mesh.await(forking, 90_000)
+  await at.mesh.await(restoring, 90_000)
   expect(await at.mesh.await(reading)).toMatchObject({ tokens: ['a1'] })
 })
 
@@ -172,8 +178,11 @@ async function expectAll(at: ActorMesh, from: PeerId, tokens: readonly string[])
   expect(adds).toHaveLength(tokens.length)
   for (const [n, { record, restorable }] of adds.entries()) {
     if (!restorable) continue
-    await at.mesh.await(ref(at, from, 'a').fork(`as of ${record}`, { record }), 90_000)
-    expect(await at.tokens(from, `as of ${record}`)).toEqual(tokens.slice(0, n + 1))
+    const { state } = await at.mesh.await(
+      at.runtimes.get(from)!.inspection.state(at.key('a'), record),
+      90_000,
+    )
+    expect(state).toMatchObject({ tokens: tokens.slice(0, n + 1) })
   }
 }
 

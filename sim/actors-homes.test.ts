@@ -5,7 +5,7 @@ import type { LogKey, PeerId } from '../mesh/ids.ts'
 import { nameOf } from '../testnet/in-process/mesh.ts'
 import type { ActorMesh, ActorMeshOptions, SentFrame } from './actor-mesh.ts'
 import { code, LEDGER_KINDS, meshOf, watch } from './actor-stage.ts'
-import { Ledger, type LedgerState, type Seen, WideLedger } from './ledger.ts'
+import { Ledger, type Seen, WideLedger } from './ledger.ts'
 
 /** Asks the head for a move, and waits only for its commit. */
 async function beginMove(at: ActorMesh, name: string, to: PeerId): Promise<void> {
@@ -350,38 +350,6 @@ describe('actor-log A9: a record lies in a journal that no keeper answers, and t
     const { at, zero } = await withSilentJournal({ describe: (id) => ({ canHost: id === nameOf(1) }) })
     const seen = watch(at.send(zero, 'new', 'size'))
     await expectAfterRoll(at, () => seen.settled)
-  })
-
-  test('a copy whose first state is migrated, and whose onActivate calls others, starts at once', async () => {
-    class Old extends Ledger {
-      static readonly actorName = 'Ledger'
-      static override readonly options = { ...Ledger.options, history: { records: 20 } }
-    }
-    class Next extends Old {
-      static readonly version = 1
-      static readonly migrate = (state: LedgerState) => state
-      protected override async onActivate(): Promise<void> {
-        if (this.context.name === 'copy') await this.context.actor('Ledger', 'a').all!()
-      }
-    }
-    let type = Old
-    const one = nameOf(1)
-    const at = await meshOf(5, {
-      describe: (id) => ({ canHost: id === one }),
-      types: () => [type, WideLedger],
-    })
-    await at.call(one, 'a', 'add', 'a1')
-    type = Next
-    at.mesh.kill(one)
-    await at.mesh.start(one)
-    await at.mesh.clock.run(6000)
-    await at.call(one, 'a', 'add', 'a2')
-    const { key } = at.journals('a').at(-1)!
-    silenceLogs(at, (log) => log === key)
-    const forking = at.runtimes.get(one)!.ref('Ledger', 'a').fork('copy', { record: 2 })
-    const seen = watch(forking)
-    await expectAfterRoll(at, () => seen.settled)
-    await forking
   })
 
   test('a move ends at once', async () => {

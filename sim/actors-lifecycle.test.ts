@@ -424,26 +424,6 @@ test('apply A7 delete: a late call to a deleted actor has no effect, and the nam
   expect(await at.tokens(two, 'a')).toEqual(['new'])
 })
 
-test('delete: a caller that waits for items does not create the actor again', async () => {
-  class Waiting extends Ledger {
-    async *never(): AsyncGenerator<number> {
-      await new Promise(() => {})
-      yield 0
-    }
-  }
-  Object.defineProperty(Waiting, 'name', { value: 'Ledger' })
-  const at = await meshOf(5, { types: [Waiting, WideLedger] })
-  const [zero, one, two] = at.ids as [PeerId, PeerId, PeerId]
-  await at.place('a', one, 'a1')
-  const items = at.runtimes.get(zero)!.iterate('Ledger', 'a', 'never', [])[Symbol.asyncIterator]()
-  const first = code(items.next())
-  await at.mesh.clock.run(500)
-  await at.mesh.await(at.runtimes.get(two)!.delete('Ledger', 'a'))
-  await at.mesh.clock.run(5000)
-  expect(at.isNamed('a')).toBe(false)
-  expect(await at.mesh.await(first)).toBe('ACTOR_DIED')
-})
-
 test('apply A5: a peer that was cut off does not repeat the creation of an actor that others have stopped since', async () => {
   const at = await meshOf(5)
   const [zero, one] = at.ids as [PeerId, PeerId]
@@ -543,16 +523,9 @@ test.each([3, 5, 6])(
   },
 )
 
-class Listing extends Ledger {
-  static readonly actorName = 'Ledger'
-  async *each(): AsyncGenerator<string> {
-    yield* this.state.tokens
-  }
-}
-
 /** Ledger `a` was deleted, and the registry of `behind` still has it at `host`. */
 async function deletedUnheard(): Promise<{ at: ActorMesh; host: PeerId; behind: PeerId }> {
-  const at = await meshOf(5, { types: [Listing, WideLedger] })
+  const at = await meshOf(5)
   const [zero, host, , behind] = at.ids as [PeerId, PeerId, PeerId, PeerId]
   await at.place('a', host, 'old')
   await at.place('b', host, 'other')
@@ -572,14 +545,6 @@ test('outgoing-call C9: a call after a deletion creates the actor, also if later
   at.onFrame = () => true
   await at.mesh.await(call)
   expect(await at.tokens(behind, 'a')).toEqual(['new'])
-})
-
-test('outgoing-call C9: a generator that is called after a deletion reads the new actor', async () => {
-  const { at, behind } = await deletedUnheard()
-  const first = at.runtimes.get(behind)!.iterate('Ledger', 'a', 'each', [])[Symbol.asyncIterator]().next()
-  await at.mesh.clock.run(500)
-  at.mesh.network.fate = undefined
-  expect(await at.mesh.await(first)).toMatchObject({ done: true })
 })
 
 test('outgoing-call C8: a call after a deletion creates the actor if the former host is gone', async () => {

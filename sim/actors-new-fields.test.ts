@@ -67,18 +67,16 @@ async function released(type: ActorClass) {
 
 test.each(
   [LikedPost, LocalPost, IsolatedPost, MigratedPost, OwnPost].map((type) => [type.name, type] as const),
-)('a new field has its initial value after a start, a restore and a fork: %s', async (_name, type) => {
+)('a new field has its initial value after a start and a restore: %s', async (_name, type) => {
   const { at, from, runtime } = await released(type)
   const whole = { title: 'old', likes: 0 }
   expect(await at.call(from, 'a', 'all')).toEqual(whole)
   const ref = runtime.ref('Ledger', 'a')
   await at.mesh.await(ref.rewind({ record: 2 }))
   expect(await at.call(from, 'a', 'all')).toEqual(whole)
-  await at.mesh.await(ref.fork('b', { record: 2 }))
-  expect(await at.call(from, 'b', 'all')).toEqual(whole)
 })
 
-test('a field that a method has deleted or emptied stays so after a start, a restore and a fork', async () => {
+test('a field that a method has deleted or emptied stays so after a start and a restore', async () => {
   const { at, from, runtime } = await released(LikedPost)
   await at.call(from, 'a', 'set', 'title', undefined)
   await at.call(from, 'a', 'unset', 'likes')
@@ -87,6 +85,5 @@ test('a field that a method has deleted or emptied stays so after a start, a res
   await at.mesh.await(runtime.kill('Ledger', 'a', true))
   expect(await at.call(from, 'a', 'all')).toStrictEqual({ title: undefined })
   await at.mesh.await(ref.rewind({ record }))
-  await at.mesh.await(ref.fork('b'))
-  expect(await at.call(from, 'b', 'all')).toStrictEqual({ title: undefined })
+  expect(await at.call(from, 'a', 'all')).toStrictEqual({ title: undefined })
 })

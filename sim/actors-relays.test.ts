@@ -5,7 +5,6 @@ import { type BootId, bootId, type PeerId } from '../mesh/ids.ts'
 import type { ActorMesh } from './actor-mesh.ts'
 import { meshOf } from './actor-stage.ts'
 import { cutPairs } from './cuts.ts'
-import { Ledger, WideLedger } from './ledger.ts'
 import { slowLoop } from './slow-loop.ts'
 import { calls } from './waits.ts'
 
@@ -161,26 +160,12 @@ test('relays L2: a frame is accepted only from the present boot of its sender', 
   expect(heard).toEqual([[three, at.boot(three), 2]])
 })
 
-/** Yields its tokens one by one. */
-class Told extends Ledger {
-  async *each(): AsyncGenerator<string> {
-    for (const token of this.state.tokens) yield token
-  }
-}
-
-test('items, large results, creations and backups also work through other peers', async () => {
-  const at = await meshOf(5, { types: { Ledger: Told, WideLedger } })
+test('large results, creations and backups also work through other peers', async () => {
+  const at = await meshOf(5)
   const { host, caller, other } = await placed(at)
   await at.call(host, 'a', 'add', 'x'.repeat(5_000_000))
-  for (let n = 0; n < 200; n++) await at.call(host, 'a', 'add', `a${n}`)
   at.split([caller], at.others(caller, other))
   await at.mesh.clock.run(2500)
-  const seen: unknown[] = []
-  const items = async (): Promise<void> => {
-    for await (const item of at.runtimes.get(caller)!.iterate('Ledger', 'a', 'each', [])) seen.push(item)
-  }
-  expect(await took(at, () => at.mesh.await(items()))).toBeLessThan(500)
-  expect(seen.length).toBe(202)
   expect(await took(at, () => at.tokens(caller, 'a'))).toBeLessThan(200)
   expect(await took(at, () => at.call(caller, 'new', 'add', 'n1'))).toBeLessThan(1000)
   await at.mesh.await(at.runtimes.get(caller)!.backups.moments.take())

@@ -1,4 +1,4 @@
-// Restores and forks of actors whose code cannot start on their present state.
+// Restores of actors whose code cannot start on their present state.
 
 import { beforeEach, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
@@ -58,7 +58,7 @@ async function spoiled(token: string, type: ActorClass = Touchy, idleMs = 0) {
 const asleep = (at: ActorMesh): Promise<unknown> =>
   at.mesh.until('it is passive', () => at.runtimes.get(at.home('a'))!.passive === 1)
 
-test('an actor whose start throws can be looked at, forked and restored, and then answers the calls that wait', async () => {
+test('an actor whose start throws can be looked at and restored, and then answers the calls that wait', async () => {
   const { at, from, runtime, ref, kill } = await spoiled('throw')
   await kill()
   const waiting = at.send(from, 'a', 'all')
@@ -66,18 +66,14 @@ test('an actor whose start throws can be looked at, forked and restored, and the
   expect((await at.mesh.await(ref.history())).records.map(({ record }) => record)).toContain(2)
   const seen = await at.mesh.await(runtime.inspection.state(at.key('a'), undefined))
   expect(seen.state).toEqual({ tokens: ['good', 'throw'] })
-  await at.mesh.await(ref.fork('evidence'))
-  const copy = await at.mesh.await(runtime.inspection.state(at.key('evidence'), undefined))
-  expect(copy.state).toEqual(seen.state)
   await at.mesh.await(ref.rewind({ record: 2 }))
   expect(await at.mesh.await(waiting, 500)).toEqual({ tokens: ['good'] })
   await at.mesh.await(runtime.delete('Ledger', 'evidence'))
 })
 
-test('no code of a sleeping actor sees the state that a fork copies or a restore replaces', async () => {
+test('no code of a sleeping actor sees the state that a restore replaces', async () => {
   const { at, from, ref } = await spoiled('throw', Touchy, IDLE_MS)
   await asleep(at)
-  await at.mesh.await(ref.fork('earlier', { record: 2 }))
   expect(await code(at.mesh.await(ref.rewind({ record: 99 })))).toBe('BAD_INPUT')
   await at.mesh.await(ref.rewind({ record: 2 }))
   expect(await at.tokens(from, 'a')).toEqual(['good'])
@@ -91,17 +87,15 @@ test.each([
   class Hanging extends Touchy {
     static override readonly options: ActorOptions = options
   }
-  const { at, from, runtime, ref, kill } = await spoiled('hang', Hanging)
-  await at.mesh.await(ref.fork('twin'))
+  const { at, from, ref, kill } = await spoiled('hang', Hanging)
   await kill()
   const waiting = at.send(from, 'a', 'all')
-  await at.mesh.until('it hangs', () => badStarts === 2)
+  await at.mesh.until('it hangs', () => badStarts === 1)
   await at.mesh.await(ref.rewind({ record: 2 }))
   hanging.resolve()
   expect(await at.mesh.await(waiting, 500)).toEqual({ tokens: ['good'] })
   await kill()
   expect(await at.tokens(from, 'a')).toEqual(['good'])
-  await at.mesh.await(runtime.delete('Ledger', 'twin'))
 })
 
 test('a restore restarts an actor that has used up its restarts', async () => {

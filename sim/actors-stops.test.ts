@@ -119,17 +119,11 @@ test('outgoing-call C10: calls that may not be retried follow their actor when i
   expect(begun.slice(3)).toEqual(['x', 'y', 'z'])
 })
 
-const all = async (items: AsyncIterable<number>): Promise<number[]> => {
-  const taken: number[] = []
-  for await (const item of items) taken.push(item)
-  return taken
-}
-
 test.each([
   ['another peer runs', 3, 0, 1],
   ['another peer makes', 3, 1, 0],
   ['the only peer makes and runs', 1, 0, 0],
-])('a leave finishes the calls, sends and streams that %s', async (_, peers, caller, host) => {
+])('a leave finishes the calls and sends that %s', async (_, peers, caller, host) => {
   const { at, ref, place, begun, done } = await meshWithJobs(peers)
   const [from, home] = [at.ids[caller]!, at.ids[host]!]
   await place('a', home)
@@ -137,11 +131,10 @@ test.each([
   const answers = Promise.all([
     code(a.work('first', 3000).then(() => a.work('third', 100))),
     code(a.send.work('second', 3000).then(() => a.slowly(7000))),
-    code(all(a.count(8))),
   ])
   await at.mesh.clock.run(100)
   expect(await at.mesh.await(stop(at, at.ids[0]!, 'leave'))).toBeLessThan(11_000)
-  expect(await at.mesh.await(answers)).toEqual(['"third"', '7000', '[1,2,3,4,5,6,7,8]'])
+  expect(await at.mesh.await(answers)).toEqual(['"third"', '7000'])
   await at.mesh.start(at.ids[0]!)
   expect(await done(from, 'a')).toEqual(['first', 'second', 'third'])
   expect([begun, at.failed]).toEqual([['first', 'read', 'second', 'third'], []])
@@ -212,7 +205,6 @@ test.each(['restart', 'kill'] as const)(
       executed: 'no',
       message: expect.stringMatching(/"mesh restart Ledger\/.*restartActor.*"mesh delete /),
     })
-    expect(await code(at.mesh.await(all(ref(zero, one).count(1))))).toBe('ACTOR_UNAVAILABLE')
     await ref(zero, one).send.work('sent')
     // A send that is on its way when the host dies may have run, and this class allows no second attempt.
     await at.mesh.clock.run(3000)

@@ -45,12 +45,6 @@ export async function meshWithJobs(peers: number, own: ActorOptions = {}, more: 
       await pause(ms)
       return ms
     }
-    async *count(to: number): AsyncGenerator<number> {
-      for (let n = 1; n <= to; n++) {
-        await pause(1000)
-        yield n
-      }
-    }
     done(): readonly string[] {
       return this.state.done
     }

@@ -96,7 +96,7 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
       await at.mesh.await(first.create(Kept, name, { init: [`word of ${name}`] }))
       for (const token of ['one', 'two', 'three']) await at.call(KEYLESS, name, 'add', token)
     }
-    await at.mesh.await(Promise.all([first.ref(Kept, 'rest-0').fork('copy'), first.kv.put('k', 'v')]))
+    await at.mesh.await(first.kv.put('k', 'v'))
     const { records } = await at.mesh.await(first.ref(Kept, 'rest-1').history())
     expect(holding(at, old)).toEqual(at.ids)
 
@@ -139,9 +139,9 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
     isCalling = false
     await at.mesh.await(calls)
     for (const name of busy) expect(await at.tokens(caller, name)).toEqual(sent)
-    for (const name of [...resting, 'copy']) {
+    for (const name of resting) {
       expect(await at.tokens(caller, name)).toEqual(['one', 'two', 'three'])
-      expect(await at.call(caller, name, 'word')).toBe(`word of ${name === 'copy' ? 'rest-0' : name}`)
+      expect(await at.call(caller, name, 'word')).toBe(`word of ${name}`)
     }
     const last = at.runtimes.get(keyed[0]!)!
     expect(await at.mesh.await(last.kv.get('k'))).toMatchObject({ value: 'v' })

@@ -54,9 +54,6 @@ async function stage(options: ActorOptions = {}, idleMs = 0) {
     look(token: string): Promise<unknown> {
       return this.context.actor('Ledger', 'b').put!(token)
     }
-    async *items(): AsyncGenerator<string> {
-      yield* this.state.tokens
-    }
   }
   const at = await meshOf(5, { types: { Ledger, WideLedger }, idleMs })
   const [other, host, target, gateway] = at.ids as [PeerId, PeerId, PeerId, PeerId]
@@ -395,8 +392,8 @@ describe('a key', () => {
     expect(callIds.map((id) => callIds.indexOf(id))).toEqual([0, 0, 2, 3, 4, 5])
   })
 
-  test('key-table K1: stays through snapshots, passivation, a move, a failover and a restore, but is not forked', async () => {
-    const { at, other, target, gateway, call, end, steps } = await stage({}, 2000)
+  test('key-table K1: stays through snapshots, passivation, a move, a failover and a restore', async () => {
+    const { at, other, target, gateway, call, steps } = await stage({}, 2000)
     const ref = at.runtimes.get(other)!.ref('Ledger', 'a')
     await call(gateway, KEY, 'put', 'x')
     await call(gateway, inSession(1), 'put', 'y')
@@ -415,8 +412,6 @@ describe('a key', () => {
       ])
     }
     expect(steps).toHaveLength(2)
-    await at.mesh.await(ref.fork('copy'))
-    expect(await end(at.runtimes.get(other)!.ref('Ledger', 'copy').with(KEY).put!('x'))).toBe('4')
   })
 
   test('key-table K1: is lost together with its change under a relaxed checkpoint', async () => {
@@ -482,11 +477,10 @@ describe('a key', () => {
     const runtime = at.runtimes.get(other)!
     for (const how of [KEY, { session }]) {
       const ref = runtime.ref('Ledger', 'a').with(how)
-      const items = runtime.iterate('Ledger', 'a', 'items', [], how)[Symbol.asyncIterator]()
-      const uses = [ref.send.put!('x'), items.next(), ref.rewind({ record: 1 }), ref.fork('copy')].map(code)
-      expect(await end(Promise.all(uses))).toBe(JSON.stringify(Array(4).fill('BAD_INPUT')))
+      const uses = [ref.send.put!('x'), ref.rewind({ record: 1 })].map(code)
+      expect(await end(Promise.all(uses))).toBe(JSON.stringify(Array(2).fill('BAD_INPUT')))
     }
-    expect([steps, at.entry('copy')]).toEqual([[], undefined])
+    expect(steps).toEqual([])
   })
 })
 

@@ -194,9 +194,6 @@ export function nestedClasses(options: ActorOptions, pause: () => Promise<void>)
       for await (const page of pagesOf(this.state)) lines.push(...page.lines)
       return { steps, lines }
     }
-    async *pages(): AsyncGenerator<Found> {
-      yield* pagesOf(this.state)
-    }
 
     #end(lines: readonly string[], throws: boolean): Found {
       if (throws) throw new Error('boom')

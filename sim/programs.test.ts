@@ -126,7 +126,6 @@ interface Step {
   readonly by: number
   /** The peer that is killed during the call, after this many frames. */
   readonly kill: { readonly who: (typeof VICTIMS)[number]; readonly after: number } | undefined
-  readonly fork: boolean
 }
 
 const steps: fc.Arbitrary<readonly Step[]> = fc.array(
@@ -141,18 +140,15 @@ const steps: fc.Arbitrary<readonly Step[]> = fc.array(
       nil: undefined,
       freq: 2,
     }),
-    fork: fc.boolean(),
   }),
   { minLength: 10, maxLength: 30 },
 )
 
-const counts = { steps: 0, kills: 0, copies: 0 }
+const counts = { steps: 0, kills: 0 }
 
 class Program {
   readonly #at: ActorMesh
   readonly #models = new Map<string, Model>(NAMES.map((name) => [name, new Model()]))
-  /** The content that each copy must have. */
-  readonly #copies = new Map<string, Map<string, number>>()
   #down: PeerId | undefined
 
   constructor(at: ActorMesh) {
@@ -169,7 +165,7 @@ class Program {
 
   async #step(step: Step): Promise<void> {
     const { actor, method, key, by, kill } = step
-    // A call to the same actor would never end, and reads of copies do not show how they were made.
+    // A call to the same actor would never end.
     const other = step.other === actor ? NAMES[(NAMES.indexOf(actor) + 1) % NAMES.length]! : step.other
     const from = this.#alive(step.from)
     if (kill !== undefined) await this.#killDuring(actor, kill, from)
@@ -180,15 +176,6 @@ class Program {
     expect({ step, told: await told }).toEqual({ step, told: expected })
     this.#at.onFrame = () => true
     counts.steps++
-    if (step.fork && this.#copies.size < 3) await this.#copy(actor, from)
-  }
-
-  async #copy(actor: string, from: PeerId): Promise<void> {
-    const as = `copy-${this.#copies.size}`
-    const ref = this.#at.runtimes.get(from)!.ref('Ledger', actor).with({ timeoutMs: 60_000 })
-    await this.#at.mesh.await(ref.fork(as), 120_000)
-    this.#copies.set(as, new Map(this.#models.get(actor)!.values))
-    counts.copies++
   }
 
   /** Kills one peer at a time, after the last one has returned. Never the peer that waits for the answer. */
@@ -257,7 +244,6 @@ class Program {
         expect({ sender, came }).toEqual({ sender, came: sent.get(name) ?? [] })
       }
     }
-    for (const [name, values] of this.#copies) expect((await held(name)).values).toEqual(values)
   }
 }
 
@@ -286,5 +272,4 @@ test('guarantees G1, G3, G4: random programs of calls with kills of hosts, heads
   )
   expect(counts.steps).toBeGreaterThan(numRuns * 10)
   expect(counts.kills).toBeGreaterThan(numRuns)
-  expect(counts.copies).toBeGreaterThan(numRuns)
 })

@@ -113,31 +113,6 @@ test('no remaining peer can read its state: the actor waits, says for what, and 
   expect(await at.tokens(zero, 'a')).toEqual(['a1', 'migrated'])
 })
 
-test('copies of a newer state that are made on a peer with an older class move to a peer that can read them, or wait', async () => {
-  const { at, ids } = await mixed(4, new Set([2]))
-  const [zero, one, two] = ids
-  await at.call(two, 'a', 'add', 'a1')
-  if (at.home('a') !== two) await at.move('a', two)
-  const tokens = await at.tokens(zero, 'a')
-  const origin = at.runtimes.get(one)!.ref('Ledger', 'a')
-  const names = Array.from({ length: 8 }, (_, n) => `copy${n}`)
-  await at.mesh.await(Promise.all(names.map((name) => origin.fork(name))))
-  for (const name of names) expect([await at.tokens(zero, name), at.home(name)]).toEqual([tokens, two])
-  let isBrought = false
-  at.onFrame = ({ frame }) => {
-    isBrought ||= frame.kind === 'call' && frame.method === '#become'
-    return true
-  }
-  const late = origin.fork('late')
-  late.catch(() => {}) // it is awaited below
-  await at.mesh.until('its state is on its way', () => isBrought)
-  at.mesh.kill(two)
-  await at.mesh.clock.run(8000)
-  await at.mesh.start(two)
-  await at.mesh.await(late)
-  expect([await at.tokens(zero, 'late'), at.home('late')]).toEqual([tokens, two])
-})
-
 test('a migration that throws: the actor returns to a peer that can read its state', async () => {
   class Faulty extends NewerLedger {
     static override migrate(): never {

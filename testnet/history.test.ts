@@ -1,10 +1,10 @@
-// Real processes: histories, restores and forks through the control socket, while the host is killed.
+// Real processes: histories and restores through the control socket, while the host is killed.
 
 import { expect, onTestFinished, test } from 'vitest'
 import { ControlClient } from '../node/ops/control/client.ts'
 import { createTestnet } from './testnet.ts'
 
-test('the host is killed: the history continues, and an earlier state can be restored and copied', async () => {
+test('the host is killed: the history continues, and an earlier state can be restored', async () => {
   const net = await createTestnet(4, { teardown: onTestFinished, peer: () => ({ control: true }) })
   for (const token of ['one', 'two', 'three']) await net.call(0, 'Ledger', 'a', 'add', [token])
   const host = net.hostOf(await net.views(), 'Ledger', 'a')
@@ -16,7 +16,6 @@ test('the host is killed: the history continues, and an earlier state can be res
   expect(before.records.slice(0, 3).map(({ method }) => method)).toEqual(['add', 'add', 'add'])
   for (const { at } of before.records) expect(Math.abs(Date.now() - at!)).toBeLessThan(600_000)
 
-  await mesh.send('POST /v1/fork', { ...name, as: 'b', record: 3 })
   const restoring = mesh
     .send('POST /v1/rewind', { type: 'Ledger', name: 'a', record: 3 })
     .catch((error: Error) => error.message)
@@ -27,14 +26,8 @@ test('the host is killed: the history continues, and an earlier state can be res
   const held = typeof restored === 'object' ? ['one', 'two'] : ['one', 'two', 'three']
   if (typeof restored === 'string') expect(restored).toContain('record 3 of Ledger/a is not kept')
   expect(await tokens('a')).toEqual(held)
-  expect(await tokens('b')).toEqual(['one', 'two'])
-  await net.call(from.index, 'Ledger', 'b', 'add', ['other'])
-  expect(await tokens('a')).toEqual(held)
   const { records } = await mesh.send('POST /v1/history', name)
   expect(records.filter(({ kind }) => kind === 'rewind').length).toBeLessThanOrEqual(1)
-  await expect(mesh.send('POST /v1/fork', { ...name, as: 'b' })).rejects.toThrow(
-    'because an actor has this name',
-  )
   await expect(mesh.send('POST /v1/history', { ...name, name: 'nobody' })).rejects.toThrow(
     'there is no actor Ledger/nobody',
   )

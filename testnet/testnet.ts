@@ -283,7 +283,7 @@ export class Testnet {
 
   /**
    * A typed reference that calls through a peer. The type is the class's `actorName`, or else its own name, under which
-   * the module of the actors must export it. Generators, sends and the other members of a node's references are missing.
+   * the module of the actors must export it. Sends and the other members of a node's references are missing.
    */
   actor<A extends AnyActor>(
     index: number,

@@ -9,12 +9,6 @@ import type { ActorOptions } from '../api/actor-options.ts'
 const never = (signal: AbortSignal): Promise<void> =>
   new Promise((resolve) => signal.addEventListener('abort', () => resolve()))
 
-async function collect(items: AsyncIterable<unknown>): Promise<unknown[]> {
-  const all = []
-  for await (const item of items) all.push(item)
-  return all
-}
-
 class Shelf extends Actor<{ books: string[] }> {
   static readonly options: ActorOptions = {
     readOnly: ['list', 'later', 'cheat', 'where', 'connection', 'first', 'visit'],
@@ -62,10 +56,6 @@ class Shelf extends Actor<{ books: string[] }> {
     await this.context.actor(Shelf, 'visits').add(this.context.name)
     await this.first()
   }
-  async *each(waits = false): AsyncGenerator<string> {
-    yield* this.state.books
-    if (waits) await never(this.context.signal)
-  }
   async tell(name: string): Promise<void> {
     const { send } = this.context.actor('Shelf', name)
     await send.list!()
@@ -96,7 +86,6 @@ describe.each(['a', 'bare'])('from the peer %s', (from) => {
     const shelf = (...books: string[]) => on(from).ref('Shelf', 'new', ...books)
     const reads = [shelf().list!(), shelf('x').list!(), shelf('y', 'z').later!()]
     expect(await mesh.await(Promise.all(reads))).toEqual([[], ['x'], ['y', 'z']])
-    expect(await mesh.await(collect(on(from).iterate('Shelf', 'new', 'each', [])))).toEqual([])
     expect(await mesh.await(shelf().with({ durability: 'synced' }).list!())).toEqual([])
     await expect(mesh.await(shelf().cheat!())).rejects.toThrow('is listed in readOnly')
     await expect(mesh.await(shelf().connection!())).rejects.toThrow('so onActivate has not run')
@@ -111,14 +100,10 @@ describe.each(['a', 'bare'])('from the peer %s', (from) => {
 
   test('absence A1: a method that cannot be called like that creates nothing', async () => {
     const { mesh, stored, on } = await stage()
-    const calls = [
-      ...['nothing', '_tidy', 'onActivate', 'each', 'constructor'].map(
-        (method) => () => on(from).call('Shelf', 'new', method, []),
-      ),
-      ...['nothing', 'add'].map((method) => () => collect(on(from).iterate('Shelf', 'new', method, []))),
-    ]
-    for (const call of calls)
-      await expect(mesh.await(call())).rejects.toMatchObject({ code: 'UNKNOWN_METHOD' })
+    for (const method of ['nothing', '_tidy', 'onActivate', 'constructor'])
+      await expect(mesh.await(on(from).call('Shelf', 'new', method, []))).rejects.toMatchObject({
+        code: 'UNKNOWN_METHOD',
+      })
     expect(stored()).toEqual([])
   })
 
@@ -134,14 +119,10 @@ describe.each(['a', 'bare'])('from the peer %s', (from) => {
   test('stand-ins N3: a read that waits for a change starts again at the actor, and its calls take effect once', async () => {
     const { mesh, on } = await stage()
     const shelf = on(from).ref('Shelf', 'new')
-    const waiting = Promise.all([
-      shelf.first!(),
-      shelf.visit!(),
-      on(from).iterate('Shelf', 'new', 'each', [true])[Symbol.asyncIterator]().next(),
-    ])
+    const waiting = Promise.all([shelf.first!(), shelf.visit!()])
     await mesh.clock.run(7000)
     await mesh.await(on('b').ref(Shelf, 'new').add('x'))
-    expect(await mesh.await(waiting, 2000)).toEqual(['x', undefined, { done: false, value: 'x' }])
+    expect(await mesh.await(waiting, 2000)).toEqual(['x', undefined])
     expect(await mesh.await(on('b').ref(Shelf, 'visits').list())).toEqual(['new'])
   })
 
@@ -156,33 +137,18 @@ describe.each(['a', 'bare'])('from the peer %s', (from) => {
   })
 })
 
-test('outgoing-stream I4: a generator keeps its first state while the actor is created, unless it waits for more', async () => {
-  const { mesh, on } = await stage()
-  const shelf = on('a').ref(Shelf, 'new', 'x', 'y')
-  const [finite, waiting] = [shelf.each(), shelf.each(true)].map((items) => items[Symbol.asyncIterator]())
-  await mesh.await(Promise.all([finite!.next(), waiting!.next()]))
-  await mesh.await(shelf.add('z'))
-  await mesh.clock.run(3000)
-  expect([await mesh.await(finite!.next()), await mesh.await(finite!.next())]).toMatchObject([
-    { value: 'y' },
-    { done: true },
-  ])
-  await expect(mesh.await(waiting!.next())).rejects.toMatchObject({ code: 'ACTOR_UNAVAILABLE', items: 1 })
-})
-
 test('absence A4: a read goes on after the loss of one stand-in, but does not visit every peer', async () => {
   const { mesh, on } = await stage()
   for (const name of ['c', 'd', 'e']) await mesh.add(name, [Shelf])
   const read = on('bare').call('Shelf', 'new', 'first', [])
-  const items = collect(on('bare').iterate('Shelf', 'new', 'each', [true]))
-  const ends = Promise.allSettled([read, items])
+  const ends = Promise.allSettled([read])
   for (let losses = 0; losses < 2; losses++) {
     await mesh.clock.run(8000)
-    expect(on('bare').pending).toBe(2)
+    expect(on('bare').pending).toBe(1)
     mesh.crash([...mesh.nodes].find(([, { runtime }]) => runtime.live > 0)![0])
   }
   const lost = { reason: { message: expect.stringContaining('was lost twice') } }
-  expect(await mesh.await(ends)).toMatchObject([lost, lost])
+  expect(await mesh.await(ends)).toMatchObject([lost])
 })
 
 test('sends of reads create nothing, and hold up no later send', async () => {

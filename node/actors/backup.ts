@@ -22,18 +22,18 @@ import type { ActorEntry, RegistryState } from '../../mesh/registry/types.ts'
 import { BadInputError, MeshUnavailableError } from '../api/errors.ts'
 import type { BackupOutcome } from '../api/node.ts'
 import { checkHost } from '../driver/rights.ts'
-import { toSend, wrapped } from './activation/system-calls.ts'
+import { decodeInit, encodeCopy, type SentState, toSend, wrapped } from './activation/system-calls.ts'
 import { setTo } from './agenda/alarms.ts'
 import type { Client } from './call/client.ts'
 import type { Target } from './call/target.ts'
 import type { Directory } from './directory.ts'
-import { makeWith } from './fork.ts'
 import type { JournalReader } from './journal/journal-reader.ts'
 import { newestFirst } from './journal/restore.ts'
 import { cipherFor } from './messages/encryption.ts'
 import { textOf } from './messages/remote-error.ts'
 import { KEEP_MS, Moments, type MomentsInit } from './moment.ts'
-import { RESTORE } from './type/reserved.ts'
+import { BECOME, RESTORE } from './type/reserved.ts'
+import { shardOptionsOf } from './type/type-info.ts'
 
 export interface BackupsInit extends MomentsInit {
   readonly reader: JournalReader
@@ -100,10 +100,9 @@ export class Backups {
 
   /** Gives the actor its state from the moment of the backup. If it was deleted since, it also gets its alarms. */
   async restoreActor(file: string, type: string, name: string): Promise<void> {
-    const { mesh, client, directory, makeRef, cipher } = this.#init
+    const { mesh, client, directory, cipher } = this.#init
     checkHost(mesh, 'restoring an actor')
     const target = this.#init.target(type, name)
-    const options = {}
     const { entry, agenda, ...stored } = await this.#stateIn(file, target.key)
     await mesh.catchUp()
     const now = (await directory.has(target.key)) ? await directory.entryOf(target.key) : undefined
@@ -116,12 +115,22 @@ export class Backups {
       for (const step of steps.values()) alarms.push(['step', head.id, { ...step, n: 0 }])
     }
     const first = { ...toSend(stored), alarms: isOver || now.incarnation !== entry.incarnation ? alarms : [] }
-    if (isOver)
-      await makeWith(
-        { mesh, client: client(), directory, makeRef, cipher },
-        { target, entry, of: `${target.key} in a backup`, first, isRestored: true, options },
-      )
-    else await client().call(target, RESTORE, [wrapped(target.key, first, cipher)], options, 'system')
+    if (isOver) await this.recreate(target, entry, first)
+    else await client().call(target, RESTORE, [wrapped(target.key, first, cipher)], {}, 'system')
+  }
+
+  /** Creates an actor with the options of `entry` and that state. Nobody sees it with another one (first-state N1). */
+  async recreate(target: Target, entry: ActorEntry, first: SentState): Promise<void> {
+    const { mesh, client, directory, makeRef, cipher } = this.#init
+    const copyOf = `${target.key} in a backup`
+    const init = encodeCopy({ copyOf, init: decodeInit(first.init ?? new Uint8Array(), makeRef).init })
+    const { keyId: _, ...own } = entry.options
+    const shardOptions = target.info && shardOptionsOf(target.info, own)
+    const why = await directory.create(target.key, { options: own, init, shardOptions, isCopy: true })
+    if (why !== '')
+      throw new BadInputError(`${target.key} was created while it was restored (${why}). Restore it again`)
+    await mesh.catchUp()
+    await client().call(target, BECOME, [wrapped(target.key, first, cipher), copyOf], {}, 'system')
   }
 
   async #stateIn(file: string, actor: ActorKey): Promise<Replayed & { readonly entry: ActorEntry }> {

@@ -22,9 +22,6 @@ class Payment extends Actor<{ paid: number }> {
     seen.push(this.context.callId)
     if (seen.length === 1) throw new Error('the bank is closed')
   }
-  async *generate(): AsyncGenerator<string> {
-    yield this.context.callId
-  }
 }
 
 afterEach(() => {
@@ -64,10 +61,4 @@ test('alarms M5: the retry of an alarm that failed is a new call, with another I
   await mesh.await(mesh.node('app').runtime.ref(Payment, 'x').payLater())
   await mesh.untilTrue(() => seen.length === 2)
   expect(seen[1]).not.toBe(seen[0])
-})
-
-test('a generator has no call ID, and the error says where there is one', async () => {
-  const mesh = await start()
-  const items = mesh.node('app').runtime.ref(Payment, 'x').generate()[Symbol.asyncIterator]()
-  await expect(mesh.await(items.next())).rejects.toThrow('Use it in a method that returns')
 })

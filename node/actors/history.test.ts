@@ -1,4 +1,4 @@
-// Histories, restores and forks of actors, while hosts are lost.
+// Histories and restores of actors, while hosts are lost.
 
 import { describe, expect, test } from 'vitest'
 import { actorKey, peerId } from '../../mesh/ids.ts'
@@ -6,8 +6,7 @@ import { type RuntimeMesh, runtimeMesh } from '../../testnet/in-process/test-sup
 import type { ActorRef } from '../api/actor.ts'
 import { Actor } from '../api/actor.ts'
 import type { ActorOptions } from '../api/actor-options.ts'
-import { BadInputError, type MeshError } from '../api/errors.ts'
-import { sleep } from '../timing.ts'
+import { BadInputError } from '../api/errors.ts'
 
 class Diary extends Actor<{ lines: string[] }> {
   static readonly options: ActorOptions = { readOnly: ['all'] }
@@ -176,7 +175,7 @@ describe('history', () => {
     await mesh.await(diary(mesh, 'a').write('one'))
     const closed = diary(mesh, 'b')
     mesh.node('b').runtime.close()
-    const asked = [closed.history(), closed.rewind({ record: 1 }), closed.fork('y'), closed.all()]
+    const asked = [closed.history(), closed.rewind({ record: 1 }), closed.all()]
     for (const { reason } of (await Promise.allSettled(asked)) as readonly PromiseRejectedResult[])
       expect(reason).toMatchObject({
         code: 'MESH_UNAVAILABLE',
@@ -253,13 +252,9 @@ test('a state in the fields of a class can be restored and copied, too', async (
   await mesh.await(fields.rewind({ record: 2 }))
   expect(await mesh.await(fields.all())).toEqual(['one'])
   expect(await mesh.await(fields.write('other'))).toBe(2)
-  await mesh.await(fields.fork('copy', { record: 3 }))
-  const copy = mesh.node('b').runtime.ref(Fields, 'copy')
-  expect(await mesh.await(copy.all())).toEqual(['one', 'two'])
-  expect(await mesh.await(copy.write('three'))).toBe(3)
 })
 
-test('a state of an older version is migrated when it is restored or copied', async () => {
+test('a state of an older version is migrated when it is restored', async () => {
   const mesh = await peers('a')
   for (const keeper of 'klmn') await mesh.add(keeper, []) // enough, so that no later peer makes it roll
   for (const line of ['one', 'two']) await mesh.await(diary(mesh, 'a').write(line))
@@ -275,122 +270,4 @@ test('a state of an older version is migrated when it is restored or copied', as
   expect(await mesh.await(ref.all())).toEqual(['day of one', 'day of two'])
   await mesh.await(ref.rewind({ record: 2 }))
   expect(await mesh.await(ref.all())).toEqual(['day of one'])
-  await mesh.await(ref.fork('copy', { record: 3 }))
-  for (
-    let tries = 0;
-    tries < 20 && !mesh.registry.actors.groupOf(actorKey('Diary', 'copy'))!.home?.startsWith('b/');
-    tries++
-  ) {
-    const { key, epoch: now } = mesh.registry.actors.groupOf(actorKey('Diary', 'copy'))!
-    await mesh.await(mesh.node('b').peer.command({ kind: 'move', actor: key, epoch: now, to: peerId('b') }))
-    await mesh.clock.run(1000)
-  }
-  expect(await mesh.await(mesh.node('b').runtime.ref(Dated, 'copy').all())).toEqual([
-    'day of one',
-    'day of two',
-  ])
-})
-
-describe('fork', () => {
-  test('makes a new, independent actor with the present state, or with that of a record', async () => {
-    const mesh = await peers('abcd')
-    const origin = mesh.node('a').runtime.ref(Diary, 'x', 'zero')
-    for (const line of ['one', 'two']) await mesh.await(origin.write(line))
-    await mesh.await(diary(mesh, 'b').fork('now'))
-    await mesh.await(diary(mesh, 'c').fork('then', { record: 2 }))
-    await mesh.await(diary(mesh, 'a').write('three'))
-    await mesh.await(diary(mesh, 'a', 'then').write('other'))
-    expect(await mesh.await(diary(mesh, 'd', 'now').all())).toEqual(['zero', 'one', 'two'])
-    expect(await mesh.await(diary(mesh, 'd', 'then').all())).toEqual(['zero', 'one', 'other'])
-    expect(await mesh.await(origin.all())).toEqual(['zero', 'one', 'two', 'three'])
-    const { records } = await mesh.await(diary(mesh, 'd', 'then').history())
-    expect(records.map(({ kind, method }) => [kind, method])).toEqual([
-      ['call', 'write'],
-      ['fork', 'Diary/x at record 2'],
-      ['snapshot', undefined],
-    ])
-  })
-
-  test('refuses a used name, and a missing actor', async () => {
-    const mesh = await peers('abc')
-    await mesh.await(diary(mesh, 'a').write('one'))
-    await mesh.await(diary(mesh, 'a', 'y').write('why'))
-    await expect(mesh.await(diary(mesh, 'b').fork('y'))).rejects.toThrow('because an actor has this name')
-    await expect(mesh.await(diary(mesh, 'b').fork('x'))).rejects.toThrow('because an actor has this name')
-    await expect(mesh.await(diary(mesh, 'b', 'z').fork('new'))).rejects.toThrow('there is no actor Diary/z')
-    await expect(mesh.await(diary(mesh, 'b').fork('new', { record: 9 }))).rejects.toThrow('is not kept')
-    expect(await mesh.await(mesh.node('b').runtime.directory.has(actorKey('Diary', 'new')))).toBe(false)
-    expect(await mesh.await(diary(mesh, 'c', 'y').all())).toEqual(['why'])
-  })
-
-  test('another actor that gets the name of the copy meanwhile is not mistaken for it', async () => {
-    const outcomes = new Set<string>()
-    for (let seed = 1; seed <= 12; seed++) {
-      const mesh = await peers('abc', seed)
-      await mesh.await(diary(mesh, 'a').write('one'))
-      const forking = diary(mesh, 'c')
-        .fork('copy')
-        .then(
-          () => 'done',
-          ({ code }: MeshError) => code,
-        )
-      const actor = actorKey('Diary', 'copy')
-      await mesh.untilTrue(() => mesh.registry.actors.has(actor))
-      const { incarnation } = mesh.registry.actors.groupOf(actor)!
-      await mesh.await(mesh.node('a').peer.command({ kind: 'delete', actor, incarnation }))
-      await mesh.untilTrue(() => mesh.registry.actors.get(actor)?.incarnation !== incarnation)
-      const write = (): Promise<number> => mesh.await(diary(mesh, 'b', 'copy').write('mine'))
-      await write().catch(write) // the first attempt may have met the copy
-      outcomes.add(await mesh.await(forking))
-      expect(await mesh.await(diary(mesh, 'c', 'copy').all())).toEqual(['mine'])
-    }
-    expect([...outcomes].filter((outcome) => outcome !== 'done')).not.toEqual([])
-  })
-
-  test('fork-state N1: the first state that callers of the copy see is that of the original, whenever hosts die', async () => {
-    for (let seed = 1; seed <= 16; seed++) {
-      const mesh = await peers('abcde', seed)
-      for (const line of ['one', 'two']) await mesh.await(diary(mesh, 'a').write(line))
-      const [at, doomed] = others(mesh, host(mesh))
-      const forking = diary(mesh, at!).fork('copy')
-      const seen: string[][] = []
-      // Another caller, which cannot wait for it.
-      const early = (async (): Promise<void> => {
-        while (!mesh.registry.actors.has(actorKey('Diary', 'copy'))) await sleep(mesh.node(at!).clock, 1)
-        seen.push([...(await diary(mesh, at!, 'copy').with({ timeoutMs: 60_000 }).all())])
-      })()
-      mesh.clock.set(4 + seed * 4, () => {
-        const home = mesh.registry.actors.groupOf(actorKey('Diary', 'copy'))?.home
-        const victim = home?.split('/')[0] ?? doomed!
-        if (victim !== at && mesh.nodes.has(peerId(victim))) mesh.crash(victim)
-      })
-      await mesh.await(forking)
-      await mesh.await(early)
-      expect(seen).toEqual([['one', 'two']])
-      expect(await mesh.await(diary(mesh, at!, 'copy').write('three'))).toBe(3)
-    }
-  })
-
-  test('fork-state N2: a copy without its creator answers nothing, says why, and is abandoned', async () => {
-    const mesh = await peers('abcde')
-    await mesh.await(diary(mesh, 'a').write('one'))
-    const [maker, at] = others(mesh, host(mesh))
-    void diary(mesh, maker!)
-      .fork('copy')
-      .catch(() => {})
-    await mesh.untilTrue(() => mesh.registry.actors.has(actorKey('Diary', 'copy')))
-    mesh.crash(maker!)
-    const waiting = diary(mesh, at!, 'copy').with({ timeoutMs: 3000 }).all()
-    const answer = await mesh.await(waiting.catch((error: Error) => error))
-    expect(answer).toMatchObject({
-      code: 'ACTOR_UNAVAILABLE',
-      why: expect.stringContaining('a copy of Diary/x'),
-    })
-    await mesh.untilTrue(
-      () => mesh.registry.actors.groupOf(actorKey('Diary', 'copy'))!.status.kind === 'dead',
-      90_000,
-    )
-    await mesh.await(diary(mesh, at!).fork('copy'))
-    expect(await mesh.await(diary(mesh, at!, 'copy').all())).toEqual(['one'])
-  })
 })

@@ -20,12 +20,6 @@ class Import extends Actor<{ rows: number[] }> {
     await pause(ms)
     return this.state.rows.length
   }
-  async *tell(count: number): AsyncGenerator<number> {
-    for (let n = 0; n < count; n++) {
-      yield n
-      await pause(100)
-    }
-  }
 }
 
 const KEY = 'Import/x'
@@ -75,15 +69,4 @@ test('live-actor L8: a long read does not delay a move: it begins again at the n
   expect(await mesh.await(actor().run(1, 0))).toBe(2)
   await mesh.await(look)
   expect(looks).toBe(2)
-})
-
-test('live-actor L8: a move waits for a generator that is about to end', async () => {
-  const items: number[] = []
-  const all = (async () => {
-    for await (const item of actor().tell(8)) items.push(item)
-  })()
-  await mesh.clock.run(100)
-  expect(await move()).toBeLessThan(2000)
-  await mesh.await(all)
-  expect(items).toEqual([0, 1, 2, 3, 4, 5, 6, 7])
 })

@@ -39,10 +39,6 @@ class Odd extends Actor<{ n: number; starts: number }> {
   look(what: string): void {
     throw ODD[what]!()
   }
-  async *items(what: string): AsyncGenerator<number> {
-    yield 1
-    throw ODD[what]!()
-  }
 }
 let failing = 0
 
@@ -71,10 +67,7 @@ describe.each(Object.keys(ODD))('%s', (what) => {
     const odd = mesh.node('a').runtime.ref(Odd, 'x')
     await mesh.await(odd.add())
     const began = mesh.clock.now
-    const items = async (): Promise<void> => {
-      for await (const item of odd.items(what)) expect(item).toBe(1)
-    }
-    const wrong = [odd.fail(what), odd.reject(what), odd.look(what), items()].map(failure)
+    const wrong = [odd.fail(what), odd.reject(what), odd.look(what)].map(failure)
     const behind = odd.add()
     for (const error of await mesh.await(Promise.all(wrong))) expect(error).toBeInstanceOf(MeshError)
     expect(await mesh.await(behind)).toBe(2)

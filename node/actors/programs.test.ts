@@ -9,14 +9,14 @@ import { seededRandom } from '../../testnet/random.ts'
 import type { ActorRef } from '../api/actor.ts'
 import { Actor } from '../api/actor.ts'
 import type { ActorOptions } from '../api/actor-options.ts'
-import { type ActorError, ActorUnavailableError, CallCancelledError } from '../api/errors.ts'
+import { type ActorError, CallCancelledError } from '../api/errors.ts'
 import { waitOn } from '../api/wait.ts'
 import { Trouble } from './test-support/trouble.ts'
 
 type Entry = readonly [key: string, value: number]
 
 class Account extends Actor<{ values: Map<string, number>; friend: ActorRef<Account> | null }> {
-  static readonly options: ActorOptions = { readOnly: ['get'] }
+  static readonly options: ActorOptions = { readOnly: ['get', 'entries'] }
   override state = { values: new Map<string, number>(), friend: null as ActorRef<Account> | null }
   add(key: string, by: number): number {
     const value = (this.state.values.get(key) ?? 0) + by
@@ -41,8 +41,8 @@ class Account extends Actor<{ values: Map<string, number>; friend: ActorRef<Acco
     const own = this.add(key, -by)
     return [own, (await this.state.friend?.add(key, by)) ?? 0]
   }
-  async *entries(): AsyncGenerator<Entry> {
-    yield* this.state.values
+  entries(): Entry[] {
+    return [...this.state.values]
   }
 }
 
@@ -56,7 +56,7 @@ class Program {
   readonly #random: () => number
   readonly #client: string
   readonly #models: readonly Map<string, number>[] = [new Map(), new Map()]
-  readonly counts = { steps: 0, lost: 0, cancelled: 0 }
+  readonly counts = { steps: 0, cancelled: 0 }
 
   constructor(mesh: RuntimeMesh, random: () => number, client: string) {
     this.#mesh = mesh
@@ -104,22 +104,8 @@ class Program {
     else await this.#cancel(which, key, by)
   }
 
-  /** The items before a loss must be the first ones, because nobody else changes this account. */
   async #list(which: number): Promise<void> {
-    const expected = [...this.#models[which]!]
-    for (;;) {
-      const items: Entry[] = []
-      try {
-        for await (const entry of this.#account(which).entries()) items.push(entry)
-        expect(items).toEqual(expected)
-        return
-      } catch (error) {
-        if (!(error instanceof ActorUnavailableError)) throw error
-        this.counts.lost++
-        expect(error.items).toBe(items.length)
-        expect(items).toEqual(expected.slice(0, items.length))
-      }
-    }
+    expect(await this.#account(which).entries()).toEqual([...this.#models[which]!])
   }
 
   async #many(which: number, key: string, by: number): Promise<void> {
@@ -176,14 +162,13 @@ async function run(seed: number): Promise<Program[]> {
 test('guarantees G1, G3, G4: random programs of calls with kills give the answers of plain objects', async () => {
   const seeds = Number(process.env['SEEDS'] ?? 10)
   const first = Number(process.env['SEED'] ?? 1)
-  const total = { steps: 0, lost: 0, cancelled: 0 }
+  const total = { steps: 0, cancelled: 0 }
   for (let seed = first; seed < first + seeds; seed++) {
     const programs = await run(seed).catch((error: Error) => {
       throw new Error(`seed ${seed}: ${error.message}`, { cause: error })
     })
     for (const { counts } of programs) {
       total.steps += counts.steps
-      total.lost += counts.lost
       total.cancelled += counts.cancelled
     }
   }

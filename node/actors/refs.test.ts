@@ -66,7 +66,6 @@ const nobody = {
   status: () => undefined,
   history: never,
   rewind: never,
-  fork: never,
   watch: never,
   presence: never,
 }

@@ -1,8 +1,7 @@
-// The history of an actor, with restores and forks, as its references offer them. Also answers other peers' questions
+// The history of an actor, with rewinds, as its references offer them. Also answers other peers' questions
 // about histories.
 
 import type { Keyring } from '../../checkpoint/records/keyring.ts'
-import type { MakeRef } from '../../checkpoint/records/reference.ts'
 import type { LogStore } from '../../checkpoint/store/port.ts'
 import type { LogKey } from '../../mesh/ids.ts'
 import type { MeshHandle } from '../driver/mesh-handle.ts'
@@ -12,7 +11,6 @@ import type { Client } from './call/client.ts'
 import type { Invoke } from './call/ref.ts'
 import type { Target } from './call/target.ts'
 import type { Directory } from './directory.ts'
-import { fork } from './fork.ts'
 import type { Home } from './host/home.ts'
 import { HistoryReader } from './journal/history-reader.ts'
 import type { Indexes } from './journal/indexes.ts'
@@ -27,7 +25,6 @@ export interface RefsInit {
   readonly indexes: Indexes
   readonly directory: Directory
   readonly reader: JournalReader
-  readonly makeRef: MakeRef
   readonly pause: () => Promise<void>
   readonly cipher: Keyring | undefined
   /** The home of the present boot. */
@@ -57,9 +54,9 @@ export class Refs {
     })
   }
 
-  membersOf(target: Target): Pick<Invoke, 'history' | 'rewind' | 'fork'> {
+  membersOf(target: Target): Pick<Invoke, 'history' | 'rewind'> {
     const { history } = this
-    const { mesh, clock, makeRef, directory, client, checkOpen, cipher } = this.#init
+    const { mesh, directory, client, checkOpen } = this.#init
     return {
       history: async (options) => {
         checkOpen()
@@ -72,15 +69,6 @@ export class Refs {
         // Sent at once for a known actor, so that the calls of one caller keep their order.
         if (!mesh.registry?.actors.groupOf(target.key)) await directory.entryOf(target.key)
         return (await client().call(target, RESTORE, [record], options, 'system')) as number
-      },
-      fork: async (name, from = {}, options = {}) => {
-        checkOpen()
-        checkHost(mesh, 'forking an actor')
-        const entry = await directory.entryOf(target.key)
-        await fork(
-          { mesh, clock, client: client(), history, makeRef, directory, cipher },
-          { origin: target, entry, name, from, options },
-        )
       },
     }
   }

@@ -196,7 +196,6 @@ export class Runtime {
       clock,
       indexes: this.#indexes,
       reader: this.#reader,
-      makeRef: this.#makeRef,
       pause: this.#pause,
       cipher: this.#cipher,
       home: () => this.#home,
@@ -206,7 +205,6 @@ export class Runtime {
     const exchange = new Exchange(mesh, {
       receive: (frame, reply) => this.#home.host.receive(frame, reply),
       cancel: (frame) => this.#home.host.cancel(frame),
-      more: (frame, reply) => this.#home.host.more(frame, reply),
       probe: (frame) => this.#cycles.walk(frame),
       refuse: (frame) => this.#home.host.refuse(frame),
     })
@@ -287,7 +285,6 @@ export class Runtime {
     this.#openExecutor = executorOpener({
       clock,
       pause: this.#pause,
-      types: this.#types,
       maxBytes: this.#limits.maxBytes,
       makeRef: this.#makeRef,
       calls: this.#callsOfWorkers(),
@@ -358,16 +355,6 @@ export class Runtime {
     } catch (error) {
       return Promise.reject(error)
     }
-  }
-
-  iterate(
-    type: string,
-    name: string,
-    method: string,
-    args: readonly unknown[],
-    options?: CallOptions,
-  ): AsyncIterable<unknown> {
-    return this.#client.iterate(this.#appTarget(type, name, []), method, args, checkedOptions(options))
   }
 
   /** The name under which actors of the class are stored. */
@@ -474,7 +461,7 @@ export class Runtime {
   }
 
   /**
-   * The first step of a leave. Waits for the calls, sends and streams of the app, and for the reads, generators and steps that
+   * The first step of a leave. Waits for the calls and sends of the app, and for the reads and steps that
    * run here. The app's calls are still made meanwhile, because a request often needs several in a row. After that they
    * are not, or a busy app would never be finished.
    */
@@ -527,10 +514,7 @@ export class Runtime {
 
   #refTo(target: Target): AnyRef {
     const invoke: Invoke = {
-      call: (method, args, options) =>
-        target.info?.generators.has(method) === true
-          ? this.#client.iterate(target, method, args, options)
-          : this.#client.call(target, method, args, options),
+      call: (method, args, options) => this.#client.call(target, method, args, options),
       send: async (method, args, options) => {
         this.#checkOpen()
         await this.#client.send(target, method, args, options)
@@ -574,7 +558,6 @@ export class Runtime {
     return {
       call: (to, method, args, options) => this.#client.callBytes(target(to), method, args, options),
       send: (to, method, args, options) => this.#client.send(target(to), method, args, options),
-      items: (to, method, args, options) => this.#client.iterateBytes(target(to), method, args, options),
       watch: (to, method, args) => this.#watch(target(to), method, args, {}),
       members: (of) => this.#refs.membersOf(target(of)),
       status: (of) => this.#statusOf(this.#kept(of).key),

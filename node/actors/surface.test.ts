@@ -46,7 +46,7 @@ class Account extends Base {
   }
 }
 
-const OF_THE_RUNTIME = ['#state', '#restore', '#become']
+const OF_THE_RUNTIME = ['#restore', '#become']
 const HIDDEN = [
   ...OF_THE_RUNTIME,
   ...[

@@ -109,7 +109,6 @@ test('a host answers its callers, whatever other frames arrive', async () => {
       ...{ chain: fc.array(text), actor: text, method: text, args: bytes, leftMs: fc.constantFrom(0, 50) },
     }),
     fc.record({ kind: fc.constant('cancel'), token: text, id, actor: text }),
-    fc.record({ kind: fc.constant('more'), token: text, id, actor: text, taken: count, again: fc.boolean() }),
     fc.record({ kind: fc.constant('answer'), token: text, answer: fc.record({ kind: text, result: bytes }) }),
     fc.record({ kind: text, token: text }),
     fc.anything(),

@@ -12,8 +12,7 @@ class Shelf extends Actor<{ left: number }> {
   async forever(): Promise<void> {
     await new Promise(() => {})
   }
-  async *all(): AsyncGenerator<number> {
-    yield 1
+  all(): void {
     throw Object.assign(new Error('looks like one of the mesh'), { code: 'ACTOR_DIED' })
   }
 }
@@ -26,8 +25,8 @@ class Shop extends Actor<{ sold: number }> {
   async wait(shelf: string): Promise<void> {
     await this.context.actor(Shelf, shelf).with({ timeoutMs: 300 }).forever()
   }
-  async *list(shelf: string): AsyncGenerator<number> {
-    yield* this.context.actor(Shelf, shelf).all()
+  async list(shelf: string): Promise<void> {
+    await this.context.actor(Shelf, shelf).all()
   }
   sold(): number {
     return this.state.sold
@@ -86,10 +85,7 @@ test('an error keeps its code through any number of methods, and names the actor
   await mesh.await(runtime.ref(Shelf, 'x').take())
   const error = await mesh.await(failure(runtime.ref(Street, 'm').sell('s', 'x')))
   expect(error).toMatchObject({ name: 'RangeError', code: 'EMPTY', actor: 'Shelf/x' })
-  const items = async (): Promise<void> => {
-    for await (const item of runtime.ref(Shop, 's').list('x')) expect(item).toBe(1)
-  }
-  expect(await mesh.await(failure(items()))).toMatchObject({
+  expect(await mesh.await(failure(runtime.ref(Shop, 's').list('x')))).toMatchObject({
     code: 'ACTOR_ERROR',
     actor: 'Shelf/x',
     data: { code: 'ACTOR_DIED' },

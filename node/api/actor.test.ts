@@ -27,16 +27,7 @@ describe('references', () => {
   test('have the public methods, as promises, and nothing else', () => {
     type Ref = ActorRef<Account>
     expectTypeOf<keyof Ref>().toEqualTypeOf<
-      | 'deposit'
-      | 'entries'
-      | 'watch'
-      | 'with'
-      | 'status'
-      | 'history'
-      | 'presence'
-      | 'rewind'
-      | 'fork'
-      | 'send'
+      'deposit' | 'entries' | 'watch' | 'with' | 'status' | 'history' | 'presence' | 'rewind' | 'send'
     >()
     expectTypeOf<Ref['deposit']>().toEqualTypeOf<(cents: number, note?: string) => Promise<number>>()
     expectTypeOf<Ref['entries']>().toEqualTypeOf<() => Promise<readonly string[]>>()
@@ -66,8 +57,6 @@ describe('references', () => {
       account.context,
       // @ts-expect-error a result is a promise
       account.deposit(1) + 1,
-      // @ts-expect-error a method that returns is not iterated over
-      (async () => [...(await Array.fromAsync(account.deposit(1)))])(),
       // @ts-expect-error no such option
       account.with({ patience: 5 }),
       // @ts-expect-error a signal, not its controller
@@ -83,15 +72,8 @@ describe('references', () => {
     expectTypeOf(write).toBeFunction()
   })
 
-  test('generators return items, and results of type any or never stay promises', () => {
+  test('results of type any or never stay promises', () => {
     class Log extends Actor<{ lines: string[] }> {
-      async *lines(from?: number): AsyncGenerator<string, number, undefined> {
-        yield* this.state.lines.slice(from)
-        return 0
-      }
-      async *numbered(): AsyncIterable<readonly [number, string]> {
-        yield* this.state.lines.entries()
-      }
       never(): never {
         throw new Error('never')
       }
@@ -102,18 +84,9 @@ describe('references', () => {
       }
     }
     type Ref = ActorRef<Log>
-    expectTypeOf<Ref['lines']>().toEqualTypeOf<(from?: number) => AsyncIterable<string>>()
-    expectTypeOf<Ref['numbered']>().toEqualTypeOf<() => AsyncIterable<readonly [number, string]>>()
     expectTypeOf<Ref['never']>().toEqualTypeOf<() => Promise<never>>()
     expectTypeOf<ReturnType<Ref['any']>>().resolves.toBeAny()
     expectTypeOf<Ref['either']>().toEqualTypeOf<() => Promise<string | number>>()
-    const errors = (log: Ref): unknown[] => [
-      // @ts-expect-error items are iterated over, not awaited
-      log.lines().then(),
-      // @ts-expect-error a line number, not a line
-      log.lines('first'),
-    ]
-    expectTypeOf(errors).toBeFunction()
   })
 
   test('references can be types of arguments, results and states, even in circles', () => {
@@ -162,17 +135,7 @@ describe('this.schedule', () => {
       }
     }
     expectTypeOf<keyof ActorRef<Timed>>().toEqualTypeOf<
-      | 'deposit'
-      | 'entries'
-      | 'arm'
-      | 'watch'
-      | 'with'
-      | 'status'
-      | 'history'
-      | 'presence'
-      | 'rewind'
-      | 'fork'
-      | 'send'
+      'deposit' | 'entries' | 'arm' | 'watch' | 'with' | 'status' | 'history' | 'presence' | 'rewind' | 'send'
     >()
   })
 })

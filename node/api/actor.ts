@@ -7,7 +7,7 @@ import { PACKAGE_ROOT } from '../entries.ts'
 import type { ActorOptions } from './actor-options.ts'
 import type { CallOptions } from './call-options.ts'
 import { StateError } from './errors.ts'
-import type { ActorHistory, ForkOptions, HistoryOptions, RewindOptions } from './history.ts'
+import type { ActorHistory, HistoryOptions, RewindOptions } from './history.ts'
 import type { KeyValueStore } from './kv.ts'
 import { callOfActor } from './running-call.ts'
 import { scheduleOf, workflowsOf } from './schedule.ts'
@@ -128,7 +128,7 @@ export interface ActorContext<Present = unknown> {
   /**
    * ID of the running call, 32 hex digits. It stays the same if the
    * mesh runs the method again: on the next host. If the app repeats a call, or an alarm that threw is retried, that is a
-   * new call with a new ID. Throws StateError outside of a running method, and in generators and hooks.
+   * new call with a new ID. Throws StateError outside of a running method, and in hooks.
    */
   readonly callId: string
   /**
@@ -169,7 +169,7 @@ export type AnyActor = Actor<any>
  *
  * After a call that throws, the mesh discards the object, because its fields may be half changed. The next call gets a
  * new object (constructor, `loadState`, `onActivate`) with the state from before. Methods in `readOnly` wait their
- * turn; generators and `reads: 'local'` are refused.
+ * turn; `reads: 'local'` is refused.
  */
 export interface OwnState<State> {
   getState(): State
@@ -212,7 +212,9 @@ export interface ActorClass<A extends AnyActor = AnyActor> {
  */
 export type ActorClasses = Readonly<Record<string, ActorClass>> | readonly ActorClass[]
 
-type Method<F> = F extends (...args: infer Args) => infer Result ? (...args: Args) => Answered<Result> : never
+type Method<F> = F extends (...args: infer Args) => infer Result
+  ? (...args: Args) => Promise<Awaited<Result>>
+  : never
 
 /** Names of the class's public methods. */
 type MethodName<A, K extends keyof A> = K extends keyof Actor | 'onActivate' | 'onDeactivate' | `_${string}`
@@ -221,18 +223,8 @@ type MethodName<A, K extends keyof A> = K extends keyof Actor | 'onActivate' | '
     ? K
     : never
 
-/** The return type of a call: an iterable for a generator (`async *`), otherwise a promise. `any` and `never` give a promise. */
-type Answered<Result> = [Result] extends [never]
-  ? Promise<never>
-  : 0 extends 1 & Result
-    ? Promise<Result>
-    : [Result] extends [AsyncIterable<infer Item>]
-      ? AsyncIterable<Item>
-      : Promise<Awaited<Result>>
-
 /**
- * A reference: the public methods of the class. Each resolves with the result once the change is durable; generators
- * can be iterated.
+ * A reference: the public methods of the class. Each resolves with the result once the change is durable.
  */
 export type ActorRef<A extends AnyActor> = {
   readonly [K in keyof A as MethodName<A, K>]: Method<A[K]>
@@ -243,12 +235,7 @@ export type ActorRef<A extends AnyActor> = {
   WithSend<SendRef<A>> &
   WithWatch<WatchRef<A>>
 
-/** Generators cannot be one-way calls. */
-type OneWay<F> = F extends (...args: infer Args) => infer Result
-  ? Answered<Result> extends Promise<unknown>
-    ? (...args: Args) => Promise<void>
-    : never
-  : never
+type OneWay<F> = F extends (...args: infer Args) => unknown ? (...args: Args) => Promise<void> : never
 
 /** The public methods of the class as one-way calls, without results. */
 export type SendRef<A extends AnyActor> = {
@@ -274,7 +261,7 @@ export interface WithSend<Methods> {
 type IsWatchable<F> = F extends (...args: never[]) => infer Result
   ? 0 extends 1 & Result
     ? true
-    : [Extract<Result, PromiseLike<unknown> | AsyncIterable<unknown>>] extends [never]
+    : [Extract<Result, PromiseLike<unknown>>] extends [never]
       ? true
       : false
   : false
@@ -332,11 +319,4 @@ export interface RefMembers<Ref, Present = unknown> {
    * are. Rejects with BAD_INPUT if the record is gone, and with MESH_UNAVAILABLE if it cannot be read now.
    */
   readonly rewind: (from: RewindOptions) => Promise<number>
-  /**
-   * Makes a new actor of the same type and options with this one's state, now or as of a record, but without its
-   * alarms, sends and answered calls. Rejects with BAD_INPUT if an actor has that name or the record is gone. After
-   * CALL_TIMEOUT, an unfinished actor may exist. It answers nothing, and its name is free for another fork after a
-   * minute.
-   */
-  readonly fork: (name: string, options?: ForkOptions) => Promise<void>
 }

@@ -17,14 +17,14 @@ export interface CallOptions {
   readonly signal?: AbortSignal
   /**
    * The call's change, or the state that it saw, is on the disks of a majority before the answer, even under a relaxed
-   * `checkpoint`. Without such a policy, that holds for every call. Not for sends and generators (`BAD_INPUT`).
+   * `checkpoint`. Without such a policy, that holds for every call. Not for sends (`BAD_INPUT`).
    */
   readonly durability?: 'synced'
   /**
    * Makes it safe to repeat the call, from any peer: for 24 hours, calls to this actor with the same key take effect
    * once, with the calls that they make, and get the first result. A call that threw leaves no key. 1 to 2,048
-   * characters. Errors: `KEY_REUSED` for another method or other arguments, `TOO_MANY_KEYS`. Not for sends and
-   * generators (`BAD_INPUT`).
+   * characters. Errors: `KEY_REUSED` for another method or other arguments, `TOO_MANY_KEYS`. Not for sends
+   * (`BAD_INPUT`).
    */
   readonly idempotencyKey?: string
   /**

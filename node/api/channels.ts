@@ -10,7 +10,7 @@ interface Measured {
   readonly durationMs: number
 }
 
-/** A call from this peer has ended. The duration includes retries. Calls of generators are not published. */
+/** A call from this peer has ended. The duration includes retries. */
 export interface CallEnded extends ActorName, Measured {
   readonly method: string
   /** Code of the error, or its class name if it has no code; missing if there was none. */
@@ -24,8 +24,8 @@ export interface MethodRan extends ActorName, Measured {
   readonly method: string
   /** Milliseconds that the call waited in the mailbox before. */
   readonly waitedMs: number
-  /** The cause of the run. A stream is a generator, whose caller sets the pace. One run of a watch serves all its watchers. */
-  readonly by: 'call' | 'alarm' | 'stream' | 'watch'
+  /** The cause of the run. One run of a watch serves all its watchers. */
+  readonly by: 'call' | 'alarm' | 'watch'
   /** As in {@link CallEnded.error}. `INTERRUPTED`: its thread was lost, and the call is retried. */
   readonly error?: string
   /** The message of the error, which may contain data of the app. Missing for encrypted actors. */

@@ -5,8 +5,6 @@ export type Executed = 'no' | 'unknown'
 
 export interface MeshErrorOptions {
   readonly cause?: unknown
-  /** For a generator whose host was lost: how many items had arrived. */
-  readonly items?: number
   /** For errors of calls: `no` means that this call has not changed the actor's state, and never will. */
   readonly executed?: Executed
 }
@@ -39,13 +37,10 @@ export class ActorUnavailableError extends MeshError {
   readonly why: string
   /** Milliseconds since the call first found it unavailable. */
   readonly since: number
-  /** For a generator whose host was lost: how many items had arrived. */
-  readonly items?: number
   constructor(message: string, why: string, since: number, options?: MeshErrorOptions) {
     super('ACTOR_UNAVAILABLE', message, options)
     this.why = why
     this.since = since
-    if (options?.items !== undefined) this.items = options.items
   }
 }
 

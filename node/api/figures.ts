@@ -73,7 +73,7 @@ export interface MethodFigures {
   readonly lastError?: { readonly name: string; readonly at: number; readonly text: string }
   /** Runs at this moment. */
   readonly running: number
-  /** How long the runs took, without the wait before. Generators are left out, because their callers set the pace. */
+  /** How long the runs took, without the wait before. */
   readonly times: {
     readonly sumMs: number
     readonly maxMs: number

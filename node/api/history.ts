@@ -10,7 +10,7 @@ export interface HistoryOptions {
 
 /**
  * The cause of a record: a call, the error of a call with a key or a session, an alarm, a workflow, a hook,
- * the actor's agenda, a rewind, a restore from a backup, or a fork. A snapshot or release contains the whole state, and is written for the log or
+ * the actor's agenda, a rewind, or a restore from a backup. A snapshot or release contains the whole state, and is written for the log or
  * for the next host. For encrypted actors, the log does not say what was called.
  */
 export type HistoryKind =
@@ -22,7 +22,6 @@ export type HistoryKind =
   | 'agenda'
   | 'rewind'
   | 'restore'
-  | 'fork'
   | 'snapshot'
   | 'release'
   | 'encrypted'
@@ -34,7 +33,7 @@ export interface HistoryRecord {
   /** Time by the clock of the host that wrote it, in milliseconds. */
   readonly at: number | undefined
   readonly kind: HistoryKind
-  /** The method; for a rewind, the record; for a fork, the actor from which it was made. */
+  /** The method; for a rewind, the record. */
   readonly method: string | undefined
   /** The peer ID or `<type>/<name>` of the caller, if there was one and it is known. */
   readonly caller: string | undefined
@@ -44,7 +43,7 @@ export interface HistoryRecord {
   readonly epoch: number
   /** It contains the whole state. */
   readonly whole: boolean
-  /** You can rewind the actor to it, or fork it there. */
+  /** You can rewind the actor to it. */
   readonly restorable: boolean
   /** The record that contains this change, which has no record of its own. */
   readonly foldedInto: number | undefined
@@ -72,9 +71,4 @@ export interface HistoryPromised {
 
 export interface RewindOptions {
   readonly record: number
-}
-
-export interface ForkOptions {
-  /** Default: the present state. */
-  readonly record?: number
 }

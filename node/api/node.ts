@@ -434,14 +434,6 @@ export interface MeshNode {
     args: readonly unknown[],
     options?: CallOptions,
   ): Promise<unknown>
-  /** Calls a generator method by names. `timeoutMs` limits the wait for each item. */
-  iterate(
-    type: string,
-    name: string,
-    method: string,
-    args: readonly unknown[],
-    options?: CallOptions,
-  ): AsyncIterable<unknown>
 
   /** A small key-value store that all peers of the mesh share. Also works on peers that run no actors. */
   readonly kv: KeyValueStore
@@ -577,7 +569,7 @@ export interface MeshNode {
    */
   rescueActors(target: string, options: { readonly acceptLoss: boolean }): Promise<ActorsRescue>
   /**
-   * Finishes the calls, sends and streams that this peer makes and runs, hands the actors over to other peers, and
+   * Finishes the calls and sends that this peer makes and runs, hands the actors over to other peers, and
    * closes, after at most `settings.leaveTimeoutMs` and a few seconds. Calls that the app makes too late reject with
    * MESH_UNAVAILABLE and `executed: 'no'`. The last peer, and peers that all leave at once, keep everything on their disks, including the changes of
    * `onDeactivate`. The peer keeps its vote and its copies, so two of three have to run; see {@link removePeer}.

@@ -76,15 +76,6 @@ export abstract class BaseNode {
   ): Promise<unknown> {
     return this.#parts.runtime.call(type, name, method, args, options)
   }
-  iterate(
-    type: string,
-    name: string,
-    method: string,
-    args: readonly unknown[],
-    options?: CallOptions,
-  ): AsyncIterable<unknown> {
-    return this.#parts.runtime.iterate(type, name, method, args, options)
-  }
 
   get kv(): KeyValueStore {
     return this.#parts.runtime.kv

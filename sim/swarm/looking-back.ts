@@ -1,5 +1,5 @@
-// Clients that read histories and copy ledgers. A record never changes once it was listed, and a list must name the
-// records that it lacks. A copy counts as a read of the original.
+// Clients that read histories. A record never changes once it was listed, and a list must name the
+// records that it lacks.
 
 import type { ActorKey } from '../../mesh/ids.ts'
 import { nextLife } from '../../mesh/registry/life-numbers.ts'
@@ -8,13 +8,10 @@ import type { Runtime } from '../../node/actors/runtime.ts'
 import { MeshError } from '../../node/api/errors.ts'
 import type { ActorHistory } from '../../node/api/history.ts'
 import type { LedgerHistory } from '../history.ts'
-import type { Listed } from '../ledger.ts'
 
 export interface Looker {
   readonly runtime: Runtime
   readonly alive: () => boolean
-  readonly now: () => number
-  readonly timeoutMs: number
   readonly registry: () => RegistryState | undefined
 }
 
@@ -44,27 +41,6 @@ export class LookingBack {
       else if (known !== told)
         this.#history.wrong.push(`${key}: guarantees R10 record ${record} was ${known}, and is ${told}`)
     }
-  }
-
-  async copy(
-    { runtime, alive, now, timeoutMs }: Looker,
-    { type, name, key }: Named,
-    token: string,
-  ): Promise<void> {
-    const start = now()
-    const as = `copy ${token}`
-    const made = await quietly(
-      runtime
-        .ref(type, name)
-        .with({ timeoutMs })
-        .fork(as)
-        .then(() => true),
-    )
-    const end = now()
-    const read =
-      made && ((await quietly(runtime.call(type, as, 'all', [], { timeoutMs }))) as Listed | undefined)
-    if (read && alive()) this.#history.read(key, 'copy', read, start, end)
-    await quietly(runtime.delete(type, as, { timeoutMs }))
   }
 }
 

@@ -20,7 +20,7 @@ import type { Profile } from './profile.ts'
 const PAUSE_MS = 30
 /** These clients pause this many times as long as those of ledgers, so that they add little to the cost of a seed. */
 const SLOWER = 5
-const READS = ['read', 'readSlowly', 'readSlowly', 'pages', 'pages', 'readInTurn'] as const
+const READS = ['read', 'readSlowly', 'readSlowly', 'readInTurn'] as const
 
 /** What plain JavaScript gives for the steps of the actor. Answers show only durable steps, so they have one order. */
 class Model {
@@ -205,9 +205,7 @@ export class NestedWork {
   /** False if there was no answer. */
   async #read(client: Client, what: (typeof READS)[number]): Promise<boolean> {
     const start = client.now()
-    const found = await this.#answer(client, () =>
-      what === 'pages' ? this.#pages(client) : this.#call(client, what),
-    )
+    const found = await this.#answer(client, () => this.#call(client, what))
     if (found === undefined) return false
     this.#compare(what, found, 'state')
     // A local read may show any earlier state.
@@ -221,14 +219,6 @@ export class NestedWork {
     return runtime.call(type, name, method, args, {
       timeoutMs: this.#profile.callTimeoutMs,
     }) as Promise<Found>
-  }
-
-  async #pages({ runtime }: Client): Promise<Found> {
-    const { type, name } = this.actor
-    const items = runtime.iterate(type, name, 'pages', [], { timeoutMs: this.#profile.callTimeoutMs })
-    const pages: Found[] = []
-    for await (const page of items) pages.push(page as Found)
-    return { steps: pages[0]!.steps, lines: pages.flatMap(({ lines }) => lines) }
   }
 
   /** Undefined if the call has failed, or its process is dead. */

@@ -134,13 +134,9 @@ export class Workload {
     }
     // Draws only in these seeds, so that all others still draw the same.
     if (this.#profile.looksBack && this.#random() < 0.16) {
-      // A copy takes several calls, one after the other. After the end of all work, nobody would use it.
-      const timeoutMs = this.#profile.callTimeoutMs / 4
       const isWorking = (): boolean => alive() && this.running
-      const client = { runtime, alive: isWorking, now, timeoutMs, registry: () => peer.driver.registry }
-      // Copies stay if their client dies, and would take the room of other actors.
-      if (this.#random() < 0.6 || this.#profile.placing !== undefined) await this.#looking.list(client, actor)
-      else await this.#looking.copy(client, actor, token)
+      const client = { runtime, alive: isWorking, registry: () => peer.driver.registry }
+      await this.#looking.list(client, actor)
       return
     }
     if (this.#profile.renews && this.#random() < 0.06) {

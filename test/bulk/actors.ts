@@ -1,7 +1,7 @@
 // An actor that transfers many bytes, for tests with real processes.
 
 import { createHash } from 'node:crypto'
-import { Actor, type ActorOptions } from '../../node/index.ts'
+import { Actor } from '../../node/index.ts'
 
 /** Large transfers take a while on a busy machine. */
 const timeoutMs = 120_000
@@ -16,14 +16,6 @@ function make(bytes: number): Uint8Array {
 }
 
 export class Bulk extends Actor {
-  static readonly options: ActorOptions = { readOnly: ['seen'] }
-  /** Number of blocks that the running call has consumed. */
-  #blocks = 0
-
-  seen(): number {
-    return this.#blocks
-  }
-
   peer(): string {
     return this.context.peer
   }
@@ -62,30 +54,6 @@ export class Bulk extends Actor {
     } catch (error) {
       const { code, executed } = error as { readonly code?: unknown; readonly executed?: unknown }
       return { code, executed, ms: performance.now() - start }
-    }
-  }
-
-  async *blocks(count: number, bytes: number): AsyncGenerator<Uint8Array> {
-    for (let n = 0; n < count; n++) yield new Uint8Array(bytes).fill(n)
-  }
-
-  /** Returns how many blocks of another actor arrived in order, and how the stream ended. */
-  async consume(
-    name: string,
-    count: number,
-    bytes: number,
-  ): Promise<{ readonly blocks: number; readonly end: string }> {
-    let blocks = 0
-    try {
-      const other = this.context.actor(Bulk, name).with({ timeoutMs })
-      for await (const block of other.blocks(count, bytes)) {
-        if (block.length !== bytes || block[0] !== blocks % 256) return { blocks, end: 'out of order' }
-        this.#blocks = ++blocks
-      }
-      return { blocks, end: 'complete' }
-    } catch (error) {
-      const { code, items } = error as { readonly code?: string; readonly items?: number }
-      return { blocks, end: `${code} ${items}` }
     }
   }
 }

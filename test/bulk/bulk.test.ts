@@ -1,6 +1,6 @@
 // Large transfers between real processes.
 
-import { expect, onTestFinished, test, vi } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { defaultMeshSettings } from '../../node/index.ts'
 import { createTestnet } from '../../testnet/testnet.ts'
 import { answering, isSettled } from '../../testnet/view.ts'
@@ -25,7 +25,7 @@ const settings = {
   stickinessMs: PATIENCE * stickinessMs,
 }
 
-test('arguments and results of 60 MB arrive without a false alarm, larger ones are refused at once, and generators end with their host', {
+test('arguments and results of 60 MB arrive without a false alarm, and larger ones are refused at once', {
   timeout: 400_000,
 }, async () => {
   const events: string[] = []
@@ -60,22 +60,8 @@ test('arguments and results of 60 MB arrive without a false alarm, larger ones a
     expect([code, executed]).toEqual(['TOO_LARGE', 'no'])
     expect(ms).toBeLessThan(way === 'argument' ? 5000 : 20_000)
   }
-  expect(await call(one, 'consume', two, 50, MB)).toEqual({ blocks: 50, end: 'complete' })
   expect(events).toEqual([]) // no lost peer, no new head, no fenced boot
   const views = await net.settled()
   expect(views.map(({ seen }) => seen?.status.term)).toEqual(terms)
   expect(views.flatMap(({ seen }) => seen?.reports ?? [])).toEqual([])
-
-  const host = net.hostOf(views, 'Bulk', two)
-  const consumer = net.hostOf(views, 'Bulk', one)
-  const through = [0, 1, 2, 3].find((index) => index !== host && index !== consumer) as number
-  const consuming = net.call(through, 'Bulk', one, 'consume', [two, 1_000_000, MB / 4], 120_000)
-  // If the host were lost before the first block, the stream would begin again and never end.
-  const begun = async (): Promise<void> =>
-    expect(await net.call(through, 'Bulk', one, 'seen')).toBeGreaterThan(50)
-  await vi.waitFor(begun, { timeout: 60_000, interval: 100 })
-  await net.kill(host)
-  const { blocks, end } = (await consuming) as { readonly blocks: number; readonly end: string }
-  expect(blocks).toBeGreaterThan(50)
-  expect(end).toBe(`ACTOR_UNAVAILABLE ${blocks}`)
 })

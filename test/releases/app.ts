@@ -56,9 +56,6 @@ export function classesOf({ Actor }: Release) {
     fail(): never {
       throw Object.assign(new RangeError('too much'), { limit: 3 })
     }
-    async *count(to: number): AsyncGenerator<number> {
-      for (let n = 0; n < to; n++) yield n
-    }
   }
   return { List, Ledger, Box }
 }
@@ -71,38 +68,17 @@ export const VALUE = {
   bytes: Uint8Array.of(1, 2),
 }
 
-/** Makes a copy from an earlier record. A peer without the journal has to ask its keepers for that. */
-async function forkFromRecord(node: MeshNode, name: string, copy: string, tries = 3): Promise<void> {
-  const box = node.actor('Box', name)
-  const { records, unreadable } = await box.history()
-  assert.ok(records.length > 0, `${name} has no history: ${unreadable}`)
-  await box.fork(copy, { record: records[0]!.record }).catch((error: Present.MeshError) => {
-    // The actor may have moved meanwhile, and its history is not promised.
-    if (error.code !== 'BAD_INPUT' || tries === 1) throw error
-    return forkFromRecord(node, name, copy, tries - 1)
-  })
-}
-
 /**
  * Uses everything besides plain calls that needs the host of an actor. Several peers may do so at once. Throws if an
  * answer is wrong.
  */
-export async function exercise(node: MeshNode, name: string, copy: string): Promise<void> {
+export async function exercise(node: MeshNode, name: string): Promise<void> {
   await node.call('Box', name, 'put', [VALUE], { durability: 'synced' })
   await assert.rejects(node.call('Box', name, 'fail', []), { name: 'RangeError', message: 'too much' })
-  const items: unknown[] = []
-  for await (const item of node.iterate('Box', name, 'count', [3])) items.push(item)
-  assert.deepEqual(items, [0, 1, 2])
-  const forks = [
-    (to: string) => node.actor('Box', name).fork(to),
-    (to: string) => forkFromRecord(node, name, to),
-  ]
-  const copies = forks.map(async (fork, n) => {
-    await fork(`${copy}-${n}`)
-    assert.deepEqual(await node.call('Box', `${copy}-${n}`, 'get', []), VALUE)
-    await node.deleteActor('Box', `${copy}-${n}`)
-  })
-  await Promise.all(copies)
+  assert.deepEqual(await node.call('Box', name, 'get', []), VALUE)
+  // A peer without the journal has to ask its replicas.
+  const { records, unreadable } = await node.actor('Box', name).history()
+  assert.ok(records.length > 0, `${name} has no history: ${unreadable}`)
   await node.kv.put(name, VALUE)
   assert.deepEqual((await node.kv.get(name))?.value, VALUE)
 }

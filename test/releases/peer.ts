@@ -62,7 +62,7 @@ const peer = {
     return calls
   },
   call: (type: string, name: string, method: string) => node.call(type, name, method, []),
-  exercise: (name: string, copy: string) => exercise(node, name, copy),
+  exercise: (name: string) => exercise(node, name),
   backup: (file: string) => node.backup(file),
   leave: () => node.leave(),
 }

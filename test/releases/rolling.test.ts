@@ -82,7 +82,7 @@ class Mesh {
     const boxes = actors.filter(({ type, name }) => type === 'Box' && name.startsWith('box'))
     const byRelease = Map.groupBy(boxes, ({ peer }) => this.peers.get(peer?.name ?? '')?.release)
     const runs = [...byRelease.values()].flatMap(([box]) =>
-      [...this.peers].map(([name, peer]) => peer.ask('exercise', box!.name, `copy-${name}-${box!.name}`)),
+      [...this.peers.values()].map((peer) => peer.ask('exercise', box!.name)),
     )
     await Promise.all(runs)
   }

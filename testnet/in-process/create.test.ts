@@ -34,9 +34,6 @@ class Counter extends Actor<{ count: number }> {
   addIn(ms: number) {
     this.schedule.after(ms, 'add')
   }
-  async *upTo() {
-    for (let n = 1; n <= this.state.count; n++) yield n
-  }
 }
 const actors = { Counter }
 const names = Array.from({ length: 12 }, (_, n) => `c${n}`)
@@ -134,7 +131,7 @@ test('a cut that leaves the test with the minority ends, and its references work
   expect(await counter.add()).toBe(3)
 })
 
-test('settle waits for sends, also to new actors; returned references, streams, history, restore and fork work', async () => {
+test('settle waits for sends, also to new actors; returned references, history and restore work', async () => {
   await using mesh = await createTestMesh({ actors })
   const counter = mesh.actor(Counter, 'a')
   await counter.spread(names)
@@ -148,14 +145,8 @@ test('settle waits for sends, also to new actors; returned references, streams, 
   await mesh.settle()
   await friend.add(5)
   const { records } = await friend.history()
-  await friend.fork('copy')
   await friend.rewind({ record: records[1]!.record })
-  const items = []
-  for await (const n of friend.upTo()) items.push(n)
-  expect(items).toEqual([1, 2])
-  const stream = friend.upTo() as AsyncGenerator<number> // as on a real node
-  expect([await stream.next(), await stream.return(0)]).toMatchObject([{ value: 1 }, { done: true }])
-  expect(await mesh.actor(Counter, 'copy').add(0)).toBe(7)
+  expect(await friend.add(0)).toBe(2)
 })
 
 test('code that takes a MeshNode works with the node of the test; what needs real peers says so', async () => {

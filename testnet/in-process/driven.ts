@@ -1,4 +1,4 @@
-// Lets the time of a test mesh pass while the test waits for a node, a reference or a stream.
+// Lets the time of a test mesh pass while the test waits for a node, a reference or a watch.
 
 import { types } from 'node:util'
 import { runningCall } from '../../node/api/running-call.ts'

@@ -1,10 +1,10 @@
 // Knows which methods of a test mesh are running, and whether they wait for the mesh or for something outside of it.
 
-import type { GeneratorRun, Invocation, Outcome } from '../../node/actors/execute/executor.ts'
+import type { Invocation, Outcome } from '../../node/actors/execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from '../../node/actors/execute/local-executor.ts'
 import { isReserved } from '../../node/actors/type/reserved.ts'
 
-/** A method or hook that has not returned, or a generator that is making its next item. */
+/** A method or hook that has not returned. */
 export interface Run {
   readonly work: Omit<Invocation, 'args' | 'base'>
   /** On the clock of {@link realMs}. */
@@ -17,8 +17,6 @@ export const realMs = (): number => process.uptime() * 1000
 /** Where an executor reports. */
 export interface Runs {
   readonly running: Set<Run>
-  /** Generators that have begun and not ended. */
-  readonly streams: Set<GeneratorRun>
   /** Code of an actor is about to run, or has run. */
   stirred(): void
 }
@@ -50,20 +48,6 @@ class ReportingExecutor extends LocalExecutor {
     return outcome instanceof Promise && work.kind !== 'workflow' ? this.#during(work, outcome) : outcome
   }
 
-  override stream(work: Invocation): GeneratorRun {
-    const stream = super.stream(work)
-    const ended = this.#report(this.#runs.streams, stream)
-    return {
-      next: async () => {
-        this.#runs.stirred()
-        const step = await this.#during(work, stream.next())
-        if (step.item === undefined) ended()
-        return step
-      },
-      end: () => this.#during(work, stream.end()).finally(ended),
-    }
-  }
-
   /** The methods of a crashed peer continue in this process, but nobody waits for them. */
   override end(): void {
     super.end()
@@ -71,17 +55,17 @@ class ReportingExecutor extends LocalExecutor {
   }
 
   #during<T>(work: Invocation, result: Promise<T>): Promise<T> {
-    const takeBack = this.#report(this.#runs.running, { work, since: realMs() })
+    const takeBack = this.#report({ work, since: realMs() })
     if (work.kind === 'step') work.scope.cancellation.listen(takeBack) // Nobody waits for an aborted one.
     return result.finally(takeBack)
   }
 
-  #report<T>(among: Set<T>, what: T): () => void {
+  #report(run: Run): () => void {
     const takeBack = (): void => {
-      among.delete(what)
+      this.#runs.running.delete(run)
       if (this.#open.delete(takeBack)) this.#runs.stirred()
     }
-    among.add(what)
+    this.#runs.running.add(run)
     this.#open.add(takeBack)
     return takeBack
   }

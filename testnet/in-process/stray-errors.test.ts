@@ -49,10 +49,6 @@ class Careless extends Actor<{ count: number }> {
     await sleep(10)
     await early
   }
-  async *items(): AsyncGenerator<number> {
-    leftovers['a promise']!('a generator')
-    yield 1
-  }
   failThrice(): void {
     let left = 3
     const timer = setInterval(() => {
@@ -98,12 +94,6 @@ test.each(['constructor', 'onActivate'])('what %s leaves behind is its actor’s
   await actor.add()
   await reported(name)
   expect(await actor.add()).toEqual([2, 2])
-})
-
-test('so is what a generator leaves behind', async () => {
-  const { actor, reported } = await stage('x')
-  for await (const item of actor.items()) expect(item).toBe(1)
-  await reported('a generator')
 })
 
 test('so is an error of a listener of its signal', async () => {

@@ -68,9 +68,6 @@ class Diary extends Actor<{ born: Date; lines: [string, number][]; loads: number
   waitEvery(ms: number) {
     this.schedule.every(ms, this.wait, 'again')
   }
-  async *tail() {
-    for (;;) yield await outside()
-  }
   failIn(ms: number) {
     this.schedule.after(ms, this.fail)
   }
@@ -85,9 +82,6 @@ class Diary extends Actor<{ born: Date; lines: [string, number][]; loads: number
   }
   texts() {
     return this.state.lines.map(([text]) => text)
-  }
-  async *count(to: number) {
-    for (let n = 0; n < to; n++) yield n
   }
 }
 const actors = { Diary }
@@ -288,19 +282,13 @@ test('a failing alarm is retried after its pauses, and reported', async () => {
   expect(log[0]).toMatch(/Diary\/a: the method of an alarm failed, and will be retried: no luck/)
 })
 
-test('an open stream and a watch continue after a long time', async () => {
+test('a watch continues after a long time', async () => {
   await using mesh = await createTestMesh({ actors })
   const seen: unknown[] = []
   const watching = (async () => {
     for await (const change of mesh.kv.watch('key')) if (seen.push(change.kind) === 2) return
   })()
   await mesh.kv.put('key', 1)
-  let sum = 0
-  for await (const n of mesh.actor(Diary, 'a').count(200)) {
-    if (n === 3) await mesh.advance('10 minutes')
-    sum += n
-  }
-  expect(sum).toBe(19_900)
   await mesh.advance('30 days')
   await mesh.kv.delete('key')
   await watching
@@ -361,20 +349,6 @@ test.each([
   }
   if (what !== 'send') outside = () => sleep(500)
   await mesh.advance('1s')
-  expect(log).toEqual([])
-})
-
-test('time V5: settle ends beside a stream that never does', async () => {
-  const log: string[] = []
-  await using mesh = await createTestMesh({ actors, log: (line) => log.push(line) })
-  outside = () => sleep(20)
-  let isOver = false
-  const reading = (async () => {
-    for await (const _ of mesh.actor(Diary, 'a').tail()) if (isOver) return
-  })()
-  await mesh.settle()
-  isOver = true
-  await reading
   expect(log).toEqual([])
 })
 

@@ -12,8 +12,6 @@
 
 import * as timers from 'node:timers'
 import { defaultMeshSettings } from '../../mesh/settings.ts'
-import type { GeneratorRun } from '../../node/actors/execute/executor.ts'
-import { STREAM_SILENT_MS } from '../../node/actors/messages/stream-limits.ts'
 import { outside } from '../../node/api/running-call.ts'
 import type { Clock } from '../../node/ports.ts'
 import { acts, rests } from './actor-date.ts'
@@ -98,7 +96,6 @@ type Pump =
 
 export class MeshTime implements Runs {
   readonly running = new Set<Run>()
-  readonly streams = new Set<GeneratorRun>()
   readonly #init: TimeInit
   readonly #protocol: VirtualClock
   readonly #actors = new VirtualClock()
@@ -243,7 +240,7 @@ export class MeshTime implements Runs {
       return false
     }
     const overMs = this.#actors.now - advance.end - advance.faultMs
-    // Streams stay open for as long as the test likes, so they count only at first.
+    // Watches stay open for as long as the test likes, so they count only at first.
     const isActive = overMs < MARGIN_MS && (isBusy || isSlow)
     const hasWork = isInFlight || isActive || this.#init.isUnfinished()
     if (!isSlow) advance.workedMs += inMs
@@ -259,9 +256,7 @@ export class MeshTime implements Runs {
   #leaps(): boolean {
     const leftMs = (this.#advances[0]?.end ?? 0) - this.#actors.now
     if (leftMs <= 0 || this.#needs.fault > 0 || this.#protocol.now < this.#calmAt) return false
-    // The host of a generator has to hear from its caller again and again.
-    const mostMs = this.streams.size > 0 ? STREAM_SILENT_MS / 3 : leftMs
-    const strideMs = Math.min(leftMs, mostMs, this.#alarmInMs, (this.#actors.now - this.#ranAt) / 2) // V4
+    const strideMs = Math.min(leftMs, this.#alarmInMs, (this.#actors.now - this.#ranAt) / 2) // V4
     this.#stepActors(Math.max(strideMs, this.#actors.nextInMs)) // V3
     this.#init.leapt()
     return true

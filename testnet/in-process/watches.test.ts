@@ -38,9 +38,6 @@ class Follower extends Actor {
     for await (const count of this.context.actor(Counter, 'x').watch.get()) if (count >= least) return count
     return -1
   }
-  async *counts(): AsyncGenerator<number> {
-    yield* this.context.actor(Counter, 'x').watch.get()
-  }
   leaveOpen(): void {
     const watch = this.context.actor(Counter, 'x').watch.get()
     leftOpen = new Promise((resolve) => watch.subscribe(({ isOver, error }) => isOver && resolve(error)))
@@ -137,15 +134,12 @@ test('what cannot be watched is refused, with advice', async () => {
   expect(await counter.get()).toBe(1)
 })
 
-test('methods and generators can watch, for as long as they run', async () => {
+test('methods can watch, for as long as they run', async () => {
   const { mesh, counter } = await begin()
   const follower = mesh.actor(Follower, 'f')
-  const counts = loopOver(follower.counts())
-  expect((await counts.next()).value).toBe(0)
   const reached = follower.until(2)
   await counter.add(2)
-  expect([await reached, (await counts.next()).value]).toEqual([2, 2])
-  await counts.return?.()
+  expect(await reached).toBe(2)
   await follower.leaveOpen()
   await mesh.advance('2s')
   expect((await leftOpen)?.message).toContain('Await its values inside the method')

@@ -48,7 +48,7 @@ export class ActivationLog {
   #restoring: Promise<(Replayed & Partial<RestoredFrom>) | undefined> | undefined
   #recovered: Pick<RestoredFrom, 'sequence' | 'source' | 'endsWithCall' | 'kind'> | undefined
   #log: ActorLog | undefined
-  /** It is a copy whose state came too late, and must not begin any more (fork-state N2). */
+  /** It is a copy whose state came too late, and must not begin any more (first-state N2). */
   isGivenUp = false
 
   constructor(init: ActivationLogInit) {

@@ -16,7 +16,7 @@ import { textOf } from '../messages/remote-error.ts'
 import { isA } from '../messages/thrown.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
-import { waitForFirstState } from './fork-state.ts'
+import { waitForFirstState } from './first-state.ts'
 import type { Jobs } from './jobs.ts'
 import { LiveActor } from './live-actor.ts'
 import { actorHere } from './measured.ts'
@@ -29,9 +29,6 @@ import { type EndTrial, START, setAside } from './trials.ts'
 const START_AGAIN_MS = 50
 /** How often to look whether a start that was set aside may be retried. */
 const SET_ASIDE_LOOK_MS = 1000
-
-/** The record of a copy's first state, and that of the call which brought it. */
-const RECORDS_OF_A_FORK = 2
 
 export interface ActivatorOwner {
   /** Resolves when the repairs that are changing the log are over (repairs.ts). */
@@ -293,14 +290,14 @@ export class Activator {
     return undefined
   }
 
-  /** A copy begins with a state that its creator brings, and waits for it here (fork-state N1). */
+  /** A copy begins with a state that its creator brings, and waits for it here (first-state N1). */
   async #origin({ check }: Attempt): Promise<Origin> {
     const { entry, info, services, log, jobs } = this.#init
     if (info === undefined) throw new Error(`this peer does not have the class of ${entry.key}`)
-    const { init, copyOf, isFork } = decodeInit(log.init, services.makeRef)
+    const { init, copyOf } = decodeInit(log.init, services.makeRef)
     if (copyOf !== undefined && log.now === undefined)
       await waitForFirstState(entry, { copyOf, services, log, jobs, check })
-    return { info, init, restored: (log.now?.sequence ?? 0) > (isFork ? RECORDS_OF_A_FORK : 0) }
+    return { info, init, restored: (log.now?.sequence ?? 0) > 0 }
   }
 
   /** Makes an object from the stored state, or from what its constructor sets. It does not serve yet. */

@@ -11,7 +11,7 @@ export interface Activity {
   readonly saving: number
   /** How long ago the first of them arrived. */
   readonly savingMs: number
-  /** Those whose method has not returned, generators excepted. */
+  /** Those whose method has not returned. */
   readonly running: readonly Running[]
   /** It has no object yet, or its object is being replaced. */
   readonly isStarting?: true

@@ -24,7 +24,7 @@ import { explain } from '../execute/method-errors.ts'
 import { withNewFields } from '../execute/new-fields.ts'
 import type { Answer } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
-import { BECOME, RESOLVE_WORKFLOW, STATE, TERMINATE } from '../type/reserved.ts'
+import { BECOME, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
 import { attemptOf, isFromAgenda, isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
@@ -32,7 +32,7 @@ import { GRACE_MS, type Job } from './jobs.ts'
 import type { Ending, KeyedCalls } from './keyed-calls.ts'
 import { errorType, type Failure, publishRun } from './measured.ts'
 import { type Gate, once, type ReadState } from './output-gate.ts'
-import { encodeWithin, replacementIn, replacing, toSend, withAlarms, wrapped } from './system-calls.ts'
+import { encodeWithin, replacementIn, replacing, withAlarms } from './system-calls.ts'
 
 /** Replaces the result of a send, which nobody gets. A target may have many senders, and remembers a call of each. */
 const NOTHING = new Uint8Array()
@@ -218,17 +218,8 @@ export class Execution {
 
   /** Runs no method of the class, see system-calls.ts. */
   async #runSystemCall(job: Job): Promise<void> {
-    const { services, log, isOver, gate, executor } = this.#init
+    const { services, log, isOver, executor } = this.#init
     const { frame } = job
-    if (frame.method === STATE) {
-      const result = encodeWithin(services, wrapped(frame.actor, toSend(log), services.cipher))
-      return this.#answerUnrecorded(
-        job,
-        { kind: 'result', result },
-        log.sequence,
-        once(gate.confirmed(log.sequence)),
-      )
-    }
     const replacement = await this.#busy(() => replacementIn(frame, this.#init), job, true)
     if (isOver()) return
     let patches: Uint8Array | undefined

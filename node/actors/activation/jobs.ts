@@ -20,12 +20,11 @@ import type { Holder } from '../call/cycles.ts'
 import { Patience } from '../call/patience.ts'
 import type { KeyedScope } from '../call/scope.ts'
 import type { Waits } from '../call/waits.ts'
-import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
+import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
 import { refusal } from '../messages/frames.ts'
 import { type Activity, type RunDetails, type Running, type Unfinished, waitingOf } from './activity.ts'
 import { overloadedAnswer } from './backlog.ts'
 import { isFromAgenda, isSend } from './callers.ts'
-import type { HostedStream } from './hosted-stream.ts'
 import { Mailbox } from './mailbox.ts'
 import type { HomeServices } from './services.ts'
 import type { EndTrial } from './trials.ts'
@@ -64,8 +63,6 @@ export interface Job {
   keyed?: KeyedScope
   /** It is in the agenda, so its callers cannot cancel it any more (keyed-calls U4). */
   isEntered?: true
-  /** Set once its generator has begun. That sends its own answers. */
-  stream?: HostedStream
 }
 
 /** Sends the answer to all who wait for the job. */
@@ -107,7 +104,7 @@ export class Jobs {
     this.#hasObject = hasObject
   }
 
-  /** Number of calls and generators. */
+  /** Number of calls. */
   get size(): number {
     return this.#jobs.size
   }
@@ -143,7 +140,6 @@ export class Jobs {
     if (job === undefined) return false
     if (!job.replies.has(frame.token)) job.replies.set(frame.token, reply)
     job.deadline = Math.max(job.deadline, this.#clock.now() + frame.leftMs)
-    job.stream?.more(0, true)
     this.#tellProblem(job)
     return true
   }
@@ -155,7 +151,7 @@ export class Jobs {
       alarm !== undefined || isFromAgenda(frame.id) || (frame.system === true && !this.#hasObject())
     const refused = isExempt ? undefined : this.#admit(frame)
     if (refused !== undefined) {
-      reply(this.#truthful(frame, refused))
+      reply(this.#truthful(refused))
       return undefined
     }
     const arrivedAt = this.#clock.now()
@@ -229,19 +225,18 @@ export class Jobs {
     return this.#makeRoom(frame) ? undefined : this.#full(frame)
   }
 
-  /** J3. A generator changes nothing. */
-  #truthful({ stream }: CallFrame, refused: Answer): Answer {
-    if (this.#hasObject() || stream === true || refused.kind !== 'error') return refused
+  /** J3 */
+  #truthful(refused: Answer): Answer {
+    if (this.#hasObject() || refused.kind !== 'error') return refused
     return { ...refused, error: { ...refused.error, executed: 'unknown' } }
   }
 
-  /** Generators take nobody's place, because they never give theirs to others (mailbox M3). */
-  #makeRoom({ id, stream, after }: CallFrame): boolean {
+  #makeRoom({ id, after }: CallFrame): boolean {
     // A send that follows another one can wait at its sender, and leaves the room to calls that would fail.
     if (after !== undefined) return this.size < this.#services.limits.mailboxLimit / 2
     if (this.size < this.#services.limits.mailboxLimit) return true
-    const giving = stream ? undefined : this.#mailbox.giveWay(id.caller)
-    if (giving !== undefined) this.answer(giving, this.#truthful(giving.frame, this.#full(giving.frame)))
+    const giving = this.#mailbox.giveWay(id.caller)
+    if (giving !== undefined) this.answer(giving, this.#truthful(this.#full(giving.frame)))
     return giving !== undefined
   }
 
@@ -311,7 +306,6 @@ export class Jobs {
     if (job?.replies.delete(token) !== true || job.replies.size > 0) return // live-actor L5: another attempt may still wait for it
     if (job.isQueued) this.drop(job)
     for (const each of [job, ...this.#twinsOf(job)]) if (!this.#isWanted(each)) each.cancellation.cancel()
-    job.stream?.close()
   }
 
   /** A call that has called others has to be finished, and so has one for which a repeat waits (keyed-calls U2, U4). */
@@ -319,17 +313,10 @@ export class Jobs {
     return job.replies.size > 0 || job.isEntered === true || this.repeatsOf(job).length > 0
   }
 
-  /** False if no such generator runs or waits here. */
-  more({ id, taken, again }: MoreFrame): boolean {
-    const job = this.#find(id)
-    job?.stream?.more(taken, again)
-    return job !== undefined
-  }
-
   /** Does nothing if the call has begun, or is not here. */
   refuse(id: CallId, answer: Answer): void {
     const job = this.#find(id)
-    if (job?.isQueued) this.answer(job, this.#truthful(job.frame, answer))
+    if (job?.isQueued) this.answer(job, this.#truthful(answer))
   }
 
   /**
@@ -382,11 +369,10 @@ export class Jobs {
   /** Ends all calls: those that run with `begun`, the others with `answer`. `isLost`: their thread is gone, too. */
   answerAll(answer: Answer, begun = answer, isLost = false): void {
     this.takeAll()
-    for (const job of [...this.#jobs.values()]) {
+    for (const job of this.#calls()) {
       const isRunning = job.runsSince !== undefined
       job.endTrial?.(isRunning && isLost)
-      if (job.stream !== undefined) job.stream.close(begun)
-      else this.answer(job, isRunning ? begun : answer)
+      this.answer(job, isRunning ? begun : answer)
     }
   }
 
@@ -402,18 +388,12 @@ export class Jobs {
   holder(id: CallId): Holder | undefined {
     const job = this.#find(id)
     if (job?.isQueued) return { waits: this.turn?.waits ?? this.hook, isQueued: true, isStart: !this.turn }
-    const waits = job?.runsSince === undefined ? job?.stream?.waits : job.waits
+    const waits = job?.runsSince === undefined ? undefined : job.waits
     return waits && { waits, isQueued: false, isStart: false }
   }
 
-  /** The generators that have begun. */
-  streams(): readonly HostedStream[] {
-    return [...this.#jobs.values()].flatMap(({ stream }) => stream ?? [])
-  }
-
-  /** All others. */
   #calls(): readonly Job[] {
-    return this.size === 0 ? [] : [...this.#jobs.values()].filter(({ stream }) => stream === undefined)
+    return [...this.#jobs.values()]
   }
 
   running(): readonly Job[] {

@@ -41,15 +41,14 @@ import { AnsweredCalls } from './answered-calls.ts'
 import { isFromAgenda } from './callers.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookLife } from './hooks.ts'
-import { HostedStream } from './hosted-stream.ts'
-import { type Job, type Jobs, MOVING, TOO_LATE, tell } from './jobs.ts'
+import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
 import { KeyedCalls } from './keyed-calls.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { OutputGate } from './output-gate.ts'
 import { isSuspect, putOnRecord, workflowTrials } from './suspects.ts'
 import { runWatched, type WatchedParts } from './watched-run.ts'
 
-/** When an actor has to leave, its reads and generators may run for this long after the last write. Most end by then. */
+/** When an actor has to leave, its reads may run for this long after the last write. Most end by then. */
 export const LAST_READS_MS = 1000
 /** An actor with a longer call stays where it is, unless it has to leave. */
 const LONG_CALL_MS = 200
@@ -74,7 +73,7 @@ export class LiveActor {
   #accepts: 'everything' | 'reads' | 'nothing' = 'nothing'
   /** It was given up (jobs J2). */
   #isOver = false
-  /** Called whenever a method has returned, or a generator has ended. */
+  /** Called whenever a method has returned. */
   #returned: () => void = () => {}
   /** Work of workflows and watches that needs a turn. It alternates with the calls. Made on demand. */
   #between: (() => Promise<void>)[] | undefined
@@ -153,11 +152,11 @@ export class LiveActor {
     return this.#execution.runHook(hook, life)
   }
 
-  /** The running reads, generators and steps. */
+  /** The running reads and steps. */
   reads(): readonly object[] {
     const { readOnly } = this.#init.info
     const reads = this.#jobs.running().filter(({ frame }) => readOnly.has(frame.method))
-    return [...reads, ...this.#jobs.streams(), ...(this.workflows?.attempts ?? [])]
+    return [...reads, ...(this.workflows?.attempts ?? [])]
   }
 
   /** False if it answers nothing any more. */
@@ -165,11 +164,11 @@ export class LiveActor {
     return this.#accepts !== 'nothing'
   }
 
-  /** A move now would interrupt a long call, a generator or a step. */
+  /** A move now would interrupt a long call or a step. */
   get isBusy(): boolean {
     if (this.workflows?.attempts.length) return true
     const since = this.#init.services.clock.now() - LONG_CALL_MS
-    return this.#jobs.streams().length > 0 || this.#jobs.running().some((job) => job.runsSince! < since)
+    return this.#jobs.running().some((job) => job.runsSince! < since)
   }
 
   /** Waiting calls may never get their turn: a spoiled object has to be replaced first, or a method has run for long. */
@@ -240,9 +239,8 @@ export class LiveActor {
     this.executor.notify(true)
     await this.#until(() => this.#execution.writing === 0)
     this.#accepts = 'nothing'
-    const over = this.#until(() => this.#execution.running === 0 && this.#jobs.streams().length === 0)
+    const over = this.#until(() => this.#execution.running === 0)
     await within(this.#init.services.clock, over, LAST_READS_MS, undefined)
-    for (const stream of this.#jobs.streams()) stream.close(MOVING)
     for (const job of this.#jobs.running()) {
       job.runsSince = undefined
       job.cancellation.cancel()
@@ -287,11 +285,9 @@ export class LiveActor {
 
   /** True if the call was answered before, or is refused. */
   #answersAtOnce(frame: CallFrame, reply: Reply): boolean {
-    if (frame.stream !== true) {
-      this.#answeredCalls.raise(frame)
-      if (this.#answeredCalls.answer(frame, reply)) return true
-      if (frame.key !== undefined && this.#keyed.answer(frame, frame.key, reply)) return true
-    }
+    this.#answeredCalls.raise(frame)
+    if (this.#answeredCalls.answer(frame, reply)) return true
+    if (frame.key !== undefined && this.#keyed.answer(frame, frame.key, reply)) return true
     const refused = this.#refusalOf(frame)
     if (refused !== undefined) reply(refused)
     return refused !== undefined
@@ -299,9 +295,9 @@ export class LiveActor {
 
   #refusalOf(frame: CallFrame): Answer | undefined {
     const { info } = this.#init
-    const { method, system, stream, alarm } = frame
+    const { method, system, alarm } = frame
     try {
-      checkMethod(info, method, stream ? 'stream' : system ? 'system' : alarm ? 'alarm' : 'call')
+      checkMethod(info, method, system ? 'system' : alarm ? 'alarm' : 'call')
     } catch (error) {
       return errorAnswer(error)
     }
@@ -311,7 +307,7 @@ export class LiveActor {
   /** L8 */
   #mayBegin(frame: CallFrame, alarm?: AlarmEntry): boolean {
     if (this.#accepts === 'everything') return true
-    return this.#accepts === 'reads' && frame.stream !== true && this.#runsBeside(frame, alarm)
+    return this.#accepts === 'reads' && this.#runsBeside(frame, alarm)
   }
 
   /** Such a call may run at the same time as others: it only reads, and no fields that a write may have half changed. */
@@ -338,8 +334,7 @@ export class LiveActor {
   #accept(job: Job | undefined): void {
     if (job === undefined) return
     outside(() => {
-      if (job.frame.stream === true) this.#stream(job)
-      else if (this.#runsBeside(job.frame, job.alarm)) this.#read(job)
+      if (this.#runsBeside(job.frame, job.alarm)) this.#read(job)
       else {
         this.#jobs.queue(job)
         this.#pump()
@@ -357,30 +352,6 @@ export class LiveActor {
         this.#jobs.answer(job, TOO_LATE) // L5
       else void turns.run(() => this.#run(job))
     })
-  }
-
-  #stream(job: Job): void {
-    const { entry, executor, services } = this.#init
-    const { frame } = job
-    const { base, leave } = this.#gate.view(frame)
-    const gate = leave()
-    gate.catch(() => {}) // the stream takes its outcome itself
-    job.stream = new HostedStream({
-      entry,
-      executor,
-      clock: services.clock,
-      turns: services.turns,
-      frame,
-      reply: (answer) => tell(job, answer),
-      base,
-      gate,
-      waits: services.waits(frame.actor),
-      ended: () => {
-        this.#jobs.drop(job)
-        this.#returned()
-      },
-    })
-    void job.stream.run()
   }
 
   /** Runs waiting calls, at once as long as no method returns a promise and the host has time. */

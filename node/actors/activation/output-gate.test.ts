@@ -15,7 +15,6 @@ class Loose extends Actor<{ count: number }> {
   get(): number {
     return this.state.count
   }
-  async *items(): AsyncGenerator<number> {}
 }
 class Teller extends Actor {
   async tell(): Promise<void> {
@@ -50,7 +49,7 @@ test.each([
   },
 )
 
-test('sends and generators take no durability, and other values are refused', async () => {
+test('sends take no durability, and other values are refused', async () => {
   const mesh = await peers()
   const { runtime } = mesh.node('a')
   const refused = { code: 'BAD_INPUT' }
@@ -58,8 +57,6 @@ test('sends and generators take no durability, and other values are refused', as
     runtime.ref(Counter, 'x').with({ durability: 'synced' }).send.increment(1),
   ).rejects.toMatchObject(refused)
   await expect(mesh.await(runtime.ref(Teller, 't').tell())).rejects.toMatchObject(refused)
-  const items = runtime.ref(Loose, 'x').with({ durability: 'synced' }).items()[Symbol.asyncIterator]()
-  await expect(mesh.await(items.next())).rejects.toMatchObject(refused)
   const advice = /the only durability is 'synced'.*checkpoint: /
   const wrong = { durability: 'replicated' as 'synced' }
   await expect(mesh.await(runtime.ref(Counter, 'x').with(wrong).increment(1))).rejects.toThrow(advice)
@@ -75,7 +72,6 @@ test('an unknown option is refused, however the call is made', async () => {
   const refusal =
     'options.durable does not exist. The options are durability, idempotencyKey, maxRetries, session, signal, timeoutMs'
   expect(() => runtime.ref(Counter, 'x').with(options)).toThrow(refusal)
-  expect(() => runtime.iterate('Loose', 'x', 'items', [], options)).toThrow(refusal)
   await expect(runtime.call('Counter', 'x', 'get', [], options)).rejects.toThrow(refusal)
 })
 

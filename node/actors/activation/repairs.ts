@@ -1,4 +1,4 @@
-// Runs system calls on the log of an actor that has no object. So a restore or a fork works although the actor cannot
+// Runs system calls on the log of an actor that has no object. So a restore works although the actor cannot
 // start, and none of the actor's code sees the state that is replaced.
 //
 //  F1 A repair stays in the mailbox until the moment of its record. So either it is written here, or an object
@@ -13,7 +13,7 @@ import { isHalted } from '../../../mesh/registry/endings.ts'
 import type { ActorEntry } from '../../../mesh/registry/types.ts'
 import { sleep } from '../../timing.ts'
 import { type Reply, refusal } from '../messages/frames.ts'
-import { BECOME, STATE } from '../type/reserved.ts'
+import { BECOME } from '../type/reserved.ts'
 import type { TypeInfo } from '../type/type-info.ts'
 import type { ActivationLog } from './activation-log.ts'
 import type { ActivatorOwner } from './activator.ts'
@@ -22,15 +22,7 @@ import { type Job, type Jobs, tell } from './jobs.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import { OutputGate, once } from './output-gate.ts'
 import type { HomeServices } from './services.ts'
-import {
-  encodeWithin,
-  type Replacement,
-  replacementIn,
-  replacing,
-  toSend,
-  withAlarms,
-  wrapped,
-} from './system-calls.ts'
+import { encodeWithin, type Replacement, replacementIn, replacing, withAlarms } from './system-calls.ts'
 import { START } from './trials.ts'
 
 /** A start that takes longer may hang (F3). */
@@ -81,7 +73,6 @@ export class ActorRepairs {
     await lastWords()
     await stored.load()
     if (!jobs.awaitsObject(job) || this.#isAnswered(job)) return
-    if (frame.method === STATE) return this.#read(job)
     const replacement = await replacementIn(frame, this.#init)
     // First, so that no older class becomes the home of this state (apply A9).
     await services.versions.announce(entry, replacement.stored.version, () => owner.checkStaying())
@@ -94,17 +85,6 @@ export class ActorRepairs {
     if (log === undefined) return false
     const answered = new AnsweredCalls(this.#partsWith(log), this.#gate(log))
     return answered.answer(job.frame, (answer) => this.#init.jobs.answer(job, answer))
-  }
-
-  /** An actor without a log has no state until its constructor has run. */
-  #read(job: Job): void {
-    const log = this.#init.log.now
-    if (log === undefined) return
-    const { services, entry } = this.#init
-    const result = encodeWithin(services, wrapped(entry.key, toSend(log), services.cipher))
-    const reply = this.#take(job)
-    const gate = this.#gate(log)
-    if (reply) gate.answer({ kind: 'result', result }, once(gate.confirmed(log.sequence)), reply)
   }
 
   #write(job: Job, replacement: Replacement): void {

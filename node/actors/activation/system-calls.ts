@@ -52,7 +52,7 @@ export const toSend = ({
   fields,
 })
 
-/** In an encrypted mesh, only a peer that has the key can read a state or give one. Any peer can claim to have it. */
+/** In an encrypted mesh, only a peer that has the key can give a state. Any peer can claim to have it. */
 export const wrapped = (
   actor: ActorKey,
   state: SentState,
@@ -60,11 +60,7 @@ export const wrapped = (
 ): SentState | Uint8Array => cipher?.encrypt({ what: 'sent', actor }, encode(state)) ?? state
 
 /** Undefined if it is no state, or only one side has a key. Throws if the keys differ. */
-export function unwrapped(
-  actor: ActorKey,
-  sent: unknown,
-  cipher: Keyring | undefined,
-): SentState | undefined {
+function unwrapped(actor: ActorKey, sent: unknown, cipher: Keyring | undefined): SentState | undefined {
   if (cipher === undefined) return tryRead(sentState, sent)
   return isBytes(sent) ? tryRead(sentState, decode(cipher.decrypt({ what: 'sent', actor }, sent))) : undefined
 }
@@ -101,8 +97,8 @@ export async function replacementIn(
   if (frame.method !== BECOME)
     return { did: '#restore backup', stored: presentOf(info, stored, makeRef), alarms }
   if (decodeInit(initOf(entry, cipher), makeRef).copyOf !== of)
-    throw new BadInputError(`${entry.key} was replaced while it was copied. Fork it again`)
-  return { did: `#fork ${String(of)}`, stored, alarms }
+    throw new BadInputError(`${entry.key} was replaced while it was restored. Restore it again`)
+  return { did: '#restore backup', stored, alarms }
 }
 
 function presentOf(info: TypeInfo, earlier: StoredState, makeRef: MakeRef): StoredState {
@@ -114,7 +110,7 @@ function presentOf(info: TypeInfo, earlier: StoredState, makeRef: MakeRef): Stor
   }
 }
 
-/** Encodes the result of `#state`, or patches. Throws TooLargeError. */
+/** Encodes patches. Throws TooLargeError. */
 export function encodeWithin({ limits }: HomeServices, value: unknown): Uint8Array {
   const encoded = encode(value)
   if (encoded.length > limits.maxBytes) throw tooLarge('state', encoded.length, limits.maxBytes)
@@ -136,8 +132,6 @@ export function withAlarms(agenda: Agenda, { alarms }: Replacement): readonly Ag
  */
 interface Copy {
   readonly copyOf: string
-  /** It continues a deleted actor, so its first start is not the very first one. */
-  readonly isRestored?: true
   /** The arguments of the original actor. */
   readonly init: Uint8Array
 }
@@ -149,7 +143,6 @@ export interface DecodedInit {
   readonly args: readonly unknown[]
   readonly init: Uint8Array
   readonly copyOf: string | undefined
-  readonly isFork?: boolean
 }
 
 /** The actor's creation arguments are no list, or this release cannot read them. */
@@ -162,10 +155,9 @@ export function decodeInit(init: Uint8Array, makeRef: MakeRef): DecodedInit {
   if (init.length === 0) return { args: [], init, copyOf: undefined }
   const value = readInit(init, makeRef)
   if (Array.isArray(value)) return { args: value, init, copyOf: undefined }
-  const { copyOf, isRestored, init: own } = (value ?? {}) as Partial<Copy>
+  const { copyOf, init: own } = (value ?? {}) as Partial<Copy>
   const args = isBytes(own) ? (own.length === 0 ? [] : readInit(own, makeRef)) : undefined
-  if (typeof copyOf === 'string' && Array.isArray(args))
-    return { args, init: own!, copyOf, isFork: isRestored !== true }
+  if (typeof copyOf === 'string' && Array.isArray(args)) return { args, init: own!, copyOf }
   throw new UnreadableArguments('it was created with arguments that are not a list')
 }
 

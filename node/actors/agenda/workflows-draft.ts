@@ -146,12 +146,12 @@ const isSkipped = ({ kind, attempts, end }: StepEntry): boolean =>
   end?.how === 'cancelled' && attempts === 0 && (kind === 'step' || kind === 'turn')
 
 /** Throws if the class cannot run that method as a workflow. */
-export function checkRunnable({ name, allMethods, generators, ownState }: TypeInfo, method: string): void {
+export function checkRunnable({ name, allMethods, ownState }: TypeInfo, method: string): void {
   if (ownState)
     throw new BadInputError(
       `${name} keeps its state in its own fields, so it can't have workflows. Keep it in this.state, without getState and loadState`,
     )
-  if (!allMethods.has(method) || generators.has(method))
+  if (!allMethods.has(method))
     throw new UnknownMethodError(
       `${name} has no method ${JSON.stringify(method)} for a workflow. It needs one of the class, which it can find again after a restart: async _work(flow: Workflow) { … }, and this.workflows.start('an id', this._work)`,
     )

@@ -2,14 +2,14 @@
 // (host/stand-ins.ts), so that nobody can fill the mesh by asking for names. If the name's shard exists, its home decides
 // all this. The class here is for names without one.
 //
-//  A1 Only a method that may change the actor creates it: no read, no generator, and no method that does not exist. The
+//  A1 Only a method that may change the actor creates it: no read, and no method that does not exist. The
 //     registry says which is which, so a peer needs no class to know.
 //  A2 A stand-in is asked only if the actor is still missing after this peer has caught up with the head, in a round that
 //     began after the call. So there was a moment during the call when the actor did not exist, and the call sees that.
 //  A3 A call that follows one of this peer that is creating the actor waits for it, and so keeps its place.
 //  A4 A call that has lost two stand-ins fails. It may end their processes, and there is no actor to put that on record.
 
-import { isReadOnly, needsActor } from '../../../mesh/abilities.ts'
+import { isDaemon, isReadOnly, needsActor } from '../../../mesh/abilities.ts'
 import { type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { Reach } from '../../../mesh/membership/reach.ts'
 import { hasKey, hasLabels } from '../../../mesh/placement/candidates.ts'
@@ -45,7 +45,7 @@ export class Absence {
   readonly #services: Pick<CallServices, 'mesh' | 'creation'>
   readonly #target: Target
   readonly #method: string
-  readonly #isStream: boolean
+  readonly #isWatch: boolean
   #isConfirmed = false
   #hasAsked = false
   #asking: Promise<string | undefined> | undefined
@@ -57,12 +57,12 @@ export class Absence {
     services: Pick<CallServices, 'mesh' | 'creation'>,
     target: Target,
     method: string,
-    isStream: boolean,
+    isWatch: boolean,
   ) {
     this.#services = services
     this.#target = target
     this.#method = method
-    this.#isStream = isStream
+    this.#isWatch = isWatch
   }
 
   /** Whether the call has to create the actor, or wait for its creation (A1, A3). A daemon is created anyway. */
@@ -70,7 +70,7 @@ export class Absence {
     const { key, type, info } = this.#target
     if (!this.#hasAsked && this.#services.creation.isRunning(key)) return true // A3
     const writes = (peer: Pick<PeerEntry, 'abilities'>): boolean =>
-      needsActor(peer, type, this.#method, this.#isStream)
+      this.#isWatch ? isDaemon(peer, type) : needsActor(peer, type, this.#method)
     if (info !== undefined && writes({ abilities: { [type]: abilityOf(info) } })) return true
     const peers = [...(this.#services.mesh.registry?.peers.values() ?? [])]
     return peers.some(writes) && !peers.some((peer) => isReadOnly(peer, type, this.#method))

@@ -75,16 +75,6 @@ export const tooManyCalls = (bytes: number): OverloadedError =>
     `this peer makes more calls and sends than the mesh answers, and has refused this one. The unanswered ones take ${Math.round(bytes / 2 ** 20)} MiB. Call again after a pause, or wait for answers before you make more calls`,
   )
 
-export function lostInStream(
-  { key }: Target,
-  method: string,
-  why: string,
-  items: number,
-): ActorUnavailableError {
-  const message = `${key}.${method} was lost after ${items} item(s): ${why}. Iterate again, from the last item that you got if the method can start there`
-  return new ActorUnavailableError(message, why, 0, { executed: 'unknown', items })
-}
-
 export function retriesUsedUp({ key }: Target, retries: number, lost: string): ActorUnavailableError {
   const why = `${lost}, and this call may be retried only ${retries} time(s)`
   const message = `${key} was lost during the call: ${why}. The method may have run, so look at its state before you call it again, or raise maxRetries`
@@ -180,6 +170,3 @@ export function diedError(entry: ActorEntry): ActorDiedError {
 
 export const noSuchActor = (actor: ActorKey): BadInputError =>
   new BadInputError(`there is no actor ${actor}, or it was deleted. A call creates a new one`)
-
-export const lacksKey = (actor: ActorKey): BadInputError =>
-  new BadInputError(`${actor} is encrypted, and this peer lacks the key. Fork it on a peer that has it`)

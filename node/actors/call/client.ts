@@ -31,12 +31,10 @@ import { anySignal, unlessAborted } from './cancellation.ts'
 import { derivedKey, keyOf, nameOfCall, refuseKey } from './keys.ts'
 import { REFUSAL_PAUSE_MS } from './outage.ts'
 import { type OnCallEnd, OutgoingCall, type OutgoingCallInit, type Result } from './outgoing-call.ts'
-import { OutgoingStream } from './outgoing-stream.ts'
 import { type CallScope, currentScope } from './scope.ts'
 import type { Target } from './target.ts'
 import { encodeArguments } from './target.ts'
 import { Unanswered } from './unanswered.ts'
-import type { Waiting } from './waits.ts'
 import { CallWindow, type Leave } from './window.ts'
 
 export const DEFAULT_TIMEOUT_MS = 30_000
@@ -57,7 +55,7 @@ export class Client {
   readonly #services: CallServices
   readonly #limits: RuntimeLimits
   /** The value is true for those that {@link ofApp} lists. */
-  readonly #calls = new Map<OutgoingCall | OutgoingStream, boolean>()
+  readonly #calls = new Map<OutgoingCall, boolean>()
   /** Calls of agendas. Their actors wait for them; nobody else here does. */
   readonly #deliveries = new Map<OutgoingCall, boolean>()
   readonly #unanswered: Unanswered
@@ -87,8 +85,8 @@ export class Client {
     return this.#deliveries.size
   }
 
-  /** The open calls, sends and streams that the app began before {@link shut}. */
-  ofApp(): readonly (OutgoingCall | OutgoingStream)[] {
+  /** The open calls and sends that the app began before {@link shut}. */
+  ofApp(): readonly OutgoingCall[] {
     return [...this.#calls.keys()].filter((call) => this.#calls.get(call))
   }
 
@@ -182,59 +180,6 @@ export class Client {
       })
     } catch (error) {
       throw about(target.key, error)
-    }
-  }
-
-  /**
-   * Returns the items of a generator. The generator starts with the request for the first item, and belongs to the call
-   * that made it.
-   */
-  iterate(
-    target: Target,
-    method: string,
-    args: readonly unknown[],
-    options: CallOptions = {},
-  ): AsyncGenerator<unknown, void, undefined> {
-    const decoded = (bytes: Uint8Array): unknown => decodeUser(bytes, this.#services.makeRef)
-    return this.#iterate(currentScope(), target, method, args, options, decoded)
-  }
-
-  /** Same as `iterate`, with encoded items. */
-  iterateBytes(
-    target: Target,
-    method: string,
-    args: Arguments,
-    options: CallOptions,
-  ): AsyncGenerator<Uint8Array, void, undefined> {
-    return this.#iterate(currentScope(), target, method, args, options, (bytes) => bytes)
-  }
-
-  async *#iterate<Item>(
-    scope: CallScope | undefined,
-    target: Target,
-    method: string,
-    args: Arguments,
-    options: CallOptions,
-    itemOf: (bytes: Uint8Array) => Item,
-  ): AsyncGenerator<Item, void, undefined> {
-    let stream: OutgoingStream | undefined
-    try {
-      refuseDurability(options, `${target.key}.${method} is a generator`)
-      refuseKey(
-        options,
-        `${target.key}.${method} is a generator, which changes nothing`,
-        'Call it without one',
-      )
-      const common = this.#prepare(scope, 'stream', target, method, args, options)
-      if (scope !== undefined) await pass(scope, common)
-      const wait = (call: Waiting): (() => void) => waitFor(call, scope, target)
-      stream = new OutgoingStream(this.#services, { ...common, wait })
-      this.#calls.set(stream, scope === undefined && !this.#isShut)
-      for await (const bytes of stream.items()) yield itemOf(bytes)
-    } catch (error) {
-      throw about(target.key, error)
-    } finally {
-      if (stream !== undefined) this.#calls.delete(stream)
     }
   }
 
@@ -357,7 +302,7 @@ export class Client {
       checkMethod(info, method, how)
   }
 
-  *#all(): Iterable<OutgoingCall | OutgoingStream> {
+  *#all(): Iterable<OutgoingCall> {
     yield* this.#calls.keys()
     yield* this.#deliveries.keys()
   }
@@ -372,14 +317,14 @@ export class Client {
 
   /** A call from inside an actor leaves once others may see the state that its method has seen (guarantees G5). */
   async #startNested(scope: CallScope, init: OutgoingCallInit, done: Resolve, failed: Reject): Promise<void> {
-    const { target, method, args } = init
-    // Hooks and generators have no ID from which their calls could derive theirs.
+    const { target, method, args, signal } = init
+    // Hooks have no ID from which their calls could derive theirs.
     const { keyed, ofStep, isOver: isOrphan } = scope
     const id = scope.id && scope.nestedId(keyed?.root ?? scope.id, target.key, method, args, init.key)
     const floors = { own: 0, all: scope.floors.all }
     const key = init.key ?? (id && !init.system ? keyOfNested(scope, id.path, init) : undefined)
     if (keyed !== undefined) keyed.isInterrupted = false
-    await pass(scope, init)
+    await unlessAborted(signal, scope.pass(), () => cancelled(target, method, signal, executedBefore(scope)))
     this.#start(
       scope,
       id ? { ...init, key, isOrphan, ofStep, identity: { id, floors: () => floors } } : init,
@@ -391,7 +336,7 @@ export class Client {
   #start(scope: CallScope | undefined, init: OutgoingCallInit, done: Resolve, failed: Reject): void {
     const lost = this.#unanswered.lostWith(init)
     const call = new OutgoingCall(this.#services, lost > 0 ? { ...init, lost } : init)
-    const waited = waitFor(call, scope, init.target)
+    const waited = scope?.waits?.add(call, scope.chain.includes(init.target.key)) ?? nothing
     const weight = scope === undefined ? weightOfCall(init.args) : 0
     this.#pendingBytes += weight
     const leave: Leave = (ended) =>
@@ -427,12 +372,7 @@ export class Client {
     }
   }
 
-  #send(
-    call: OutgoingCall,
-    among: Map<OutgoingCall | OutgoingStream, boolean>,
-    isOfApp: boolean,
-    done: OnCallEnd,
-  ): void {
+  #send(call: OutgoingCall, among: Map<OutgoingCall, boolean>, isOfApp: boolean, done: OnCallEnd): void {
     among.set(call, isOfApp)
     outside(() => {
       call.start((result, error) => {
@@ -484,18 +424,11 @@ const keyOfNested = (
 /** Of a call that has not left. If its run has an ID, an earlier run may have made it. */
 const executedBefore = (scope: CallScope | undefined): Executed => (scope?.id ? 'unknown' : 'no')
 
-/** Resolves when a call from inside an actor may leave. */
-const pass = (scope: CallScope, { target, method, signal }: OutgoingCallInit): Promise<void> =>
-  unlessAborted(signal, scope.pass(), () => cancelled(target, method, signal, executedBefore(scope)))
-
 /**
  * A chain of calls can return to an actor that does not have to wait. With this many returns, it is probably endless.
  */
 const MOST_RETURNS = 32
 
-/** The run waits for the call until the returned function is called. */
-const waitFor = (call: Waiting, scope: CallScope | undefined, { key }: Target): (() => void) =>
-  scope?.waits?.add(call, scope.chain.includes(key)) ?? nothing
 const nothing = (): void => {}
 
 /** The answer to a call of an agenda. An undefined error means a result. */
@@ -504,16 +437,13 @@ export interface Delivered {
 }
 
 function checkSendOptions(options: CallOptions, method: string): void {
-  refuseDurability(options, `${method} was called by send, which returns nothing`)
+  if (options.durability !== undefined)
+    throw new BadInputError(`${method} was called by send, which returns nothing: call it without durability`)
   refuseKey(
     options,
     `${method} was called by send, which could not tell you of a refusal`,
     'Call the method with it, and await the answer',
   )
-}
-
-function refuseDurability({ durability }: CallOptions, why: string): void {
-  if (durability !== undefined) throw new BadInputError(`${why}: call it without durability`)
 }
 
 export function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): number {

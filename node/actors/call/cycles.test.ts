@@ -36,13 +36,6 @@ class Account extends Actor<{ cents: number; starts: number }> {
     await (rest.length > 0 ? this.#other(next).pass(cents, ...rest) : this.#other(next).put(cents))
     return this.state.cents
   }
-  async takeItems(from: string, asks: string): Promise<number> {
-    for await (const cents of this.#other(from).items(asks)) this.state.cents += cents
-    return this.state.cents
-  }
-  async *items(asks: string): AsyncGenerator<number> {
-    yield await this.#other(asks).put(0)
-  }
   async waitThenGive(ms: number, to: string): Promise<number> {
     await this.#other('clock').sleep(ms)
     return await this.give(1, to)
@@ -66,9 +59,6 @@ class Account extends Actor<{ cents: number; starts: number }> {
   async askBack(other: string): Promise<number> {
     this.state.cents -= 1
     return await this.#other(other).mirror(this.context.name)
-  }
-  async *own(): AsyncGenerator<number> {
-    yield await this.#other(this.context.name).put(1)
   }
   async endless(other: string): Promise<number> {
     return await this.#other(other).endless(this.context.name)
@@ -145,28 +135,11 @@ test('an onActivate that calls its own caller: the caller gets the error, and th
   expect(await mesh.await(runtime.ref(Account, 'ada').give(10, 'greets ada'))).toBe(90)
 })
 
-test('cycles through generators, and through other waiting actors', async () => {
-  const mesh = await peers()
-  const { runtime } = mesh.node('b')
-  const ada = runtime.ref(Account, 'ada')
-  expect(refused(await outcomes(mesh, ada.takeItems('shelf', 'ada')))[0]).toBeInstanceOf(ReentrantCallError)
-  const crossed = [ada.takeItems('shelf', 'bob'), runtime.ref(Account, 'bob').pass(1, 'cem', 'ada')]
-  const began = mesh.clock.now
-  expect(refused(await outcomes(mesh, ...crossed)).length).toBeLessThan(2)
-  expect(mesh.clock.now - began).toBeLessThan(1000)
-})
-
 test('calls that can be answered are: a read-only call back, and a write from an actor that only reads', async () => {
   const mesh = await peers()
   const ada = mesh.node('c').runtime.ref(Account, 'ada')
   expect(await mesh.await(ada.askBack('bob'))).toBe(100)
   expect(await mesh.await(ada.lookThrough('bob'))).toBe(99)
-  const items: number[] = []
-  const own = async (): Promise<void> => {
-    for await (const item of ada.own()) items.push(item)
-  }
-  await mesh.await(own())
-  expect(items).toEqual([100])
 })
 
 test('Z1 a run that can still continue is in no cycle, however long it takes', async () => {

@@ -1,7 +1,6 @@
 // Delivers answers to the waiting calls of this peer, and calls of other peers to the host.
 
 import { type BootId, type PeerId, peerOfBoot } from '../../../mesh/ids.ts'
-import { hasKey } from '../../../mesh/placement/candidates.ts'
 import type { MeshHandle } from '../../driver/mesh-handle.ts'
 import { RequestIds } from '../../driver/request-ids.ts'
 import { isHost, notAllowed, tokenOf } from '../../driver/rights.ts'
@@ -12,20 +11,16 @@ import {
   type CallFrame,
   type CancelFrame,
   type Frame,
-  type MoreFrame,
   type Reply,
   refusal,
 } from '../messages/frames.ts'
 import { pack, readBody } from '../messages/packed.ts'
-import { STATE } from '../type/reserved.ts'
-import { lacksKey } from './call-errors.ts'
 import { Recent } from './cancellation.ts'
 import { isCallOf, isPlainCall } from './plain-calls.ts'
 
 export interface CallServer {
   receive(frame: CallFrame, reply: Reply): void
   cancel(frame: CancelFrame): void
-  more(frame: MoreFrame, reply: Reply): void
   probe(frame: ProbeFrame): void
   refuse(frame: RefuseFrame): void
 }
@@ -40,7 +35,7 @@ const MAX_HOMES = 1000
 export interface Listener {
   hear(token: string, answer: Answer): void
   /** One frame of the attempt has certainly reached nobody. */
-  unsent?(token: string): void
+  unsent(token: string): void
 }
 
 export class Exchange {
@@ -83,12 +78,6 @@ export class Exchange {
     return true
   }
 
-  /** If the host does not know the stream, its answer is `retry`. */
-  more(to: PeerId, frame: MoreFrame): void {
-    if (to === this.#mesh.self) this.#server.more(frame, (answer) => this.#hear(frame.token, answer))
-    else this.#mesh.sendService(to, { service: CALL_SERVICE, body: frame })
-  }
-
   /** Best effort. A host that does not get the message finishes the call, and nobody uses the result. */
   cancel(to: PeerId, frame: CancelFrame): void {
     if (to === this.#mesh.self) this.#server.cancel(frame)
@@ -106,7 +95,7 @@ export class Exchange {
 
   #unsent(body: Uint8Array): void {
     const frame = readBody(body)
-    if (frame?.kind === 'call') this.#waiting.get(frame.token)?.unsent?.(frame.token)
+    if (frame?.kind === 'call') this.#waiting.get(frame.token)?.unsent(frame.token)
   }
 
   #receive(from: PeerId, body: unknown): void {
@@ -118,24 +107,12 @@ export class Exchange {
     if (isHost(this.#mesh, from)) this.#serve(from, frame, reply)
     else if (frame.kind === 'call' && !isPlainCall(from, frame))
       reply(refusal(notAllowed(this.#mesh, 'this call', from)))
-    else if (
-      (frame.kind === 'call' || frame.kind === 'cancel' || frame.kind === 'more') &&
-      isCallOf(from, frame)
-    )
+    else if ((frame.kind === 'call' || frame.kind === 'cancel') && isCallOf(from, frame))
       this.#serve(from, { ...frame, token: tokenOf(from, token) }, reply)
-  }
-
-  /** One that only claims to have the key gets a state that it cannot read (system-calls.ts). */
-  #lacksKey(peer: PeerId): boolean {
-    const { peers, keyId } = this.#mesh.registry ?? {}
-    const entry = peers?.get(peer)
-    return entry !== undefined && !hasKey(entry, keyId)
   }
 
   #serve(from: PeerId, frame: Frame, answer: Reply): void {
     if (frame.kind === 'call') {
-      if (frame.system && frame.method === STATE && this.#lacksKey(from))
-        return answer(refusal(lacksKey(frame.actor)))
       // The answer is still on its way. Another copy would only come after it, and delay everything else.
       if (this.#large.has(frame.token) && this.#mesh.queued(from) > 0) return
       this.#server.receive(frame, (reply) => {
@@ -143,7 +120,6 @@ export class Exchange {
         answer(reply)
       })
     } else if (frame.kind === 'cancel') this.#server.cancel(frame)
-    else if (frame.kind === 'more') this.#server.more(frame, answer)
     else if (frame.kind === 'answer') this.#hear(frame.token, frame.answer)
     else if (frame.kind === 'probe') this.#server.probe(frame)
     else this.#server.refuse(frame)

@@ -1,4 +1,4 @@
-// Finds an actor in this peer's copy of the registry, and does what a call or a stream needs first if it is not there.
+// Finds an actor in this peer's copy of the registry, and does what a call or a watch needs first if it is not there.
 
 import { type ActorKey, type BootId, peerOfBoot } from '../../../mesh/ids.ts'
 import { knownNames } from '../../../mesh/peer-names.ts'

@@ -1,4 +1,4 @@
-// Why a call or a stream cannot reach its actor, since when, and how long it pauses before it looks again.
+// Why a call cannot reach its actor, since when, and how long it pauses before it looks again.
 
 import type { Executed } from '../../api/errors.ts'
 import type { Clock } from '../../ports.ts'
@@ -11,11 +11,10 @@ export const PAUSE_MOST_MS = 500
 /** A refusal for too much load takes this long. A loop that calls again at once would otherwise let nothing else run. */
 export const REFUSAL_PAUSE_MS = 10
 
-/** The part that calls and streams have in common. */
+/** What the error of a time-out says about the call. */
 export interface Outgoing {
   readonly target: Target
   readonly method: string
-  /** For a stream, the longest wait for one item. */
   readonly timeoutMs: number
   /** The time limit is what remained to the method that makes this call. */
   readonly isForAnother?: true

@@ -6,22 +6,20 @@ import { type ActorKey, actorKey } from '../../../mesh/ids.ts'
 import type { AnyRef } from '../../api/actor.ts'
 import type { CallOptions } from '../../api/call-options.ts'
 import { BadInputError } from '../../api/errors.ts'
-import type { ActorHistory, ForkOptions, HistoryOptions, RewindOptions } from '../../api/history.ts'
+import type { ActorHistory, HistoryOptions, RewindOptions } from '../../api/history.ts'
 import { checkNames } from '../../api/option-names.ts'
 import type { ActorStatus } from '../../api/status.ts'
 import type { Presence, Watch } from '../../api/watch.ts'
 
 /** The operations behind a reference. */
 export interface Invoke {
-  /** Returns a promise of the result, or the items of a generator. */
-  call(method: string, args: readonly unknown[], options: CallOptions): unknown
+  call(method: string, args: readonly unknown[], options: CallOptions): Promise<unknown>
   send(method: string, args: readonly unknown[], options: CallOptions): Promise<void>
   watch(method: string, args: readonly unknown[], options: CallOptions): Watch<unknown>
   presence(value: unknown, options: CallOptions): Presence
   status(): ActorStatus | undefined
   history(options?: HistoryOptions): Promise<ActorHistory>
   rewind(from: RewindOptions, options: CallOptions): Promise<number>
-  fork(name: string, from: ForkOptions | undefined, options: CallOptions): Promise<void>
 }
 
 /**
@@ -58,7 +56,6 @@ export function makeRef(referent: Referent, invoke: Invoke, options: CallOptions
     ['status', () => invoke.status()],
     ['history', (more?: HistoryOptions) => invoke.history(more ?? {})],
     ['rewind', (from: RewindOptions) => invoke.rewind({ ...from }, options)],
-    ['fork', (name: string, from?: ForkOptions) => invoke.fork(name, from ?? {}, options)],
     ['toString', () => `[actor ${key}]`],
     ['send', makeWay('send', invoke, options)],
     ['watch', makeWay('watch', invoke, options)],

@@ -75,7 +75,7 @@ export interface FlowScope {
 }
 
 export interface CallScopeInit {
-  /** Undefined in hooks, and in generators, which may run again: the calls that they make get independent IDs. */
+  /** Undefined in hooks, which may run again: the calls that they make get independent IDs. */
   readonly id: CallId | undefined
   /** In a retry of a send or an alarm: names its first attempt. */
   readonly first?: string | undefined
@@ -100,7 +100,7 @@ export interface CallScopeInit {
   /** Undefined for reads of a copy, and in a worker, whose calls the peer's thread makes. */
   readonly waits?: Waits
   readonly span?: RunSpan | undefined
-  /** Undefined in generators and read-only methods, which write no record. */
+  /** Undefined in read-only methods, which write no record. */
   readonly agenda: AgendaView | undefined
 }
 
@@ -161,7 +161,7 @@ export class CallScope implements RunningCall {
     if (this.#agenda !== undefined) return this.#agenda
     if (this.flow !== undefined) throw this.outsideTurn(what)
     throw new StateError(
-      `a read-only method of ${this.chain.at(-1)} can't ${what}, because that changes the actor. Do it in a method that is neither listed in readOnly, nor a generator, nor onDeactivate`,
+      `a read-only method of ${this.chain.at(-1)} can't ${what}, because that changes the actor. Do it in a method that is neither listed in readOnly nor onDeactivate`,
     )
   }
 
@@ -177,7 +177,7 @@ export class CallScope implements RunningCall {
     if (this.#lists !== undefined) return this.#lists
     if (this.flow !== undefined) throw this.outsideTurn(`list ${what}`)
     throw new StateError(
-      `${this.chain.at(-1)} can't list its ${what} in a generator, a local read or onDeactivate. Do it in another method`,
+      `${this.chain.at(-1)} can't list its ${what} in a local read or onDeactivate. Do it in another method`,
     )
   }
 

@@ -6,7 +6,7 @@ import type { Clock } from '../../ports.ts'
 import { Backoff } from '../../timing.ts'
 import type { Awaited } from '../messages/cycle-frames.ts'
 
-/** One call, or the items of a generator. */
+/** A call for which a run waits. */
 export interface Waiting {
   /** The actor that was called. */
   readonly to: ActorKey

@@ -156,11 +156,6 @@ test('a list takes as many items at once as the stack has room for', () => {
   expect(state.list).toHaveLength(80_002)
 })
 
-test('a generator can read a state that is no container', () => {
-  const draft = draftOf(Uint8Array.of(1))
-  expect([draft.isTouched, draft.isChanged]).toEqual([false, false])
-})
-
 describe('libraries', () => {
   const shop = () => ({
     items: [

@@ -12,15 +12,11 @@ import { StateError } from '../../api/errors.ts'
 import type { CallState } from '../call/scope.ts'
 import { difference, encodePatch, isObject } from './diff.ts'
 import { ListPart } from './draft-list.ts'
-import { leafCopy, type Part, partOf, patchOf, plain, type Whole } from './draft-part.ts'
+import { leafCopy, type Part, patchOf, plain, type Whole } from './draft-part.ts'
 import { CollectionPart, RecordPart } from './draft-table.ts'
-
-const RECENT_LOOKS = 100
 
 export class Draft implements CallState, Whole {
   readonly #base: StateCopy
-  /** What the method got as its state. */
-  readonly #first: unknown
   /** Made on demand. */
   #looks: (() => void)[] | undefined
   /** `this.state` of the method, which may also assign it. */
@@ -31,7 +27,6 @@ export class Draft implements CallState, Whole {
   constructor(base: StateCopy) {
     this.#base = base.hold()
     this.state = this.see(base.state, undefined, undefined)
-    this.#first = this.state
   }
 
   see(stored: object, parent: Part | undefined, key: unknown): unknown {
@@ -56,12 +51,6 @@ export class Draft implements CallState, Whole {
     this.#looks.push(look)
   }
 
-  /** Whether something may have changed so far. It costs little, but can miss a Date that was read long ago. */
-  get isTouched(): boolean {
-    for (const look of this.#looks?.slice(-RECENT_LOOKS) ?? []) look()
-    return this.state !== this.#first || partOf(this.state)?.isTouched === true
-  }
-
   /** Whether the call would have a record if it ended now. */
   get isChanged(): boolean {
     return this.#patch() !== undefined
@@ -74,7 +63,7 @@ export class Draft implements CallState, Whole {
 
   encodeResult(result: unknown): Uint8Array {
     if (isObject(result)) for (const look of this.#looks ?? []) look()
-    return encodeItem(result)
+    return encodeResult(result)
   }
 
   finish(): Uint8Array | undefined {
@@ -93,5 +82,5 @@ export class Draft implements CallState, Whole {
   }
 }
 
-/** Encodes what a method returns or yields. */
-export const encodeItem = (value: unknown): Uint8Array => encodeUser(plain(value), 'result')
+/** Encodes what a method returns. */
+export const encodeResult = (value: unknown): Uint8Array => encodeUser(plain(value), 'result')

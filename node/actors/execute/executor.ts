@@ -39,7 +39,7 @@ export type WorkScope = CallScopeInit
 /** One run of a method, or of a hook, whose result nobody gets. */
 export interface Invocation {
   /** `watch` is a read whose method must return at once. `workflow` and `step` get no state. */
-  readonly kind: 'write' | 'read' | 'watch' | 'stream' | 'hook' | 'workflow' | 'step'
+  readonly kind: 'write' | 'read' | 'watch' | 'hook' | 'workflow' | 'step'
   readonly method: string
   /** Runs this function of a workflow instead of the method (flow.ts). An unknown one does nothing. */
   readonly closure?: number | undefined
@@ -62,19 +62,6 @@ export interface Done {
 /** A method that threw has changed nothing. */
 export type Outcome = Done | { readonly error: ErrorFrame }
 
-/** An item, or the end of the generator, with its error if it threw. */
-export type Step =
-  | { readonly item: Uint8Array }
-  | { readonly item: undefined; readonly error: ErrorFrame | undefined }
-
-/** One run of a generator. */
-export interface GeneratorRun {
-  /** Rejects with ExecutorLost. Call it again only after it has settled. */
-  next(): Promise<Step>
-  /** Ends the generator at its present item. Can be called again without effect. */
-  end(): Promise<void>
-}
-
 export interface Executor {
   /** The encoded state that the constructor has set. Stored states get their missing fields from it. */
   readonly initial: Uint8Array
@@ -87,7 +74,6 @@ export interface Executor {
   renew(version: Version): Promise<void>
   /** Returns at once if the method returns no promise. Throws or rejects only with ExecutorLost. */
   run(work: Invocation): Outcome | Promise<Outcome>
-  stream(work: Invocation): GeneratorRun
   /** A record has changed the state. */
   changed(version: Version, patches: Uint8Array): void
   /** A record was made, or the object is about to end. Only the mesh's own classes are notified (reserved.ts). */

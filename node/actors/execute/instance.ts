@@ -66,9 +66,7 @@ export function idOf(context: ActorContext, meshId: string, wanted: IdName): str
     const name = (wanted === 'idempotencyKey' && first) || nameOfCall(id)
     return createHash('sha256').update(`${name} ${meshId}`).digest('hex').slice(0, 32)
   }
-  throw new StateError(
-    `${context.key} used ${wanted} in a generator or a hook, which have none. Use it in a method that returns`,
-  )
+  throw new StateError(`${context.key} used ${wanted} in a hook, which has none. Use it in a method`)
 }
 
 function scopeOf(context: ActorContext, wanted: 'signal' | IdName): CallScope {

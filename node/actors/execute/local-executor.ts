@@ -4,7 +4,7 @@ import { decodeUser } from '../../../checkpoint/records/codec.ts'
 import { kept } from '../../../checkpoint/records/kept.ts'
 import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { AnyActor } from '../../api/actor.ts'
-import { StateError, UnknownMethodError } from '../../api/errors.ts'
+import { UnknownMethodError } from '../../api/errors.ts'
 import type { Strayed } from '../../api/running-call.ts'
 import { passedOn } from '../call/call-errors.ts'
 import { unlessAborted } from '../call/cancellation.ts'
@@ -13,17 +13,15 @@ import { type ErrorFrame, toFrame } from '../messages/remote-error.ts'
 import { type BuiltInActor, CHANGED } from '../type/reserved.ts'
 import { notSynchronous, type TypeInfo } from '../type/type-info.ts'
 import { Context } from './context.ts'
-import { Draft, encodeItem } from './draft.ts'
+import { Draft, encodeResult } from './draft.ts'
 import { lasting } from './draft-part.ts'
 import {
   type Done,
   type Executor,
   type ExecutorInit,
   ExecutorLost,
-  type GeneratorRun,
   type Invocation,
   type Outcome,
-  type Step,
   type Version,
 } from './executor.ts'
 import { Flows } from './flow.ts'
@@ -130,25 +128,6 @@ export class LocalExecutor implements Executor {
     return { error: frame }
   }
 
-  stream(work: Invocation): GeneratorRun {
-    const draft = new Draft(work.base.copy)
-    const { maxBytes } = this.#limits
-    return new LocalGeneratorRun({
-      draft,
-      scope: this.#scope(work, draft),
-      begin: () => this.#call(work) as AsyncGenerator,
-      encode: (value) => {
-        // Comparing all Dates so far for each item would take ever longer. The end finds what this misses.
-        if (draft.isTouched) this.#refuseChange(work, draft)
-        const item = encodeItem(value)
-        if (item.length > maxBytes) throw tooLarge('item', item.length, maxBytes)
-        return item
-      },
-      finish: () => this.#refuseChange(work, draft),
-      thrown: (error) => this.#thrown(work.method, error),
-    })
-  }
-
   changed({ copy }: Version): void {
     this.#flows?.updates.changed(copy)
   }
@@ -217,74 +196,15 @@ export class LocalExecutor implements Executor {
     return besideCalls(() => unlessAborted(scope.signal, ending, () => scope.signal.reason))
   }
 
-  #refuseChange({ method }: Invocation, draft: Draft): void {
-    if (!draft.isChanged) return
-    throw new StateError(
-      `${this.#info.name}.${method} is a generator and changed the state, which it may only read. Change it in a method that returns`,
-    ) // hosted-stream S1: a generator runs beside the writes
-  }
-
   #thrown(method: string, error: unknown): ErrorFrame {
     return toFrame(passedOn(explain(this.#info, method, error), this.#context.key, method))
   }
 }
 
 const NOTHING = new Uint8Array()
-const NO_STATE: CallState = { encodeResult: encodeItem, finish: () => undefined, discard: () => {} }
+const NO_STATE: CallState = { encodeResult, finish: () => undefined, discard: () => {} }
 
 /** Whether `await` would wait for the value. */
 const isPromise = (value: unknown): value is PromiseLike<unknown> =>
   ((typeof value === 'object' && value !== null) || typeof value === 'function') &&
   typeof (value as { readonly then?: unknown }).then === 'function'
-
-interface LocalGeneratorRunInit {
-  readonly draft: Draft
-  readonly scope: CallScope
-  readonly begin: () => AsyncGenerator
-  readonly encode: (value: unknown) => Uint8Array
-  /** Throws if the generator was not allowed to end like this. */
-  readonly finish: () => void
-  readonly thrown: (error: unknown) => ErrorFrame
-}
-
-class LocalGeneratorRun implements GeneratorRun {
-  readonly #init: LocalGeneratorRunInit
-  #generator: AsyncGenerator | undefined
-
-  constructor(init: LocalGeneratorRunInit) {
-    this.#init = init
-  }
-
-  async next(): Promise<Step> {
-    const { scope, begin, encode, finish, thrown } = this.#init
-    try {
-      this.#generator ??= scope.run(begin)
-      const generator = this.#generator
-      const step = await scope.run(() => generator.next())
-      if (step.done !== true) return { item: encode(step.value) }
-      finish()
-      this.#close()
-      return { item: undefined, error: undefined }
-    } catch (error) {
-      const frame = thrown(error)
-      this.#close()
-      return { item: undefined, error: frame }
-    }
-  }
-
-  async end(): Promise<void> {
-    const { scope } = this.#init
-    const generator = this.#generator
-    try {
-      if (generator !== undefined && scope.open) await scope.run(() => generator.return(undefined))
-    } catch {
-      // Nobody gets an error that the generator throws at its end.
-    }
-    this.#close()
-  }
-
-  #close(): void {
-    closeCall(this.#init.scope)
-    this.#init.draft.discard()
-  }
-}

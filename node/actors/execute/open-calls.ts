@@ -18,7 +18,7 @@ import { Draft } from './draft.ts'
 
 interface OpenCall {
   readonly scope: CallScope
-  readonly kind: 'write' | 'read' | 'watch' | 'stream' | 'hook'
+  readonly kind: 'write' | 'read' | 'watch' | 'hook'
   /** The state on which it began. */
   readonly base: object
 }
@@ -73,13 +73,11 @@ function callOfCallback(context: ActorContext): CallScope | undefined {
   return scope
 }
 
-/** Generators count only if no method runs, because they may stay open for days. */
 function candidates(context: ActorContext): readonly OpenCall[] {
   const calls = open.get(context) ?? []
   const isOwnContext = calls[0]?.scope.strayed === currentStrayed() // Each object has its own handler.
   if (isOwnContext && !isSharable()) return [] // C1
-  const methods = calls.filter(({ kind }) => kind !== 'stream')
-  return methods.length > 0 ? methods : calls
+  return calls
 }
 
 /**

@@ -223,14 +223,11 @@ test('guarantees G3, G4: hosts die in the middle of calls, some of which throw: 
   }
 })
 
-test('only one of the methods, generators, and local reads are refused with an explanation', () => {
+test('only one of the methods, and local reads are refused with an explanation', () => {
   class Half extends Actor {
     getState(): object {
       return {}
     }
-  }
-  class Generator extends Page {
-    async *items(): AsyncGenerator<number> {}
   }
   class Local extends Page {
     static readonly options: ActorOptions = { reads: 'local' }
@@ -240,7 +237,6 @@ test('only one of the methods, generators, and local reads are refused with an e
     Half,
     'Half has getState and no loadState: a class with both keeps its state in its own fields; rename getState',
   )
-  says(Generator, 'Generator.items is a generator, and Generator keeps its state in its own fields')
   says(Local, 'Local.options.reads is "local", and Local keeps its state in its own fields')
 })
 

@@ -28,7 +28,7 @@ import { callerGone, diedError, inCycle, noSuchActor, recreated, standInsLost } 
 import type { Holder } from '../call/cycles.ts'
 import type { RefuseFrame } from '../messages/cycle-frames.ts'
 import { encrypted } from '../messages/encryption.ts'
-import type { Answer, CallFrame, CancelFrame, MoreFrame, Reply } from '../messages/frames.ts'
+import type { Answer, CallFrame, CancelFrame, Reply } from '../messages/frames.ts'
 import { errorAnswer, refusal } from '../messages/frames.ts'
 import { isPresence, type WatchFrame } from '../messages/watch-frames.ts'
 import { isReserved } from '../type/reserved.ts'
@@ -158,7 +158,7 @@ export class Host {
     }
   }
 
-  /** The reads, generators and steps of the app's actors that are running here. A move would interrupt them (live-actor L8). */
+  /** The reads and steps of the app's actors that are running here. A move would interrupt them (live-actor L8). */
   *reads(): Iterable<object> {
     for (const [key, activation] of this.#activations)
       if (!isReserved(typeOfActor(key))) yield* activation.live?.reads() ?? []
@@ -277,12 +277,6 @@ export class Host {
     const holder = this.holder(frame)
     if (holder?.isQueued === true && holder.waits?.mark === frame.run)
       for (const jobs of this.#jobsOf(frame.actor)) jobs.refuse(frame.id, refusal(inCycle(frame.cycle)))
-  }
-
-  more(frame: MoreFrame, reply: Reply): void {
-    if (this.#early.has(frame.token) || this.#jobsOf(frame.actor).some((jobs) => jobs.more(frame))) return
-    if (this.#residents.isBusy(frame.actor)) return
-    reply({ kind: 'retry', why: 'its host does not know it any more' })
   }
 
   /** See {@link HostedWatchesInit.admit}. */
@@ -503,7 +497,7 @@ export class Host {
     // Commands name members in batches, and one name that the registry refuses would fail them all.
     if (tryRead(singleActor, actor) === undefined) return refusal(noSuchActor(actor))
     if (frame.init?.length === 0) return { kind: 'retry', why: 'it does not exist any more', needsInit: true }
-    if (!frame.alarm && !needsActor({ abilities: this.#abilities }, info.name, method, frame.stream === true))
+    if (!frame.alarm && !needsActor({ abilities: this.#abilities }, info.name, method))
       return (frame.lost ?? 0) < MOST_LOST
         ? 'stand in'
         : errorAnswer(standInsLost(resident, method, 'its host or thread has ended'))

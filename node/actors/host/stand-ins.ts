@@ -1,7 +1,7 @@
 // A stand-in answers the reads of an actor that does not exist (call/absence.ts). It is an object of the class with the
 // state from its constructor, served like any other, but in no registry and on no journal.
 //
-//  N1 A stand-in runs only reads, watches and generators, and no hook. So it has nothing to store.
+//  N1 A stand-in runs only reads and watches, and no hook. So it has nothing to store.
 //  N2 It ends a moment after its last call.
 //  N3 Once the actor exists, what still runs here has a moment to end. Then it starts again at the actor, because it may
 //     be waiting for a change, which never comes here.
@@ -29,7 +29,7 @@ import type { Feed } from '../watch/feed.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
 import type { HostParts } from './residents.ts'
 
-/** The interval of the checks for N2 and N3. A generator in a thread needs a moment for its `finally`. */
+/** The interval of the checks for N2 and N3. */
 const LOOK_MS = 100
 /** Each takes some 10 MB. Further callers wait and ask again. */
 const MAX_THREADS = 16
@@ -68,22 +68,22 @@ export class StandIns {
     return all.map(({ jobs }) => jobs)
   }
 
-  /** The running reads and generators of the app's classes. */
+  /** The running reads of the app's classes. */
   reads(): readonly object[] {
     const ofApp = [...this.#all.values()].flat().filter(({ info }) => !isReserved(info.name))
-    return ofApp.flatMap(({ jobs }) => [...jobs.running(), ...jobs.streams()])
+    return ofApp.flatMap(({ jobs }) => jobs.running())
   }
 
   receive(frame: CallFrame, reply: Reply): void {
-    const { actor, method, stream } = frame
+    const { actor, method } = frame
     const info = this.#classOf(actor)
     if (info === undefined) return reply({ kind: 'retry', why: UNFIT })
     try {
-      checkMethod(info, method, stream ? 'stream' : 'call')
+      checkMethod(info, method, 'call')
     } catch (error) {
       return reply(errorAnswer(error))
     }
-    if (frame.system || !(stream || info.readOnly.has(method)))
+    if (frame.system || !info.readOnly.has(method))
       return reply({ kind: 'retry', why: `it does not exist, and ${method} is no read here` }) // N1
     const standIn = this.#find(frame) ?? this.#make(frame, info)
     if (standIn === undefined)
@@ -234,8 +234,6 @@ class StandIn {
     if (now - (this.#createdAt ?? now) < LAST_READS_MS) return
     this.#createdAt = undefined
     // N3
-    for (const stream of this.jobs.streams())
-      if (!stream.hasEnded) stream.close({ kind: 'retry', why: CREATED })
     for (const job of this.jobs.running()) {
       job.runsSince = undefined
       job.cancellation.cancel()

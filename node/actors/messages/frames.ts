@@ -40,11 +40,6 @@ export interface CallFrame extends ActorVersion {
   readonly actor: ActorKey
   readonly method: string
   readonly args: Uint8Array
-  /**
-   * The method is a generator, whose items the caller requests. The call is in no call table, and its ID belongs to
-   * this attempt only.
-   */
-  readonly stream?: true
   /** The method is a system call (system-calls.ts), which no app can name. */
   readonly system?: true | undefined
   /** How durable the call's change, or the state that it saw, must be before the answer, if that is more than the type asks for. */
@@ -88,10 +83,6 @@ export type Answer =
       readonly isRefusal?: true
       readonly isPostponed?: true
     }
-  /** Items of a generator. `first`: number of the first one. */
-  | { readonly kind: 'items'; readonly first: number; readonly items: readonly Uint8Array[] }
-  /** The generator has ended after `count` items. `error`: it threw. */
-  | { readonly kind: 'end'; readonly count: number; readonly error?: ErrorFrame | undefined }
   /** The actor has another home since this version or an earlier one. The call was not executed here, and will not be. */
   | ({ readonly kind: 'moved' } & ActorVersion)
   /** This attempt came after the end of the incarnation, and that boot has never had it (outgoing-call C9). */
@@ -122,17 +113,7 @@ export interface CancelFrame {
   readonly actor: ActorKey
 }
 
-/** The caller of a generator is still there, and has taken this many items. `again`: some may be lost, so send the others again. */
-export interface MoreFrame {
-  readonly kind: 'more'
-  readonly token: string
-  readonly id: CallId
-  readonly actor: ActorKey
-  readonly taken: number
-  readonly again: boolean
-}
-
-export type Frame = CallFrame | CancelFrame | MoreFrame | AnswerFrame | ProbeFrame | RefuseFrame
+export type Frame = CallFrame | CancelFrame | AnswerFrame | ProbeFrame | RefuseFrame
 
 export const CALL_SERVICE = 'call'
 
@@ -168,8 +149,6 @@ export const errorFrame = errorAt(0)
 const answer = variants<Answer, 'kind'>('kind', {
   result: { result: bytes },
   error: { error: errorFrame, isRefusal: yes, isPostponed: yes },
-  items: { first: count, items: list(bytes) },
-  end: { count, error: optional(errorFrame) },
   moved: { incarnation: count, epoch: count },
   missed: { boot: text<BootId>() },
   retry: { why: name, isHalted: yes, needsInit: yes },
@@ -191,7 +170,6 @@ const frame = variants<Frame, 'kind'>('kind', {
     epoch: count,
     method: name,
     args: bytes,
-    stream: yes,
     system: yes,
     durability: optional(oneOf('synced')),
     key: optional(callKey),
@@ -207,7 +185,6 @@ const frame = variants<Frame, 'kind'>('kind', {
     leftMs: amount(),
   },
   cancel: { token: name, id, actor },
-  more: { token: name, id, actor, taken: count, again: flag },
   answer: { token: name, answer },
   probe: { token: name, found: name, todo: edges, start: edges, seen: links },
   refuse: { token: name, actor, id, run: name, cycle: list(actor) },

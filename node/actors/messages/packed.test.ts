@@ -42,7 +42,6 @@ describe('packed frames', () => {
   test('all other frames stay plain data', () => {
     const [usual] = fc.sample(call, 1)
     for (const more of [
-      { stream: true },
       { system: true },
       { lost: 1, after: 1 },
       { lost: 1, key: fc.sample(key, 1)[0] },

@@ -41,7 +41,6 @@ export function pack(body: unknown): Uint8Array | undefined {
 const isUsual = ({
   id,
   chain,
-  stream,
   system,
   durability,
   trace,
@@ -52,7 +51,7 @@ const isUsual = ({
 }: CallFrame): boolean =>
   id.path === '' &&
   chain.length === 0 &&
-  (stream ?? system ?? durability ?? trace ?? failures ?? first ?? alarm ?? init) === undefined
+  (system ?? durability ?? trace ?? failures ?? first ?? alarm ?? init) === undefined
 
 function unpack(bytes: Uint8Array): Frame | undefined {
   const reader = new FieldReader(bytes)

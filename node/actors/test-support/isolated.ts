@@ -26,9 +26,6 @@ export class Plain extends Actor<{ count: number }> {
     this.state.count += by
     return this.state.count
   }
-  async *numbers(count: number): AsyncGenerator<number> {
-    for (let n = 0; n < count; n++) yield n
-  }
   async slowly(ms: number): Promise<string> {
     const { signal } = this.context
     await sleep(ms, undefined, { signal }).catch(() => {})
@@ -99,14 +96,6 @@ export class Isolated extends Actor<Kept> {
   async loop(): Promise<void> {
     await this.context.actor(this.context.type, this.context.name).add!(1)
   }
-  async sum(name: string, count: number): Promise<number> {
-    let sum = 0
-    for await (const n of this.context.actor(Plain, name).numbers(count)) {
-      if (n === 1000) break
-      sum += n
-    }
-    return sum
-  }
   /** Watches until the count is at least that. */
   async until(name: string, least: number): Promise<number> {
     const watch = this.context.actor(Plain, name).watch.get()
@@ -146,16 +135,6 @@ export class Isolated extends Actor<Kept> {
   badPlan(): void {
     this.schedule.every(1, this.add)
   }
-  async *items(count: number, failAt = -1): AsyncGenerator<number> {
-    for (let n = 0; n < count; n++) {
-      if (n === failAt) throw new RangeError(`no ${n}`)
-      yield this.state.count + n
-    }
-  }
-  async *changing(): AsyncGenerator<number> {
-    this.state.count++
-    yield 1
-  }
 
   /** Uses a synced call, the key-value store and a history from inside an actor. */
   async reach(name: string): Promise<readonly unknown[]> {
@@ -170,9 +149,6 @@ export class Isolated extends Actor<Kept> {
   async restoreTo(name: string, record: number): Promise<number> {
     await this.context.actor(Plain, name).rewind({ record })
     return this.context.actor(Plain, name).add(0)
-  }
-  async forkIt(name: string): Promise<void> {
-    await this.context.actor(Plain, name).fork('never')
   }
 
   spin(): void {

@@ -35,13 +35,10 @@ export function refuseReserved(type: string): void {
 /** `[record]`, or `[state]` from a backup: gives the actor that state. Returns the number of the new record. */
 export const RESTORE = '#restore'
 
-/** `[]`: returns the state, as the other two take it. */
-export const STATE = '#state'
-
-/** `[state, of]`: brings the first state of an actor that was created as a copy. `of`: the original. */
+/** `[state, of]`: brings the first state of a deleted actor from a backup. `of`: names the source. */
 export const BECOME = '#become'
 
-export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, STATE, BECOME])
+export const SYSTEM_CALLS: ReadonlySet<string> = new Set([RESTORE, BECOME])
 
 /** `['retry' | 'drop', id, key]`: what somebody has decided about the dead letter of a workflow. */
 export const RESOLVE_WORKFLOW = '#workflow'

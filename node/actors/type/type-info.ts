@@ -33,8 +33,6 @@ export interface TypeInfo {
   /** The {@link HOOKS} that the class has. */
   readonly hooks: ReadonlySet<string>
   readonly readOnly: ReadonlySet<string>
-  /** Methods that return items, over which callers iterate. */
-  readonly generators: ReadonlySet<string>
   /** The class has {@link OWN_STATE}, so its state is in its own fields. */
   readonly ownState: boolean
   readonly localReads: boolean
@@ -57,7 +55,7 @@ export interface TypeInfo {
 /** Methods that only the runtime calls. */
 const HOOKS: ReadonlySet<string> = new Set(['onActivate', 'onDeactivate'])
 /** Members that references have in addition to the methods of their actors. */
-const REF_MEMBERS: readonly string[] = ['with', 'status', 'presence', 'history', 'rewind', 'fork']
+const REF_MEMBERS: readonly string[] = ['with', 'status', 'presence', 'history', 'rewind']
 /** A class must have both or neither. */
 const OWN_STATE: readonly string[] = ['getState', 'loadState']
 /** More copies slow down every write, without making anything safer in practice. */
@@ -76,7 +74,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     throw new BadInputError(`${name} is a name of the mesh's own. Set static actorName to another one`)
   const input = type.options ?? {}
   checkNames(input, OPTIONS, `${name}.options`)
-  const all = [...methodsOf(type)]
+  const all = withoutGenerators(name, type, [...methodsOf(type)])
   const allMethods = new Set(all.filter((method) => !HOOKS.has(method)))
   const methods = new Set([...allMethods].filter((method) => !method.startsWith('_')))
   for (const method of REF_MEMBERS)
@@ -89,7 +87,6 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     if (!methods.has(method))
       throw new BadInputError(`${name}.options.readOnly names ${method}, which is not a method of ${name}`)
   }
-  const generators = new Set([...allMethods].filter((method) => isGenerator(type, method)))
   return {
     name,
     type,
@@ -99,8 +96,7 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
     allMethods,
     hooks: new Set(all.filter((method) => HOOKS.has(method))),
     readOnly,
-    generators,
-    ownState: hasOwnState(name, methods, generators, input),
+    ownState: hasOwnState(name, methods, input),
     localReads: input.reads === 'local',
     isolation: isolationOf(name, type, input),
     relaxed: relaxedOf(name, input, allMethods),
@@ -113,12 +109,11 @@ export function describeType(type: ActorClass, given?: string): TypeInfo {
 }
 
 /** What other peers learn of the class. */
-export function abilityOf({ version, allMethods, readOnly, generators, daemon, options }: TypeInfo): Ability {
-  const reads = [...new Set([...readOnly, ...generators])]
+export function abilityOf({ version, allMethods, readOnly, daemon, options }: TypeInfo): Ability {
   return {
     version,
     methods: [...allMethods],
-    ...(reads.length > 0 && { readOnly: reads }),
+    ...(readOnly.size > 0 && { readOnly: [...readOnly] }),
     ...(daemon && { daemon }),
     options: digestOfOptions(options),
   }
@@ -152,12 +147,7 @@ function idleMsOf(name: string, { idleMs, daemon }: ActorOptions): number | unde
   return daemon === true ? 0 : undefined
 }
 
-function hasOwnState(
-  name: string,
-  methods: ReadonlySet<string>,
-  generators: ReadonlySet<string>,
-  { reads }: ActorOptions,
-): boolean {
+function hasOwnState(name: string, methods: ReadonlySet<string>, { reads }: ActorOptions): boolean {
   const [missing, ...more] = OWN_STATE.filter((method) => !methods.has(method))
   if (missing !== undefined) {
     if (more.length > 0) return false
@@ -166,11 +156,6 @@ function hasOwnState(
       `${name} has ${there} and no ${missing}: a class with both keeps its state in its own fields; rename ${there} where that is not meant`,
     )
   }
-  const generator = [...generators].find((method) => methods.has(method))
-  if (generator !== undefined)
-    throw new BadInputError(
-      `${name}.${generator} is a generator, and ${name} keeps its state in its own fields, which others would change while it runs: return a list`,
-    )
   if (reads === 'local')
     throw new BadInputError(
       `${name}.options.reads is "local", and ${name} keeps its state in its own fields, which are never those of an earlier record: leave it out`,
@@ -276,28 +261,31 @@ const COMPILED_GENERATOR =
 function isGenerator(type: ActorClass, method: string): boolean {
   const declared = (type.prototype as unknown as Record<string, object>)[method]
   return (
-    Object.prototype.toString.call(declared) === '[object AsyncGeneratorFunction]' ||
-    COMPILED_GENERATOR.test(Function.prototype.toString.call(declared))
+    types.isGeneratorFunction(declared) || COMPILED_GENERATOR.test(Function.prototype.toString.call(declared))
+  )
+}
+
+/** A generator can only be a helper of the class's own methods. Throws BadInputError for a public one. */
+function withoutGenerators(name: string, type: ActorClass, methods: readonly string[]): readonly string[] {
+  const generators = methods.filter((method) => isGenerator(type, method))
+  const method = generators.find((each) => !each.startsWith('_'))
+  if (method === undefined) return methods.filter((each) => !generators.includes(each))
+  throw new BadInputError(
+    `${name}.${method} is a generator, but a call has only one result. To follow changes, watch a method in readOnly: for await (const value of ref.watch.method()). To read much, return pages: ${method}(after, limit). If only the class uses it, name it _${method}`,
   )
 }
 
 /** `system`: the runtime calls the method as a system call. `alarm`: the actor itself does. */
-export type How = 'call' | 'stream' | 'watch' | 'system' | 'alarm'
+export type How = 'call' | 'watch' | 'system' | 'alarm'
 
-/** Throws UnknownMethodError, also if a generator is called like an ordinary method, or an ordinary method like a generator. */
+/** Throws UnknownMethodError. */
 export function checkMethod(info: TypeInfo, method: string, how: How): void {
   if (how === 'system' && (SYSTEM_CALLS.has(method) || method === TERMINATE)) return
   if (how === 'alarm' && method === RESOLVE_WORKFLOW) return
   if (how === 'watch' && method === RECORD) return
   if ((how === 'alarm' ? info.allMethods : info.methods).has(method)) {
-    if (how === 'watch') return checkWatchable(info, method)
-    const isStream = info.generators.has(method)
-    if (isStream === (how === 'stream')) return
-    throw new UnknownMethodError(
-      isStream
-        ? `${info.name}.${method} is a generator. Iterate over it with for await, or with node.iterate if you do not have its class`
-        : `${info.name}.${method} is not a generator (async *). Call it, and await its result`,
-    )
+    if (how === 'watch') checkWatchable(info, method)
+    return
   }
   const known = [...info.methods].sort()
   const available = known.length === 0 ? 'it has none' : `it has ${known.join(', ')}`
@@ -306,8 +294,8 @@ export function checkMethod(info: TypeInfo, method: string, how: How): void {
   )
 }
 
-export const isAsynchronous = ({ type, generators }: TypeInfo, method: string): boolean =>
-  generators.has(method) || types.isAsyncFunction(Reflect.get(type.prototype, method))
+export const isAsynchronous = ({ type }: TypeInfo, method: string): boolean =>
+  types.isAsyncFunction(Reflect.get(type.prototype, method))
 
 function checkWatchable(info: TypeInfo, method: string): void {
   if (isAsynchronous(info, method)) throw notSynchronous(info, method)

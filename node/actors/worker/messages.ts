@@ -12,7 +12,7 @@ import type { WorkflowStatus } from '../../api/workflow-types.ts'
 import type { Invoke } from '../call/ref.ts'
 import type { FlowScope } from '../call/scope.ts'
 import type { ContextData } from '../execute/context.ts'
-import type { Invocation, Outcome, Step } from '../execute/executor.ts'
+import type { Invocation, Outcome } from '../execute/executor.ts'
 import type { FlowRequest } from '../messages/flow-requests.ts'
 import type { ErrorFrame } from '../messages/remote-error.ts'
 
@@ -25,8 +25,6 @@ export interface WorkerStart {
   /** Encoded arguments of the constructor. */
   readonly init: Uint8Array
   readonly maxBytes: number
-  /** The generator methods of each type, which references must call differently. */
-  readonly generators: ReadonlyMap<string, ReadonlySet<string>>
   /** Shared memory: the worker counts up in it while its event loop runs. */
   readonly beats: Int32Array
   readonly beatMs: number
@@ -62,8 +60,6 @@ export type ToWorker =
       readonly place: FlowScope['place'] | undefined
     } & Pick<Invocation, 'kind' | 'method' | 'args' | 'closure'>)
   | { readonly t: 'cancel'; readonly run: number }
-  | { readonly t: 'next'; readonly run: number }
-  | { readonly t: 'end'; readonly run: number }
   | {
       readonly t: 'changed'
       readonly sequence: number
@@ -72,7 +68,7 @@ export type ToWorker =
       readonly bytes: number
       readonly patches: Uint8Array
     }
-  /** For a call or send: its result. For a generator: the next item, or undefined at the end. */
+  /** The result of a request, if it has one. */
   | { readonly t: 'answer'; readonly call: number; readonly value: Uint8Array | undefined }
   | { readonly t: 'failed'; readonly call: number; readonly error: ErrorFrame }
 
@@ -90,7 +86,7 @@ export interface Calling {
 export type PlainOptions = Omit<CallOptions, 'signal'>
 
 /** Methods of a reference that are no calls of the actor's class. */
-export type RefMember = keyof Pick<Invoke, 'history' | 'rewind' | 'fork'>
+export type RefMember = keyof Pick<Invoke, 'history' | 'rewind'>
 
 /** Questions to the agenda of a run. */
 export type Question =
@@ -131,17 +127,15 @@ export type FromWorker =
   /** Nobody has caught an error in the thread. */
   | { readonly t: 'strayed'; readonly error: ErrorFrame }
   | { readonly t: 'done'; readonly run: number; readonly outcome: Outcome }
-  | { readonly t: 'step'; readonly run: number; readonly step: Step }
-  | { readonly t: 'ended'; readonly run: number }
-  | ({ readonly t: 'call' | 'send' | 'items' | 'watch' } & Calling)
+  | ({ readonly t: 'call' | 'send' | 'watch' } & Calling)
   | ({ readonly t: 'member' } & Calling & { readonly method: RefMember })
   | { readonly t: 'flow'; readonly call: number; readonly run: number; readonly request: FlowRequest }
   /** `this.checkpoint()` */
   | { readonly t: 'pass'; readonly call: number; readonly run: number }
   /** Requests the next state of a watch, or one that is as fresh as a read. */
   | { readonly t: 'state'; readonly call: number; readonly watch: number; readonly isFresh: boolean }
-  /** Requests the next item, or ends the generator or watch. */
-  | { readonly t: 'pull' | 'close'; readonly call: number }
+  /** Ends a watch. */
+  | { readonly t: 'close'; readonly call: number }
   | { readonly t: 'abort'; readonly call: number }
   | { readonly t: 'ask'; readonly question: Question }
 

@@ -4,14 +4,12 @@ import type { MakeRef } from '../../../checkpoint/records/reference.ts'
 import type { Clock } from '../../ports.ts'
 import type { Executor, OpenExecutor } from '../execute/executor.ts'
 import { LocalExecutor, type LocalExecutorInit } from '../execute/local-executor.ts'
-import type { ActorTypes } from '../type/known-types.ts'
 import type { PeerCalls } from './requests.ts'
 import type { StartThread } from './thread.ts'
 import { openWorkerExecutor } from './worker-executor.ts'
 
 export interface OpenExecutorInit {
   readonly clock: Clock
-  readonly types: ActorTypes
   readonly maxBytes: number
   readonly makeRef: MakeRef
   readonly calls: PeerCalls
@@ -21,13 +19,12 @@ export interface OpenExecutorInit {
   readonly executor: ((init: LocalExecutorInit) => Executor) | undefined
 }
 
-export function executorOpener({ types, makeRef, executor, ...settings }: OpenExecutorInit): OpenExecutor {
-  const generators = new Map(types.all.map((info) => [info.name, info.generators]))
+export function executorOpener({ makeRef, executor, ...settings }: OpenExecutorInit): OpenExecutor {
   const limits = { maxBytes: settings.maxBytes, makeRef }
   return async (init) => {
     if (executor !== undefined) return executor({ ...init, limits })
     const { isolation } = init.info
     if (isolation === undefined) return new LocalExecutor({ ...init, limits })
-    return openWorkerExecutor(init, isolation, { ...settings, generators })
+    return openWorkerExecutor(init, isolation, settings)
   }
 }

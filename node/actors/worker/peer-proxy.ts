@@ -36,7 +36,6 @@ import {
   type RefMember,
   type ToWorker,
 } from './messages.ts'
-import type { WorkerSideStart } from './thread.ts'
 import { followRelayed } from './watches.ts'
 
 /** The connection of a worker to the thread that started it. */
@@ -48,13 +47,12 @@ export interface Line {
 }
 
 export interface PeerProxyInit extends Line {
-  readonly generators: WorkerSideStart['generators']
   /** The types in the worker's module. */
   readonly types: ActorTypes
   readonly info: TypeInfo
 }
 
-/** A result, or an item. Undefined for a send, and at the end of a generator. */
+/** A result. Undefined for a send. */
 type Answered = Uint8Array | undefined
 
 interface Waiting {
@@ -101,10 +99,10 @@ export class PeerProxy {
     const info = typeof type === 'string' ? undefined : this.#init.types.find(type)
     const target = makeTarget(info?.name ?? String(type), name, info, init)
     refuseReserved(target.type)
-    return this.#refTo(target, info)
+    return this.#refTo(target)
   }
 
-  readonly makeRef: MakeRef = (referent) => this.#refTo(referent, undefined)
+  readonly makeRef: MakeRef = (referent) => this.#refTo(referent)
 
   readonly present = (): ReadonlyMap<string, unknown> => {
     const changed = this.#ask({ t: 'present' }) as Uint8Array | undefined
@@ -170,14 +168,10 @@ export class PeerProxy {
     }
   }
 
-  #refTo({ type, name, init }: Referent, info: TypeInfo | undefined): AnyRef {
-    const generators = info?.generators ?? this.#init.generators.get(type)
+  #refTo({ type, name, init }: Referent): AnyRef {
     const target: Referent = { type, name, init }
     return makeRef(target, {
-      call: (method, args, options) =>
-        generators?.has(method) === true
-          ? this.#iterate(target, method, args, options)
-          : this.#call(target, method, args, options),
+      call: (method, args, options) => this.#call(target, method, args, options),
       send: async (method, args, options) => {
         const send = () => this.#await('send', target, method, args, options)
         const scope = currentScope()
@@ -187,9 +181,6 @@ export class PeerProxy {
       presence: refusePresence,
       history: async (options) => (await this.#member(target, 'history', [options])) as ActorHistory,
       rewind: async (from, options) => (await this.#member(target, 'rewind', [from], options)) as number,
-      fork: async (copy, from, options) => {
-        await this.#member(target, 'fork', [copy, from], options)
-      },
       status: () => this.#ask({ t: 'status', target }) as ActorStatus | undefined,
     })
   }
@@ -251,37 +242,6 @@ export class PeerProxy {
       return followRelayed(fetch, () => post({ t: 'close', call: watch }, []), this.makeRef, listener)
     }
     return new Reader({ target: { key: actorKey(target.type, target.name) }, method, options, clock, follow })
-  }
-
-  #iterate(target: Referent, method: string, args: readonly unknown[], options: CallOptions): AsyncGenerator {
-    return this.#items(this.#runOfNow(), target, method, args, options)
-  }
-
-  async *#items(
-    run: number | undefined,
-    target: Referent,
-    method: string,
-    args: readonly unknown[],
-    { signal, ...options }: CallOptions,
-  ): AsyncGenerator {
-    const calling = { ...this.#calling(target, method, args, options), run }
-    const { call } = calling
-    const abort = (): void => this.#init.post({ t: 'abort', call }, [])
-    this.#init.post({ t: 'items', ...calling }, [])
-    if (signal?.aborted) abort()
-    signal?.addEventListener('abort', abort, { once: true })
-    try {
-      for (;;) {
-        const answer = this.#answerOf(call)
-        this.#init.post({ t: 'pull', call }, [])
-        const item = await answer
-        if (item === undefined) return
-        yield decodeUser(item, this.makeRef)
-      }
-    } finally {
-      signal?.removeEventListener('abort', abort)
-      this.#init.post({ t: 'close', call }, [])
-    }
   }
 
   #calling(target: Referent, method: string, args: readonly unknown[], options: CallOptions): Calling {

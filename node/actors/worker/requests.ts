@@ -1,4 +1,4 @@
-// Carries out the requests of a worker: calls, sends, items, and questions to a run's agenda. Each runs in the scope of
+// Carries out the requests of a worker: calls, sends, watches, and questions to a run's agenda. Each runs in the scope of
 // its run. That gives calls their IDs, gates and limits, as if the method ran here.
 
 import { decodeUser, encodeUser } from '../../../checkpoint/records/codec.ts'
@@ -27,12 +27,6 @@ import { RelayedWatch } from './watches.ts'
 export interface PeerCalls {
   call(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<Uint8Array>
   send(target: Referent, method: string, args: Uint8Array, options: CallOptions): Promise<void>
-  items(
-    target: Referent,
-    method: string,
-    args: Uint8Array,
-    options: CallOptions,
-  ): AsyncGenerator<Uint8Array, void, undefined>
   watch(target: Referent, method: string, args: Uint8Array): Watch<unknown>
   members(target: Referent): Pick<Invoke, RefMember>
   status(target: Referent): ActorStatus | undefined
@@ -59,7 +53,6 @@ const asReference: MakeRef = (referent) => new Reference(referent)
 export class WorkerRequests {
   readonly #init: WorkerRequestsInit
   readonly #aborts = new Map<number, AbortController>()
-  readonly #items = new Map<number, AsyncGenerator<Uint8Array, void, undefined>>()
   readonly #watches = new Map<number, RelayedWatch>()
   /** What the worker has. */
   #present: ReadonlyMap<string, unknown> | undefined
@@ -74,8 +67,6 @@ export class WorkerRequests {
         return this.#call(message)
       case 'send':
         return this.#send(message)
-      case 'items':
-        return this.#open(message)
       case 'member':
         return this.#member(message)
       case 'watch':
@@ -89,13 +80,9 @@ export class WorkerRequests {
           message.call,
           outside(async () => this.#init.scope(message.run)?.flow?.ask(message.request)),
         )
-      case 'pull':
-        return void this.#pull(message.call)
-      case 'close': {
-        const items = this.#items.get(message.call)
-        this.#forget(message.call)
-        return void outside(() => items?.return(undefined).catch(() => {}))
-      }
+      case 'close':
+        this.#watches.get(message.call)?.close()
+        return void this.#watches.delete(message.call)
       case 'abort':
         return this.#aborts.get(message.call)?.abort()
       default:
@@ -104,10 +91,8 @@ export class WorkerRequests {
 
   /** The worker is gone, and nobody takes results any more. Its calls continue, like those of a lost host. */
   end(): void {
-    for (const items of this.#items.values()) void outside(() => items.return(undefined).catch(() => {}))
     for (const watch of this.#watches.values()) watch.close()
     this.#watches.clear()
-    this.#items.clear()
     this.#aborts.clear()
   }
 
@@ -165,26 +150,6 @@ export class WorkerRequests {
     this.#settle(call, passed.then(nothing))
   }
 
-  #open(calling: Calling): void {
-    const { call, run, target, method, args } = calling
-    const options = this.#options(calling)
-    this.#items.set(
-      call,
-      this.#scoped(run, () => this.#init.calls.items(target, method, args, options)),
-    )
-  }
-
-  async #pull(call: number): Promise<void> {
-    const items = this.#items.get(call)
-    if (items === undefined) return
-    try {
-      const { done, value } = await outside(() => items.next())
-      this.#give(call, done === true ? undefined : value)
-    } catch (error) {
-      this.#init.post({ t: 'failed', call, error: toFrame(error) })
-    }
-  }
-
   #settle(call: number, work: Promise<Uint8Array | undefined>): void {
     work
       .then(
@@ -205,22 +170,11 @@ export class WorkerRequests {
     return { ...options, signal: controller.signal }
   }
 
-  #forget(call: number): void {
-    this.#watches.get(call)?.close()
-    this.#watches.delete(call)
-    this.#items.delete(call)
-    this.#aborts.delete(call)
-  }
-
-  async #inScope<T>(run: number | undefined, work: () => Promise<T>): Promise<T> {
-    return this.#scoped(run, work)
-  }
-
   /**
    * After its end, a run makes no more calls. Callbacks that its method left behind make calls in nobody's name, as
    * they do in this thread.
    */
-  #scoped<T>(run: number | undefined, work: () => T): T {
+  async #inScope<T>(run: number | undefined, work: () => Promise<T>): Promise<T> {
     const scope = run === undefined ? undefined : this.#init.scope(run)
     return scope === undefined ? outside(work) : scope.run(work)
   }

@@ -10,10 +10,8 @@ import {
   type Executor,
   type ExecutorInit,
   ExecutorLost,
-  type GeneratorRun,
   type Invocation,
   type Outcome,
-  type Step,
   type Version,
 } from '../execute/executor.ts'
 import { UnfitState } from '../execute/migration.ts'
@@ -21,7 +19,7 @@ import { type ErrorFrame, fromFrame, plainError, textOf } from '../messages/remo
 import type { Isolation } from '../type/isolation.ts'
 import { type FromWorker, moved, own, type ToWorker } from './messages.ts'
 import { type PeerCalls, WorkerRequests } from './requests.ts'
-import type { StartThread, Thread, ThreadInit, WorkerSideStart } from './thread.ts'
+import type { StartThread, Thread, ThreadInit } from './thread.ts'
 
 export interface WorkerExecutorSettings {
   readonly clock: Clock
@@ -30,8 +28,6 @@ export interface WorkerExecutorSettings {
   readonly pause: () => Promise<void>
   readonly maxBytes: number
   readonly calls: PeerCalls
-  /** The generator methods of each type. */
-  readonly generators: WorkerSideStart['generators']
 }
 
 /** Rejects with the constructor's error, with the reason why the class cannot be loaded, or with ExecutorLost. */
@@ -65,7 +61,6 @@ class WorkerExecutor implements Executor {
   readonly #requests: WorkerRequests
   readonly #pause: () => Promise<void>
   readonly #runs = new Map<number, Running>()
-  readonly #streams = new Map<number, WorkerGeneratorRun>()
   #initial: Uint8Array = new Uint8Array()
   /** Settles when the object was made, or has taken a state. */
   #taking: PromiseWithResolvers<void> | undefined
@@ -76,7 +71,7 @@ class WorkerExecutor implements Executor {
   constructor(init: ExecutorInit, isolation: Isolation, settings: WorkerExecutorSettings) {
     this.#init = init
     const { info, context } = init
-    const { maxBytes, generators, calls, startThread, pause } = settings
+    const { maxBytes, calls, startThread, pause } = settings
     this.#pause = pause
     const { meshId, key, peer, boot, restarts, restored, epoch } = context
     this.ready = this.#take()
@@ -84,7 +79,7 @@ class WorkerExecutor implements Executor {
     this.#requests = new WorkerRequests({
       calls,
       present: () => context.present,
-      scope: (run) => this.#runs.get(run)?.scope ?? this.#streams.get(run)?.scope,
+      scope: (run) => this.#runs.get(run)?.scope,
       post: (message, buffers) => this.#post(message, buffers),
     })
     this.#thread = started(startThread, {
@@ -94,7 +89,6 @@ class WorkerExecutor implements Executor {
         context: { meshId, key, peer, boot, restarts, restored, epoch },
         init: own(init.init),
         maxBytes,
-        generators,
       },
       hear: (message) => this.#hear(message),
       answer: (question) => this.#requests.answer(question),
@@ -133,24 +127,10 @@ class WorkerExecutor implements Executor {
     if (this.#over !== undefined) return Promise.reject(this.#over)
     const run = this.#next++
     return new Promise((resolve, reject) => {
-      this.#runs.set(run, { scope: this.#scope(work), resolve, reject })
+      // The scope of the calls that the run makes. The worker has the method's own scope and its state.
+      this.#runs.set(run, { scope: new CallScope(work.scope, this), resolve, reject })
       this.#begin(run, work)
     })
-  }
-
-  stream(work: Invocation): GeneratorRun {
-    const run = this.#next++
-    const stream = new WorkerGeneratorRun(this.#scope(work), {
-      next: () => this.#post({ t: 'next', run }),
-      end: () => this.#post({ t: 'end', run }),
-    })
-    if (this.#over !== undefined) {
-      stream.lost(this.#over)
-      return stream
-    }
-    this.#streams.set(run, stream)
-    this.#begin(run, work)
-    return stream
   }
 
   changed({ sequence, durable, bytes }: Version, encoded: Uint8Array): void {
@@ -195,11 +175,6 @@ class WorkerExecutor implements Executor {
     cancellation.listen(() => this.#post({ t: 'cancel', run }))
   }
 
-  /** The scope of the calls that the run makes. The worker has the method's own scope and its state. */
-  #scope({ scope }: Invocation): CallScope {
-    return new CallScope(scope, this)
-  }
-
   #post(message: ToWorker, buffers: ArrayBuffer[] = []): void {
     if (this.#over === undefined) this.#thread.post(message, buffers)
   }
@@ -219,13 +194,6 @@ class WorkerExecutor implements Executor {
         return this.#init.strayed(plainError(message.error))
       case 'done':
         return this.#done(message.run, message.outcome)
-      case 'step':
-        return this.#streams.get(message.run)?.step(message.step)
-      case 'ended': {
-        this.#streams.get(message.run)?.ended()
-        this.#streams.delete(message.run)
-        return
-      }
       default:
         this.#requests.hear(message)
     }
@@ -267,9 +235,7 @@ class WorkerExecutor implements Executor {
       scope.open = false
       reject(error)
     }
-    for (const stream of this.#streams.values()) stream.lost(error)
     this.#runs.clear()
-    this.#streams.clear()
     this.#thread.end()
   }
 }
@@ -290,51 +256,3 @@ function thrownBy(frame: ErrorFrame): Error {
 }
 
 const { name: UNFIT } = new UnfitState('')
-
-/** A generator in the worker, with at most one running step. */
-class WorkerGeneratorRun implements GeneratorRun {
-  readonly scope: CallScope
-  readonly #ask: { readonly next: () => void; readonly end: () => void }
-  #next: PromiseWithResolvers<Step> | undefined
-  #end: PromiseWithResolvers<void> | undefined
-  #lost: ExecutorLost | undefined
-
-  constructor(scope: CallScope, ask: { readonly next: () => void; readonly end: () => void }) {
-    this.scope = scope
-    this.#ask = ask
-  }
-
-  next(): Promise<Step> {
-    if (this.#lost !== undefined) return Promise.reject(this.#lost)
-    this.#next = Promise.withResolvers()
-    this.#ask.next()
-    return this.#next.promise
-  }
-
-  async end(): Promise<void> {
-    if (this.#lost !== undefined) return
-    if (this.#end === undefined) {
-      this.#end = Promise.withResolvers()
-      this.#ask.end()
-    }
-    await this.#end.promise
-  }
-
-  step(step: Step): void {
-    this.#next?.resolve(step)
-    this.#next = undefined
-    if (step.item === undefined) void this.end()
-  }
-
-  ended(): void {
-    this.scope.open = false
-    this.#end?.resolve()
-  }
-
-  lost(error: ExecutorLost): void {
-    this.scope.open = false
-    this.#lost = error
-    this.#next?.reject(error)
-    this.#end?.resolve()
-  }
-}

@@ -9,7 +9,7 @@ import type { ActorClasses, ActorContext } from '../../api/actor.ts'
 import { outside } from '../../api/running-call.ts'
 import { Cancellation } from '../call/cancellation.ts'
 import { Context } from '../execute/context.ts'
-import type { GeneratorRun, Invocation, Outcome, Step, Version } from '../execute/executor.ts'
+import type { Invocation, Outcome, Version } from '../execute/executor.ts'
 import { LocalExecutor } from '../execute/local-executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { UnfitState } from '../execute/migration.ts'
@@ -38,7 +38,6 @@ export class WorkerSide {
   readonly #executor: LocalExecutor
   readonly #peer: PeerProxy
   readonly #cancellations = new Map<number, Cancellation>()
-  readonly #streams = new Map<number, GeneratorRun>()
   /** Those runs that are methods of workflows. */
   readonly #workflows = new Set<number>()
   #pieces: Builder | undefined
@@ -58,7 +57,7 @@ export class WorkerSide {
     const info = findClass(types, start.type, module)
     this.#hasLocalReads = info.localReads
     this.#info = info
-    this.#peer = new PeerProxy({ generators: start.generators, types, info, post, ask, clock })
+    this.#peer = new PeerProxy({ types, info, post, ask, clock })
     const { actor, kv, makeRef, present } = this.#peer
     const context = new Context(start.context, { actor: actor as ActorContext['actor'], kv, present })
     const { maxBytes, init } = start
@@ -83,10 +82,6 @@ export class WorkerSide {
         return this.#changed(message)
       case 'run':
         return this.#run(message)
-      case 'next':
-        return void this.#next(message.run)
-      case 'end':
-        return void this.#end(message.run)
       case 'cancel':
         this.#cancellations.get(message.run)?.cancel()
         this.#workflows.delete(message.run)
@@ -173,12 +168,10 @@ export class WorkerSide {
         flow: place && this.#peer.flow(run, place, cancellation),
       },
     }
-    if (kind === 'stream') this.#streams.set(run, this.#executor.stream(work))
-    else
-      new Promise<Outcome>((resolve) => resolve(outside(() => this.#executor.run(work)))).then(
-        (outcome) => this.#done(run, kind === 'watch' ? this.#encoded(method, outcome) : outcome),
-        (error: unknown) => this.#done(run, { error: toFrame(error) }),
-      )
+    new Promise<Outcome>((resolve) => resolve(outside(() => this.#executor.run(work)))).then(
+      (outcome) => this.#done(run, kind === 'watch' ? this.#encoded(method, outcome) : outcome),
+      (error: unknown) => this.#done(run, { error: toFrame(error) }),
+    )
   }
 
   /** A value cannot leave this thread as it is. */
@@ -199,27 +192,6 @@ export class WorkerSide {
     const result = own(outcome.result)
     const patches = outcome.patches && own(outcome.patches)
     this.#post({ t: 'done', run, outcome: { ...outcome, result, patches } }, moved(result, patches))
-  }
-
-  async #next(run: number): Promise<void> {
-    const stream = this.#streams.get(run)
-    if (stream === undefined) return
-    const step = await outside(() => stream.next())
-    this.#step(run, step)
-  }
-
-  #step(run: number, step: Step): void {
-    if (step.item === undefined) return this.#post({ t: 'step', run, step }, [])
-    const item = own(step.item)
-    this.#post({ t: 'step', run, step: { item } }, moved(item))
-  }
-
-  async #end(run: number): Promise<void> {
-    const stream = this.#streams.get(run)
-    this.#streams.delete(run)
-    this.#cancellations.delete(run)
-    await outside(() => stream?.end())
-    this.#post({ t: 'ended', run }, [])
   }
 }
 

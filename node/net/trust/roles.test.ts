@@ -150,7 +150,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       cause: '',
     }
     const changes: ((frame: CallFrame) => Partial<CallFrame>)[] = [
-      () => ({ method: '#state', system: true }),
+      () => ({ method: '#restore', system: true }),
       () => ({ method: '#restore', system: true, args: encode([1]) }),
       () => ({ method: '_reset', alarm: true }),
       ({ id }) => ({ id: { ...id, caller: host.boot } }),
@@ -315,7 +315,7 @@ test('a host manages actors, and cannot decide who belongs', async () => {
     expect(allowed).not.toContain(kind)
 })
 
-test('a state of an encrypted mesh neither goes to a host without the key, nor comes from one', async () => {
+test('a state of an encrypted mesh cannot come from a host without the key', async () => {
   const a = await start({ encryption: { key: Buffer.alloc(32, 7) } })
   const b = await start({ invite: await a.invite(), host: false })
   await counterAt(b).increment()
@@ -324,18 +324,14 @@ test('a state of an encrypted mesh neither goes to a host without the key, nor c
       () => ({ method, system: true, args: encode(args) }),
       async () => counterAt(b).increment(),
     )
-  await expect(system('#state')).rejects.toThrow('lacks the key')
   const { driver } = insideOf(b)
   const keyId = driver.registry!.keyId!
   driver.describe({ ...driver.members().find(({ peer }) => peer === driver.self)!.description, keyId })
   await soon(() => expect(insideOf(a).driver.registry!.peers.get(driver.self)).toMatchObject({ keyId }))
-  expect(Buffer.from(encode(await system('#state'))).includes('count')).toBe(false)
   await expect(
     system('#restore', { state: encode({ count: 9 }), version: 0, fields: ['count'] }),
   ).rejects.toThrow()
-  await expect(counterAt(b).fork('copy')).rejects.toThrow('lacks the key')
-  await counterAt(a).fork('copy')
-  expect(await b.actor(Counter, 'copy').get()).toBe(1)
+  expect(await counterAt(b).get()).toBe(1)
 })
 
 test('a running peer follows its role up and down, and no call is lost', async () => {

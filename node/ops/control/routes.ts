@@ -186,11 +186,6 @@ export const ROUTES = {
     ORDER_MS,
     async (node, { type, name, ...from }) => ({ record: await node.actor(type, name).rewind(from) }),
   ),
-  'POST /v1/fork': operation(
-    { ...actor, as: filled, record: optional(positive) },
-    ORDER_MS,
-    (node, { type, name, as, ...from }) => node.actor(type, name).fork(as, from),
-  ),
 
   'POST /v1/dead-letters': operation(
     { actor: optional(filled), limit: optional(positive) },

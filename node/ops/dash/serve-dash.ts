@@ -71,7 +71,6 @@ const READS: ReadonlySet<string> = new Set<Route>([
 const CHANGES: ReadonlySet<string> = new Set<Route>([
   'POST /v1/call',
   'POST /v1/rewind',
-  'POST /v1/fork',
   'POST /v1/restart',
   'POST /v1/dead-letters/retry',
   'POST /v1/dead-letters/drop',
@@ -194,13 +193,12 @@ async function bodyOf(request: IncomingMessage): Promise<unknown> {
 
 /** Names what was done and to whom, and no argument: those may be secret. */
 function inWords(path: string, body: unknown, from = 'this machine'): string {
-  const { type, name, method, record, as, ids } = (body ?? {}) as Readonly<Record<string, unknown>>
+  const { type, name, method, record, ids } = (body ?? {}) as Readonly<Record<string, unknown>>
   const [, route, how] = path.split('/')
   if (route === 'dead-letters') return `dashboard: ${how} dead letters ${ids}, asked from ${from}`
   const what = {
     call: `call ${method} of`,
     rewind: `rewind to record ${record} of`,
-    fork: `make ${as} of`,
     restart: 'restart',
   }
   return `dashboard: ${what[route as keyof typeof what]} ${type}/${name}, asked from ${from}`

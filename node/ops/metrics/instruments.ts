@@ -183,10 +183,6 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
     ...TIMES,
     description: 'Calls from the peer until their answer, with all retries.',
   })
-  const streams = meter.createCounter('actor_mesh.streams', {
-    unit: '{run}',
-    description: 'Runs of generators that have ended. Their callers set the pace.',
-  })
   const watched = meter.createHistogram('actor_mesh.watch.run.duration', {
     ...TIMES,
     description:
@@ -236,7 +232,6 @@ export function makeInstruments(meter: Meter, nodes: () => Iterable<MeasuredNode
     'actor-mesh:execute': (run) => {
       if (!isMeasured(run.peer)) return
       const { call, type } = attributes(run)
-      if (run.by === 'stream') return streams.add(1, call)
       if (run.by === 'watch') return watched.record(run.durationMs / 1000, call)
       served.record(run.durationMs / 1000, call)
       waited.record(run.waitedMs / 1000, type)

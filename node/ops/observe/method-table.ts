@@ -90,7 +90,7 @@ export class MethodTable {
   }
 
   readonly #ran = (message: unknown): void => {
-    const { peer, type, name, method, by, durationMs, error, errorText } = message as MethodRan
+    const { peer, type, name, method, durationMs, error, errorText } = message as MethodRan
     const counts = peer === this.#peer ? this.#countsOf(type, method) : undefined
     if (counts === undefined) return
     counts.calls++
@@ -102,7 +102,6 @@ export class MethodTable {
         text: errorText?.slice(0, MAX_ERROR_TEXT).toWellFormed() || error,
       }
     }
-    if (by === 'stream') return
     counts.sumMs += durationMs
     if (durationMs > counts.maxMs) counts.maxMs = durationMs
     counts.buckets[bucketOf(durationMs)]!++

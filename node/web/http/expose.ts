@@ -25,7 +25,7 @@ export interface Access {
 
 type Schemas<Args> = { readonly [At in keyof Args]: StandardSchemaV1<unknown, Args[At]> | typeof USER }
 
-/** For each public method that is no generator: a schema for each argument. */
+/** For each public method: a schema for each argument. */
 export type MethodSchemas<A extends AnyActor> = {
   readonly [K in keyof A & keyof ActorRef<A> as ActorRef<A>[K] extends (...args: never) => Promise<unknown>
     ? K

@@ -163,10 +163,8 @@ function checkedType(node: MeshNode, name: string, exposed: Exposed): TypeInfo {
   const { type } = Reflect.get(node.actor(exposed.type, node.peerId), REFERENT)
   const info = describeType(exposed.type, type)
   for (const [method, schemas] of Object.entries(exposed.methods)) {
-    if (!info.methods.has(method) || info.generators.has(method))
-      throw new BadInputError(
-        `${name}.${method} cannot be exposed: list only public methods, and no generators`,
-      )
+    if (!info.methods.has(method))
+      throw new BadInputError(`${name}.${method} cannot be exposed: list only public methods`)
     if (!Array.isArray(schemas) || !schemas.every((schema) => schema === USER || isSchema(schema)))
       throw new BadInputError(
         `${name}.${method} needs a list with USER or a Standard Schema for each argument`,

@@ -196,13 +196,11 @@ const callFrames = [
   {
     ...call,
     chain: [actor],
-    stream: true,
     system: true,
     durability: 'synced',
     trace: { kind: 'b' },
   },
   { kind: 'cancel', token, id, actor },
-  { kind: 'more', token, id, actor, taken: 1, again: false },
   {
     kind: 'probe',
     token,
@@ -215,8 +213,6 @@ const callFrames = [
   ...[
     { kind: 'result', result: args },
     ...errors.map((error) => ({ kind: 'error', error })),
-    { kind: 'items', first: 0, items: [args] },
-    { kind: 'end', count: 1, error: errors[1] },
     { kind: 'moved', incarnation: 1, epoch: 2 },
     { kind: 'missed', boot: id.caller },
     { kind: 'expired', why: 'w', executed: 'no' },

@@ -5,7 +5,7 @@ import type { ActorClass } from '../../../api/actor.ts'
 import type { CreateOptions, DeleteOptions, RestartOptions } from '../../../api/actor-options.ts'
 import type { DeadLetter } from '../../../api/dead-letters.ts'
 import type { PeerFigures } from '../../../api/figures.ts'
-import type { ActorHistory, ForkOptions, RewindOptions } from '../../../api/history.ts'
+import type { ActorHistory, RewindOptions } from '../../../api/history.ts'
 import type { ActorExplained, ActorState, StateOptions } from '../../../api/inspection.ts'
 import type { KeyValueStore } from '../../../api/kv.ts'
 import type {
@@ -185,16 +185,7 @@ export class FakeNode implements MeshNode {
         ask(`rewind ${key} ${record}`)
         return 9
       },
-      fork: async (copy: string, { record }: ForkOptions = {}) => ask(`fork ${key} ${copy} ${record}`),
     } as never
-  }
-  async *iterate(
-    type: string,
-    name: string,
-    method: string,
-    args: readonly unknown[],
-  ): AsyncGenerator<unknown> {
-    yield await this.call(type, name, method, args)
   }
   async call(type: string, name: string, method: string, args: readonly unknown[]): Promise<unknown> {
     return this.onCall(type, name, method, args)

@@ -18,7 +18,6 @@ const WORDS = {
   hook: (method) => method,
   rewind: (record) => `rewound to ${record}`,
   restore: () => 'restored from a backup',
-  fork: (origin) => `forked from ${origin}`,
   encrypted: () => 'encrypted change',
 }
 
@@ -67,9 +66,8 @@ function Changes({ type, name, record, restorable, foldedInto, records, setAsked
   }, [])
   if (!restorable)
     return html`<p class="changes soft">${foldedInto ? `It was saved as a part of record ${foldedInto}.` : 'Its state is not kept any more.'}</p>`
-  const as = `${name}-${record}`
-  const confirm = (text, route) => () =>
-    setAsked({ text, act: () => ask(route, { type, name, record, as }).then(close) })
+  const confirm = (text) => () =>
+    setAsked({ text, act: () => ask('rewind', { type, name, record }).then(close) })
   return html`<div class="changes">
     ${error && html`<p class="soft">${error.message}</p>`}
     ${changes?.length === 0 && html`<p class="soft">It left the state as it was.</p>`}
@@ -80,8 +78,7 @@ function Changes({ type, name, record, restorable, foldedInto, records, setAsked
     )}
     ${changes?.length > MOST_CHANGES && html`<p class="soft">and ${changes.length - MOST_CHANGES} more</p>`}
     <div class="row end">
-      <button onClick=${confirm(`Make a new actor ${type}/${as} with the state of record ${record}?`, 'fork')}>Fork</button>
-      <button onClick=${confirm(`Give ${type}/${name} its state of record ${record} again? That becomes a new record.`, 'rewind')}>Rewind to here</button>
+      <button onClick=${confirm(`Give ${type}/${name} its state of record ${record} again? That becomes a new record.`)}>Rewind to here</button>
     </div>
   </div>`
 }

@@ -12,6 +12,9 @@ class Log extends Actor {
   async *native() {
     yield 1
   }
+  *synchronous() {
+    yield 1
+  }
   typescript() {
     return __asyncGenerator(this, [], () => 1)
   }
@@ -30,7 +33,21 @@ class Log extends Actor {
   }
 }
 
-test('generators are recognised in apps that were compiled for older engines', () => {
-  const generators = ['native', 'typescript', 'importedHelper', 'swc', 'babel']
-  expect([...describeType(Log, 'Log').generators]).toEqual(generators)
+/** Describes a class whose only method is that one of Log. */
+function describeWith(method: keyof Log, name: string) {
+  class One extends Actor {}
+  Object.defineProperty(One.prototype, name, { value: Log.prototype[method] })
+  return describeType(One, 'One')
+}
+
+test.each(['native', 'synchronous', 'typescript', 'importedHelper', 'swc', 'babel'] as const)(
+  'a generator is refused with advice, unless it is a helper: %s',
+  (method) => {
+    expect(() => describeWith(method, 'lines')).toThrow(/One.lines is a generator.*watch.*pages.*_lines/)
+    expect([...describeWith(method, '_lines').allMethods]).toEqual([])
+  },
+)
+
+test('a method that only names a helper of a compiler is no generator', () => {
+  expect([...describeWith('plain', 'lines').methods]).toEqual(['lines'])
 })

@@ -1,4 +1,5 @@
-// An actor that was created as a copy waits for its state, which its creator brings with a call (repairs.ts).
+// A deleted actor that is restored from a backup is created as a copy, and waits for the call that brings its state
+// (repairs.ts).
 //
 //  N1 Until then it has no state: it answers nothing, and the constructor's state never counts.
 //  N2 If the state does not come, the copy is abandoned, so that no journal is kept for it. After that, this home no
