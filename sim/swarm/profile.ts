@@ -125,7 +125,7 @@ export interface Profile {
   readonly isSliced: boolean
   /** Ledgers run in their own threads, which can be lost. */
   readonly isolated: boolean
-  /** Clients read histories and copy actors. */
+  /** Clients read histories. */
   readonly looksBack: boolean
   /** Clients delete actors, and create others with the same names. */
   readonly renews: boolean
