@@ -68,7 +68,6 @@ test('an actor whose start throws can be looked at and restored, and then answer
   expect(seen.state).toEqual({ tokens: ['good', 'throw'] })
   await at.mesh.await(ref.rewind({ record: 2 }))
   expect(await at.mesh.await(waiting, 500)).toEqual({ tokens: ['good'] })
-  await at.mesh.await(runtime.delete('Ledger', 'evidence'))
 })
 
 test('no code of a sleeping actor sees the state that a restore replaces', async () => {

@@ -96,6 +96,9 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
       await at.mesh.await(first.create(Kept, name, { init: [`word of ${name}`] }))
       for (const token of ['one', 'two', 'three']) await at.call(KEYLESS, name, 'add', token)
     }
+    // Its own options put its encrypted arguments into the registry.
+    await at.mesh.await(first.create(Kept, 'own', { init: ['word of own'], options: { maxRestarts: 99 } }))
+    for (const token of ['one', 'two', 'three']) await at.call(KEYLESS, 'own', 'add', token)
     await at.mesh.await(first.kv.put('k', 'v'))
     const { records } = await at.mesh.await(first.ref(Kept, 'rest-1').history())
     expect(holding(at, old)).toEqual(at.ids)
@@ -139,7 +142,7 @@ test.each(Array.from({ length: SEEDS }, (_, index) => index + 1))(
     isCalling = false
     await at.mesh.await(calls)
     for (const name of busy) expect(await at.tokens(caller, name)).toEqual(sent)
-    for (const name of resting) {
+    for (const name of [...resting, 'own']) {
       expect(await at.tokens(caller, name)).toEqual(['one', 'two', 'three'])
       expect(await at.call(caller, name, 'word')).toBe(`word of ${name}`)
     }

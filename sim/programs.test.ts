@@ -175,6 +175,7 @@ class Program {
     )
     expect({ step, told: await told }).toEqual({ step, told: expected })
     this.#at.onFrame = () => true
+    await this.#at.mesh.clock.run(0) // A kill that is due must not hit the caller of the next step.
     counts.steps++
   }
 
