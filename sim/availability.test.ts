@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest'
 import { bootId, type PeerId } from '../mesh/ids.ts'
-import { ANSWERED_MS, SETTLED_MS, UNTOUCHED_MS } from '../testnet/bounds.ts'
+import { ALWAYS_ANSWERED_MS, ANSWERED_MS, SETTLED_MS, UNTOUCHED_MS } from '../testnet/bounds.ts'
 import { meshOf } from './actor-stage.ts'
 import { Availability } from './availability.ts'
 import { around, between, cutPairs } from './cuts.ts'
@@ -62,16 +62,24 @@ test('V3 an actor that no fault touches answers at once, whatever happens elsewh
 })
 
 test('V4 an actor whose home is cut off is served elsewhere; without its keepers, it is not served', async () => {
-  const { at, home, rules, asks, run } = await judged()
+  const { at, home, availability, rules, asks, run } = await judged()
   const keepers = at.keepers('a')
   const rest = at.others(...keepers)
   const mend = cutPairs(at.mesh.network, between(rest, keepers))
-  asks(rest[0]!)
+  const over = asks(rest[0]!)
   await run(2 * ANSWERED_MS)
+  expect(availability.longestWaitMs).toBe(0)
   expect(rules()).toEqual([])
   mend()
   cutPairs(at.mesh.network, around(home, at.ids))
-  await run(ANSWERED_MS - 500)
+  // With only a detour to the new home, the stricter V3 does not apply.
+  await at.recovered(at.boot(home))
+  const far = at.others(home, at.home('a'), at.head)[0]!
+  cutPairs(at.mesh.network, [[far, at.home('a')]])
+  over()
+  asks(far)
+  await run(ALWAYS_ANSWERED_MS - 500)
+  expect(availability.longestWaitMs).toBeGreaterThan(ANSWERED_MS)
   expect(rules()).toEqual([])
   await run(1000)
   expect(rules()).toEqual(['V4'])

@@ -10,8 +10,8 @@
 //     When an actor moves, the time begins anew. While one peer alone keeps the registry, the home must reach it too:
 //     no other head could open the home's journal, or admit a keeper that has started again. During a hand-over the
 //     home must reach the head, and the head a majority of the registry's keepers: only a commit ends a hand-over.
-//  V4 A call is answered within ANSWERED_MS of the last change of the network, and of each one less than SETTLED_MS
-//     before it, if the caller reaches a peer that can be head and the actor's home, and the home can write. If the home
+//  V4 A call is answered within ALWAYS_ANSWERED_MS of the last change of the network (swarm/report.ts judges ANSWERED_MS),
+//     if the caller reaches a peer that can be head and the actor's home, and the home can write. If the home
 //     cannot write, the caller must reach a peer that can be head and write, because the actor moves there. A peer that
 //     can write reaches a majority of the actor's keepers; one that can be head reaches a majority of the registry's.
 //     Callers reach other peers directly or over one hop, because no message is passed on twice. So nothing is promised
@@ -36,7 +36,7 @@ import { type ActorKey, type BootId, type LogKey, type PeerId, peerOfBoot } from
 import { comparePointers } from '../mesh/pointer.ts'
 import { sameClass } from '../mesh/registry/class.ts'
 import type { ActorEntry } from '../mesh/registry/types.ts'
-import { ANSWERED_MS, SETTLED_MS, UNTOUCHED_MS } from '../testnet/bounds.ts'
+import { ALWAYS_ANSWERED_MS, SETTLED_MS, UNTOUCHED_MS } from '../testnet/bounds.ts'
 import { NEVER } from '../testnet/in-process/contact.ts'
 import type { SimMesh, SimPeer } from '../testnet/in-process/mesh.ts'
 import { between } from './cuts.ts'
@@ -65,6 +65,8 @@ interface Call {
 
 export class Availability {
   readonly broken: string[] = []
+  /** The longest wait that V4 covers; undefined if no call was timed. */
+  longestWaitMs: number | undefined
   readonly #mesh: SimMesh
   readonly #groups: Groups
   readonly #calls = new Set<Call>()
@@ -135,6 +137,7 @@ export class Availability {
     const { now } = this.#mesh.clock
     const call = { from, actor, asked: now, epoch: 0, untouched: now, served: now }
     this.#calls.add(call)
+    this.longestWaitMs ??= 0
     return () => void this.#calls.delete(call)
   }
 
@@ -194,8 +197,9 @@ export class Availability {
         call.served,
         Math.min(now, contact.frozenSince(home) + this.#mesh.settings.busyTimeoutMs),
       )
-    const mostMs = ANSWERED_MS * contact.changesWithin(SETTLED_MS)
-    const late = now - call.untouched > UNTOUCHED_MS ? 'V3' : now - call.served > mostMs ? 'V4' : undefined
+    const waitMs = now - call.served
+    this.longestWaitMs = Math.max(this.longestWaitMs ?? 0, waitMs)
+    const late = now - call.untouched > UNTOUCHED_MS ? 'V3' : waitMs > ALWAYS_ANSWERED_MS ? 'V4' : undefined
     if (!late) return
     this.#calls.delete(call)
     this.#fail(

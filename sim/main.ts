@@ -19,6 +19,7 @@ interface Options {
   readonly trace?: true
   readonly stacks?: true
   readonly damage?: true
+  readonly halfBroken?: true
   readonly sequences?: true
   readonly workflows?: true
   readonly workers: number
@@ -58,6 +59,13 @@ function parse(argv: readonly string[]): Options {
     .addOption(
       new Option('--workflows', 'each seed runs generated workflows').conflicts(['damage', 'sequences']),
     )
+    .addOption(
+      new Option('--half-broken', 'a half-broken network in every seed, with timed calls').conflicts([
+        'damage',
+        'sequences',
+        'workflows',
+      ]),
+    )
     .addOption(new Option('--workers <n>', 'processes to run in').argParser(integer(1)).default(2))
     .addOption(new Option('--json', 'one JSON object at the end, instead of text'))
     .exitOverride()
@@ -74,7 +82,9 @@ async function main(): Promise<number> {
   const { seed, json } = options
   const first = seed ?? options.first
   const last = seed ?? options.first + (options.seeds ?? (options.sequences ? SEQUENCES.length : SEEDS)) - 1
-  const mode = (['sequences', 'workflows', 'damage'] as const).find((name) => options[name]) ?? 'random'
+  const mode =
+    (['sequences', 'workflows', 'damage'] as const).find((name) => options[name]) ??
+    (options.halfBroken ? 'half-broken' : 'random')
   const report = new Report(mode === 'random' ? [] : [`--${mode}`])
   const print = (text: string): void => void process.stdout.write(`${text}\n`)
   const say = (text: string): void => {

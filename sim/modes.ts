@@ -2,13 +2,15 @@
 
 import { runNumbered } from './sequences/run.ts'
 import type { Shown } from './swarm/judge.ts'
-import { withDamage } from './swarm/profile.ts'
+import { halfBrokenProfileOf, withDamage } from './swarm/profile.ts'
 import { runSeed } from './swarm/run-seed.ts'
 import { runWorkflows } from './workflows/run.ts'
 
 export const MODES = {
   random: runSeed,
   damage: (seed: number, shown: Shown = {}) => runSeed(seed, { ...shown, bias: withDamage(seed) }),
+  'half-broken': (seed: number, shown: Shown = {}) =>
+    runSeed(seed, { ...shown, bias: halfBrokenProfileOf(seed) }),
   sequences: runNumbered,
   workflows: runWorkflows,
 }

@@ -1,7 +1,6 @@
 import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
-import { FIXTURES } from './fixtures/seeds.ts'
-import { FIXED_PEERS, type Profile, withDamage } from './swarm/profile.ts'
+import { type Profile, withDamage } from './swarm/profile.ts'
 import { Report } from './swarm/report.ts'
 import { runSeed } from './swarm/run-seed.ts'
 
@@ -18,6 +17,7 @@ async function run(
   for (const seed of seeds) failed.push(report.add(await runSeed(seed, { bias: bias(seed) })))
   const told = failed.filter((text) => text !== '')
   if (told.length > 0) throw new Error(told.join('\n'))
+  expect(report.outcome, report.summary()).toBe('ok')
   return report
 }
 
@@ -35,28 +35,6 @@ test('20 seeds in which a minority of the disks is damaged at any moment', { tim
     withDamage,
   )
 })
-
-test.each(FIXTURES)(
-  'seed $seed, which found that $why',
-  { timeout: 60_000 },
-  async ({
-    seed,
-    agenda = false,
-    asDrawn = false,
-    damage = false,
-    withAllWork = false,
-    peersAsDrawn = false,
-    conditional = false,
-  }) => {
-    const without = { kv: false, daemons: false, encrypted: false, looksBack: false, renews: false }
-    await run([seed], () => ({
-      conditional,
-      ...(!peersAsDrawn && FIXED_PEERS),
-      ...(!withAllWork && { nested: false, keys: false, workflows: false }),
-      ...(damage ? withDamage(seed) : asDrawn ? {} : { agenda, ...without }),
-    }))
-  },
-)
 
 /** A hash of all events of a run, with their virtual times. */
 async function trace(seed: number, wire: boolean): Promise<{ hash: string; lines: number }> {

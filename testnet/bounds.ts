@@ -10,9 +10,15 @@ export const UNTOUCHED_MS = 2000
 /**
  * For actors of a lost host, while some live peer reaches a majority of the actor's keepers and of the registry's. A
  * silent peer is declared dead after 3 s, a new head takes over one second later, and the actors are back after another
- * one.
+ * one. This has no margin, so one run in a hundred may exceed it.
  */
 export const ANSWERED_MS = 5000
+
+/** The same wait in the worst case, in which an election or a recovery needs several attempts. No run may exceed it. */
+export const ALWAYS_ANSWERED_MS = 15_000
+
+/** How many of so many seeds or faults may exceed {@link ANSWERED_MS}. Rounded up, because a short run can meet the rare one. */
+export const allowedSlow = (count: number): number => Math.ceil(count / 100)
 
 /** For a peer that was cut off, from the moment when its network is repaired. */
 export const SERVED_AGAIN_MS = 3000

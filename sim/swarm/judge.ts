@@ -21,6 +21,8 @@ export interface SeedResult {
   readonly faults: Readonly<Record<string, number>>
   /** Number of answered client calls. */
   readonly acknowledged: number
+  /** The longest wait of a call that the mesh could have served, if this seed times its calls. */
+  readonly longestWaitMs?: number | undefined
 }
 
 export interface Shown {
@@ -88,6 +90,7 @@ export async function judge(
     virtualMs: run.mesh.clock.now,
     faults: run.counts,
     acknowledged: run.history.operations,
+    longestWaitMs: run.availability?.longestWaitMs,
   }
 }
 

@@ -2,11 +2,8 @@
 // actor, because three stay to the end.
 
 import type { Placement } from '../../mesh/placement/occupancy.ts'
-import { seededRandom } from '../../testnet/random.ts'
 import { DaemonLedger, Ledger, LOOSELY, OwnLedger, OwnWideLedger, WideLedger } from '../ledger.ts'
 import { SIM_ISOLATION } from '../sim-thread.ts'
-
-type Six = [number, number, number, number, number, number]
 
 /** Drawn once per seed. */
 export interface Placing {
@@ -29,18 +26,14 @@ interface Work {
   readonly types: number
 }
 
-/** Uses its own random numbers, so that it does not change what else a seed draws. */
-export function drawPlacing(seed: number): Placing | undefined {
-  const random = seededRandom(seed ^ 0x91ace)
-  random() // the first numbers of neighbouring seeds are similar
-  const [some, slots, spread, prefer, apart, head] = Array.from({ length: 6 }, random) as Six
-  if (some >= 0.4) return undefined
+export function drawPlacing(random: () => number): Placing {
+  const spread = random()
   return {
-    slots: slots < 0.6,
+    slots: random() < 0.6,
     spread: spread < 0.3 ? 'zone' : spread < 0.5 ? 'peer' : undefined,
-    prefer: prefer < 0.3,
-    apart: apart < 0.3,
-    head: head < 0.15,
+    prefer: random() < 0.3,
+    apart: random() < 0.3,
+    head: random() < 0.15,
   }
 }
 

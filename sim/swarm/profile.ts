@@ -28,6 +28,7 @@ export const FAULT_KINDS = [
   'long-pause',
   'slow-disk',
   'slow-loop',
+  'busy',
   'clock-jump',
   'join',
   'join-lower',
@@ -37,9 +38,6 @@ export const FAULT_KINDS = [
   'old-disk',
   'stop-actor',
   'move-actor',
-] as const
-/** Drawn after everything else, so that older seeds still draw the same. */
-const LATER_FAULT_KINDS = [
   'kill-actor',
   'end-actor',
   'delete-actor',
@@ -55,15 +53,11 @@ const BESIDE_KINDS = ['reset', 'kill', 'pause', 'slow-loop', 'join', 'join-lower
 const THREAD_FAULT = 'lose-thread'
 /** For seeds with flipped bits. */
 const SHORT_FILE = 'short-file'
-/** A process takes no steps for seconds, but for less than `busyTimeoutMs`. */
-const BUSY = 'busy'
 export type FaultKind =
   | (typeof FAULT_KINDS)[number]
-  | (typeof LATER_FAULT_KINDS)[number]
   | (typeof NETWORK_FAULT_KINDS)[number]
   | typeof THREAD_FAULT
   | typeof SHORT_FILE
-  | typeof BUSY
 
 /** Faults that lose a disk for good. They hit one machine, and the next only once the mesh is whole again (machines M2). */
 export const DESTRUCTIVE: ReadonlySet<FaultKind> = new Set(['wipe', 'old-disk'])
@@ -143,20 +137,47 @@ const WIRE_EVERY = 16
 /** The driver's tick intervals. Longer ones cost less. They delay time-outs, which must be harmless anyway. */
 const TICKS = [100, 100, 50, defaultMeshSettings.tickMs]
 
-/** Uses its own random numbers. */
-const drawLater = (seed: number, salt: number, share: number): boolean => {
-  const random = seededRandom(seed ^ salt)
-  random() // the first numbers of neighbouring seeds are similar
-  return random() < share
-}
-
-export function profileOf(seed: number): Profile {
+/** The random choices of one seed. Their order is free to change: no test relies on what a certain seed draws. */
+function diceOf(seed: number) {
   const random = seededRandom(seed ^ 0x5eed)
   random() // the first numbers of neighbouring seeds are similar
-  const pick = <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)]!
-  const chance = (probability: number): boolean => random() < probability
+  return {
+    random,
+    pick: <Item>(items: readonly Item[]): Item => items[Math.floor(random() * items.length)]!,
+    chance: (probability: number): boolean => random() < probability,
+  }
+}
+type Dice = ReturnType<typeof diceOf>
+
+export function profileOf(seed: number): Profile {
+  const dice = diceOf(seed)
+  const profile = ordinary(seed, dice)
+  if (dice.chance(0.08)) return halfBroken(profile, dice)
+  if (dice.chance(0.05)) return onlyBusy(profile, dice)
+  return dice.chance(0.4) ? crowded(profile, dice) : profile
+}
+
+/** A profile with a half-broken network, for any seed. */
+export function halfBrokenProfileOf(seed: number): Profile {
+  const dice = diceOf(seed)
+  return halfBroken(ordinary(seed, dice), dice)
+}
+
+function ordinary(seed: number, { random, pick, chance }: Dice): Profile {
   const ledgers = pick<Profile['ledgers']>(['plain', 'plain', 'wide', 'both'])
-  const first: Profile = {
+  const placing = chance(0.4) ? drawPlacing(random) : undefined
+  const encrypted = !placing && chance(0.15)
+  const daemons = chance(0.2)
+  const isolated = chance(0.15)
+  const faults = drawFaults(random)
+  if (isolated) faults.set(THREAD_FAULT, 1)
+  // A daemon waits for a peer that was removed, and so does everybody who sends something to it.
+  if (daemons) faults.delete('remove')
+  if (faults.size === 0) faults.set('kill', 1)
+  // A clock that is months ahead expires all idempotency keys, and makes waits as long.
+  const hasRightClocks = !faults.has('clock-jump')
+  const needsAllPeers = placing !== undefined || encrypted || daemons
+  return {
     peers: pick([3, 3, 3, 3, 3, 3, 4, 4, 5, 5, 5, 6]),
     ledgers,
     settings: {
@@ -167,7 +188,7 @@ export function profileOf(seed: number): Profile {
       ...(chance(0.2) ? { commandsPerBlock: 2 } : {}),
     },
     delayMs: pick([1, 5, 5, 20, 60]),
-    faults: drawFaults(random),
+    faults,
     steps: 6 + Math.floor(random() * 12),
     gapMs: pick([40, 150, 400, 1000]),
     actors: 1 + Math.floor(random() * 4),
@@ -175,70 +196,46 @@ export function profileOf(seed: number): Profile {
     callTimeoutMs: pick([5000, 20_000]),
     rawJournals: chance(0.15),
     agenda: chance(0.35),
-    kv: drawLater(seed, 0x6b76, 0.25),
+    kv: chance(0.25),
     nested: true,
-    keys: drawLater(seed, 0x1de4, 0.4),
-    workflows: drawLater(seed, 0xf10e, 0.4),
-    encrypted: drawLater(seed, 0xe4c4, 0.15) && drawPlacing(seed) === undefined,
-    daemons: drawLater(seed, 0xdae0, 0.2),
+    keys: hasRightClocks && chance(0.4),
+    workflows: hasRightClocks && chance(0.4),
+    encrypted,
+    daemons,
     wire: seed % WIRE_EVERY === 0,
-    placing: drawPlacing(seed),
-    idleMs: 0,
-    isSliced: seed % 4 === 3,
-    looksBack: false,
-    renews: drawLater(seed, 0x4e3a, 0.25),
-    conditional: drawLater(seed, 0xc04d, 0.4),
-    isolated: drawLater(seed, 0x7eed, 0.15),
-    loose: false,
-    own: false,
-    proven: 0,
+    placing,
+    // About the time between two calls, so that passivations and calls coincide.
+    idleMs: chance(0.3) ? pick([100, 300, 1000]) : 0,
+    isSliced: chance(0.25),
+    looksBack: chance(0.2),
+    renews: chance(0.25),
+    conditional: chance(0.4),
+    isolated,
+    loose: ledgers !== 'wide' && chance(0.25),
+    own: chance(0.2),
+    proven: chance(0.2) ? 0.3 : 0,
     halfBroken: false,
-    isPair: false,
-    votes: false,
-    forgets: false,
+    isPair: !needsAllPeers && chance(0.2),
+    votes: !encrypted && chance(0.15),
+    forgets: faults.has('absence') || chance(0.1),
   }
-  // About the time between two calls, so that passivations and calls coincide.
-  const idleMs = chance(0.3) ? pick([100, 300, 1000]) : 0
-  const faults = new Map(first.faults)
-  for (const kind of LATER_FAULT_KINDS) if (chance(0.15)) faults.set(kind, 0.2 + random())
-  if (first.isolated) faults.set(THREAD_FAULT, 1)
-  // A daemon waits for a peer that was removed, and so does everybody who sends something to it.
-  if (first.daemons && faults.delete('remove') && faults.size === 0) faults.set('kill', 1)
-  const loose = ledgers !== 'wide' && chance(0.25)
-  const own = chance(0.2)
-  const proven = chance(0.2) ? 0.3 : 0
-  // A clock that is months ahead ends all keys, and makes waits as long.
-  const keys = first.keys && !faults.has('clock-jump')
-  const workflows = first.workflows && !faults.has('clock-jump')
-  const whole = { ...first, keys, workflows, idleMs, faults, loose, own, proven, looksBack: chance(0.2) }
-  if (drawLater(seed, 0x4a2f, 0.08)) return halfBroken(seed, whole)
-  if (drawLater(seed, 0xb5e1, 0.05)) return onlyBusy(seed, whole)
-  if (drawLater(seed, 0xb5e2, 0.15)) faults.set(BUSY, 1)
-  const needsAllPeers = whole.placing !== undefined || whole.encrypted || whole.daemons
-  const changing = {
-    ...whole,
-    isPair: drawLater(seed, 0x2a12, 0.2) && !needsAllPeers,
-    votes: drawLater(seed, 0x707e, 0.15) && !whole.encrypted,
-    forgets: drawLater(seed, 0xf049, 0.1) || faults.has('absence'),
-  }
-  return drawLater(seed, 0x5a4d, 0.4) ? crowded(seed, changing) : changing
 }
 
 /** One peer founds a mesh of three or more, and nobody is forgotten. */
 export const FIXED_PEERS = { isPair: false, votes: false, forgets: false }
 
 /** A few actors behave like millions: they share shards, push each other out of memory, and sleep in archives. */
-function crowded(seed: number, profile: Profile): Profile {
-  const shards = drawLater(seed, 0x5a4e, 0.5) ? 1 : 2
-  const small = drawLater(seed, 0x5a4f, 0.6) && { journalMaxBytes: 8192 }
-  const few = drawLater(seed, 0x5a50, 0.6) && { limits: { maxAwake: 1 } }
-  return { ...profile, ...few, settings: { ...profile.settings, shards, ...small } }
+function crowded(profile: Profile, { pick, chance }: Dice): Profile {
+  const shards = pick([1, 2])
+  const small = chance(0.6) && { journalMaxBytes: 8192 }
+  const limits = chance(0.6) ? { maxAwake: 1 } : {}
+  return { ...profile, limits, settings: { ...profile.settings, shards, ...small } }
 }
 
 /** Peers are busy, one after the other or at once, and nothing else is wrong (availability V6). */
-const onlyBusy = (seed: number, profile: Profile): Profile => ({
-  ...halfBroken(seed, profile),
-  faults: new Map([[BUSY, 1]]),
+const onlyBusy = (profile: Profile, dice: Dice): Profile => ({
+  ...halfBroken(profile, dice),
+  faults: new Map([['busy', 1]]),
   steps: 10,
   gapMs: 4000,
 })
@@ -251,8 +248,7 @@ export function withDamage(seed: number): Pick<Profile, 'faults' | 'halfBroken'>
   return { faults, halfBroken: false }
 }
 
-function halfBroken(seed: number, profile: Profile): Profile {
-  const random = seededRandom(seed ^ 0xb10c)
+function halfBroken(profile: Profile, { random }: Dice): Profile {
   const faults = new Map<FaultKind, number>()
   const draw = (kinds: readonly FaultKind[], share: number): void => {
     for (const kind of kinds) if (random() < share) faults.set(kind, 0.2 + random())
@@ -275,6 +271,8 @@ function halfBroken(seed: number, profile: Profile): Profile {
   return {
     ...profile,
     ...plain,
+    ...FIXED_PEERS,
+    limits: {},
     settings,
     halfBroken: true,
     placing: undefined,
@@ -286,11 +284,11 @@ function halfBroken(seed: number, profile: Profile): Profile {
     delayMs: Math.min(profile.delayMs, 20),
     steps: 2 + Math.floor(random() * 4),
     gapMs: 6000,
-    callTimeoutMs: 20_000,
+    callTimeoutMs: 60_000, // a call that timed out would hide how long its wait really was
   }
 }
 
-function drawFaults(random: () => number): ReadonlyMap<FaultKind, number> {
+function drawFaults(random: () => number): Map<FaultKind, number> {
   const faults = new Map<FaultKind, number>()
   const share = 0.1 + random() * 0.4
   for (const kind of FAULT_KINDS) {
@@ -301,6 +299,5 @@ function drawFaults(random: () => number): ReadonlyMap<FaultKind, number> {
     faults.set(kind, losesData ? weight / 2 : weight)
     if (kind === 'bit-flip') faults.set(SHORT_FILE, weight / 2)
   }
-  if (faults.size === 0) faults.set('kill', 1)
   return faults
 }

@@ -1,5 +1,6 @@
 // The report about many seeds: a block for each failed one, and at the end a summary with the faults that happened.
 
+import { ANSWERED_MS, allowedSlow } from '../../testnet/bounds.ts'
 import type { Outcome, SeedResult } from './judge.ts'
 
 /** By severity. The worst outcome of a seed is the outcome of the whole run. */
@@ -12,6 +13,8 @@ export class Report {
   readonly #faults = new Map<string, number>()
   readonly #failed: SeedResult[] = []
   readonly #options: readonly string[]
+  /** How many seeds timed their calls, and those in which one waited for longer than ANSWERED_MS. */
+  readonly #waits = { timed: 0, slow: [] as number[], longestMs: 0 }
   #seeds = 0
   #steps = 0
   #virtualMs = 0
@@ -26,6 +29,7 @@ export class Report {
   /** Returns the text to print for this seed, which is empty if it succeeded. */
   add(result: SeedResult): string {
     this.#seeds++
+    this.#addWait(result)
     this.#steps += result.steps
     this.#virtualMs += result.virtualMs
     this.#acknowledged += result.acknowledged
@@ -52,7 +56,7 @@ export class Report {
     return this.#acknowledged
   }
   get outcome(): Outcome {
-    return this.#outcome
+    return this.#outcome === 'ok' && this.#isTooSlow() ? 'liveness' : this.#outcome
   }
 
   progress(of: number): string {
@@ -69,6 +73,7 @@ export class Report {
       `${this.#seeds} seeds, ${this.#failed.length} failed${this.#failedSeeds()}`,
       `${(this.#virtualMs / 3_600_000).toFixed(2)} virtual hours in ${seconds.toFixed(0)} s, ${this.#acknowledged} calls acknowledged`,
       `${(this.#seeds / seconds).toFixed(1)} seeds and ${Math.round(this.#steps / seconds)} simulated events per second`,
+      ...(this.#waits.timed > 0 ? [this.#waitsText()] : []),
       'faults injected:',
       ...faults,
     ].join('\n')
@@ -79,7 +84,8 @@ export class Report {
     return {
       first,
       last,
-      outcome: this.#outcome,
+      outcome: this.outcome,
+      waits: this.#waits,
       seeds: this.#seeds,
       virtualHours: this.#virtualMs / 3_600_000,
       seconds,
@@ -90,6 +96,26 @@ export class Report {
       faults: Object.fromEntries(this.#sorted()),
       failed: this.#failed,
     }
+  }
+
+  #addWait({ seed, longestWaitMs }: SeedResult): void {
+    if (longestWaitMs === undefined) return
+    this.#waits.timed++
+    this.#waits.longestMs = Math.max(this.#waits.longestMs, longestWaitMs)
+    if (longestWaitMs > ANSWERED_MS) this.#waits.slow.push(seed)
+  }
+
+  #isTooSlow(): boolean {
+    return this.#waits.slow.length > allowedSlow(this.#waits.timed)
+  }
+
+  #waitsText(): string {
+    const { timed, slow, longestMs } = this.#waits
+    return (
+      `${this.#isTooSlow() ? 'FAILED ' : ''}waits: at most ${(longestMs / 1000).toFixed(1)} s; ` +
+      `over ${ANSWERED_MS / 1000} s in ${slow.length} of ${timed} timed seeds, ${allowedSlow(timed)} allowed` +
+      (slow.length > 0 ? `: ${slow.join(' ')}` : '')
+    )
   }
 
   #seconds(): number {

@@ -73,8 +73,14 @@ test('peers that were hit, others, and returning ones have separate bounds', () 
   expect(judged(good)).toMatchObject([
     { hitMs: 4900, othersMs: 1900, servedAgainMs: 2900, breaches: [], isBusy: false },
   ])
-  const bad = [call(0, 11_000, 16_100), call(0, 11_000, 13_100, elsewhere), call(2, 11_000, 19_100)]
+  const bad = [call(0, 11_000, 26_100), call(0, 11_000, 13_100, elsewhere), call(2, 11_000, 19_100)]
   expect(judged(bad)[0]!.breaches).toHaveLength(3)
+})
+
+test('a short run may have one slow recovery, but not two', () => {
+  const faults = [isolated, { ...isolated, began: 40_000, mended: 46_000, ended: 46_000 }]
+  const found = judged([call(0, 11_000, 25_000), call(0, 41_000, 47_000)], { faults })
+  expect(found.map(({ breaches }) => breaches.length)).toEqual([0, 1])
 })
 
 test('a loss is false between peers that were never apart, if nobody left', () => {

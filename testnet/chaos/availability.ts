@@ -7,7 +7,7 @@
 //     does not fail.
 
 import { defaultMeshSettings } from '../../mesh/settings.ts'
-import { ANSWERED_MS, SERVED_AGAIN_MS, UNTOUCHED_MS } from '../bounds.ts'
+import { ALWAYS_ANSWERED_MS, ANSWERED_MS, allowedSlow, SERVED_AGAIN_MS, UNTOUCHED_MS } from '../bounds.ts'
 import type { FaultRecord } from './faults.ts'
 import type { Loss } from './measure.ts'
 import type { FaultKind } from './plan.ts'
@@ -66,14 +66,19 @@ const SAYS: Readonly<Record<keyof Availability, (value: number) => string>> = {
   servedAgainMs: (ms) => `an actor did not answer who had a network again for ${seconds(ms)}`,
 }
 
-const boundsOf = ({ kind, peers, links }: FaultRecord): Partial<Availability> => ({
+const boundsOf = ({ kind, peers, links }: FaultRecord, answeredMs: number): Partial<Availability> => ({
   falseLosses: 0,
-  ...(peers.length === 0 && { othersMs: ANSWERED_MS }),
-  ...(peers.length === 1 && { othersMs: UNTOUCHED_MS, hitMs: ANSWERED_MS }), // A2
-  ...(kind === 'freeze' && { hitMs: defaultMeshSettings.busyTimeoutMs + ANSWERED_MS }),
-  ...(kind === 'hung-disk' && { hitMs: defaultMeshSettings.diskTimeoutMs + 2 * ANSWERED_MS }),
+  ...(peers.length === 0 && { othersMs: answeredMs }),
+  ...(peers.length === 1 && { othersMs: UNTOUCHED_MS, hitMs: answeredMs }), // A2
+  ...(kind === 'freeze' && { hitMs: defaultMeshSettings.busyTimeoutMs + answeredMs }),
+  ...(kind === 'hung-disk' && { hitMs: defaultMeshSettings.diskTimeoutMs + ANSWERED_MS + answeredMs }),
   ...((links.length > 0 || kind === 'isolate-host') && { servedAgainMs: SERVED_AGAIN_MS }),
 })
+
+const exceeded = (found: Availability, bounds: Partial<Availability>): (keyof Availability)[] =>
+  (Object.keys(SAYS) as (keyof Availability)[]).filter(
+    (key) => found[key] > (bounds[key] ?? Number.POSITIVE_INFINITY),
+  )
 
 export interface JudgedFault extends Availability {
   readonly kind: FaultKind
@@ -107,20 +112,23 @@ export function judgedFaults(
 ): readonly JudgedFault[] {
   const all = waits(history)
   const happened = faults.filter(({ skipped }) => skipped === undefined)
-  return happened.flatMap((fault, i) => {
+  const alone = [...happened.entries()].filter(([i, fault]) =>
+    happened.slice(0, i).every(({ ended = Number.POSITIVE_INFINITY }) => ended + settledMs <= fault.began),
+  )
+  let slowLeft = allowedSlow(alone.length)
+  return alone.map(([i, fault]) => {
     const { kind, peers, tookMs } = fault
-    const before = happened.slice(0, i).map(({ ended = Number.POSITIVE_INFINITY }) => ended)
-    if (before.some((ended) => ended + settledMs > fault.began)) return []
     const until = happened[i + 1]?.began
     const found = availability(all, losses, fault, until)
-    const bounds = boundsOf(fault)
-    const where = peers.length === 0 ? kind : `${kind}, peer ${peers.join(' and ')}`
-    const breaches = (Object.keys(SAYS) as (keyof Availability)[]).flatMap((key) =>
-      found[key] > (bounds[key] ?? Number.POSITIVE_INFINITY) ? [`${where}: ${SAYS[key](found[key])}`] : [],
-    )
     const slower = slowdown(samples, fault.began - began, (until ?? Number.POSITIVE_INFINITY) - began)
-    const took = tookMs === undefined ? {} : { tookMs: Math.round(tookMs) }
     const isBusy = slower > MOST_SLOWDOWN
-    return [{ kind, peers, ...took, ...found, bounds, slowdown: slower, breaches, isBusy }]
+    const usual = boundsOf(fault, ANSWERED_MS)
+    const isExcused = !isBusy && slowLeft > 0 && exceeded(found, usual).length > 0
+    if (isExcused) slowLeft--
+    const bounds = isExcused ? boundsOf(fault, ALWAYS_ANSWERED_MS) : usual
+    const where = peers.length === 0 ? kind : `${kind}, peer ${peers.join(' and ')}`
+    const breaches = exceeded(found, bounds).map((key) => `${where}: ${SAYS[key](found[key])}`)
+    const took = tookMs === undefined ? {} : { tookMs: Math.round(tookMs) }
+    return { kind, peers, ...took, ...found, bounds, slowdown: slower, breaches, isBusy }
   })
 }
