@@ -122,8 +122,9 @@ export class MeshCore {
         const writer = follower.writerOf(log)
         if (writer === undefined) return false
         if (writer === env.boot || membership.asks(writer)) return true
-        // Without its slow links, the mesh would have no head (candidate C9).
-        return log === follower.log && membership.isSlowButNeeded(peerOfBoot(writer))
+        // A slow link counts as good if the mesh would have no head without it.
+        const { boot, link } = membership.verdict(peerOfBoot(writer))
+        return log === follower.log && boot === writer && link === 'good'
       },
     })
     this.#leadership = new Leadership(parts, {
@@ -498,7 +499,7 @@ export class MeshCore {
   #tellWhoIsBehind(): void {
     const { membership } = this.#parts
     const copies = [...this.#journals.behind, ...this.#leadership.behind].filter(
-      ({ peer }) => membership.get(peer) !== undefined && !membership.isGone(peer),
+      ({ peer }) => membership.verdict(peer).peer !== 'down',
     )
     const told = membership.self.behind ?? []
     if (copies.length + told.length > 0 && JSON.stringify(copies) !== JSON.stringify(told))

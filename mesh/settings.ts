@@ -28,8 +28,6 @@ export interface MeshSettings {
   readonly resendMs: number
   /** After this time without a link, messages to a peer are relayed. Long enough for several attempts to reconnect. */
   readonly relayAfterMs: number
-  /** A joiner with a lower ID gets the head only after being alive this long, so that an unstable peer does not keep changing it. */
-  readonly handOverAfterMs: number
   /**
    * A keeper that is away for this long is replaced: longer than a quick restart takes, shorter than the likely time to
    * a second failure.
@@ -86,7 +84,6 @@ export const defaultMeshSettings: MeshSettings = {
   stickinessMs: 1000,
   resendMs: 250,
   relayAfterMs: 1000,
-  handOverAfterMs: 3000,
   keeperLostAfterMs: 2500,
   maxCopies: 5,
   absentPeerGraceMs: 4000,

@@ -113,7 +113,8 @@ test('a group that expects three doubles, stops its old machines without a pause
 })
 
 test('a class that asks for five copies gets a registry with five, also in a group that expects three', async () => {
-  const at = await withData(5, { settings: { maxCopies: 3 }, types: keptBy(5) })
+  const at = await meshOf(5, { settings: { maxCopies: 3 }, types: keptBy(5) })
+  await at.call(A, 'a', 'add', 'first')
   await at.mesh.clock.run(3000)
   expect(at.registry().copies).toBe(5)
 })

@@ -110,7 +110,7 @@ test('a host returns with rot amid blocks that only it has: the journal ends wit
   await on.whole()
 })
 
-test('candidate C12: a keeper with a shortened registry elects no head with a keeper that is behind', async () => {
+test('candidate C8: a keeper with a shortened registry elects no head with a keeper that is behind', async () => {
   const at = await meshOf(3)
   const { head } = at
   const [damaged, late] = at.others(head) as [PeerId, PeerId]

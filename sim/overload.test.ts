@@ -261,7 +261,7 @@ describe('large-messages L1: a large message without an answer is repeated only 
   })
 })
 
-test('candidate C10: a head does not begin one term after the other for a peer that gets no snapshot', async () => {
+test('a head does not begin one term after the other for a peer that gets no snapshot', async () => {
   const at = await meshOf(4)
   const fifth = at.mesh.name(4)
   const tried = new Set<string>()

@@ -60,33 +60,30 @@ test('successive candidates do not interrupt each other if every step is slow', 
   await on.whole()
 })
 
-describe.each([1, 3, 4, 6])(
-  'candidate C8, seed %d: the head is lost, and slow links are all there is',
-  (seed) => {
-    async function takeOver(on: Stage): Promise<void> {
-      on.mesh.kill(on.head)
-      const head = () => [...on.mesh.peers.values()].find(({ driver }) => driver.isHead)
-      await on.mesh.until('a new head', () => head() !== undefined, 3 * ANSWERED_MS)
-      await on.mesh.clock.run(2 * ANSWERED_MS)
-      expect(head()!.driver.pointer!.keepers).toHaveLength(5)
-      on.sound()
-    }
+describe.each([1, 3, 4, 6])('seed %d: the head is lost, and slow links are all there is', (seed) => {
+  async function takeOver(on: Stage): Promise<void> {
+    on.mesh.kill(on.head)
+    const head = () => [...on.mesh.peers.values()].find(({ driver }) => driver.isHead)
+    await on.mesh.until('a new head', () => head() !== undefined, 3 * ANSWERED_MS)
+    await on.mesh.clock.run(2 * ANSWERED_MS)
+    expect(head()!.driver.pointer!.keepers).toHaveLength(5)
+    on.sound()
+  }
 
-    test('every link is slow', async () => {
-      const on = await stage(seed, 5)
-      on.mesh.network.fate = () => 350
-      await takeOver(on)
-    })
+  test('every link is slow', async () => {
+    const on = await stage(seed, 5)
+    on.mesh.network.fate = () => 350
+    await takeOver(on)
+  })
 
-    test('two pairs are left, far from each other', async () => {
-      const on = await stage(seed, 5)
-      const far = on.ids.filter((id) => id !== on.head).slice(0, 2)
-      on.mesh.network.fate = (from, to) => (far.includes(from) === far.includes(to) ? 0 : 170)
-      await on.mesh.clock.run(8000)
-      await takeOver(on)
-    })
-  },
-)
+  test('two pairs are left, far from each other', async () => {
+    const on = await stage(seed, 5)
+    const far = on.ids.filter((id) => id !== on.head).slice(0, 2)
+    on.mesh.network.fate = (from, to) => (far.includes(from) === far.includes(to) ? 0 : 170)
+    await on.mesh.clock.run(8000)
+    await takeOver(on)
+  })
+})
 
 /** Delays everything between peers at different sites. `sites` has one letter for each peer. */
 function spread(on: Stage, sites: string, oneWayMs: number): void {
@@ -110,7 +107,7 @@ test('candidate C6: one pair is left, and a peer far from both: the pair takes o
   on.sound()
 })
 
-test('candidate C8: the only good link leads to a peer that cannot keep', async () => {
+test('the only good link leads to a peer that cannot keep', async () => {
   const on = await new Stage(1, 6, threeCopies, {}, (id) => ({ canKeep: id !== nameOf(6) })).begin()
   spread(on, 'xabcda', 170)
   await on.mesh.clock.run(8000)
@@ -164,7 +161,7 @@ async function lossyPeerReturns(seed: number): Promise<{ terms: number; writes: 
   return counted
 }
 
-test('candidate C9: a lossy peer returns: terms are rare, and journals keep their fast keepers', {
+test('a lossy peer returns: terms are rare, and journals keep their fast keepers', {
   timeout: 600_000, // each seed takes about five seconds of processor time
 }, async () => {
   const seeds = 12

@@ -98,17 +98,15 @@ export class Balancer {
     const status = state.boots.get(boot)?.status
     if (status === 'superseded') return true
     if (status !== 'live' || boot === this.#parts.env.boot) return false
-    const member = this.#parts.membership.get(peerOfBoot(boot))
-    return member?.boot !== boot || member.liveness !== 'alive'
+    const verdict = this.#parts.membership.verdict(peerOfBoot(boot))
+    return verdict.boot !== boot || verdict.peer === 'down'
   }
 
-  /** Boots that have been here for a while. Others get no actors for the sake of balance. */
+  /** The boots that rebalancing may move actors to. */
   #steady(state: RegistryState): ReadonlySet<BootId> {
-    const { env, membership } = this.#parts
     const boots = [...state.peers.values()].filter(({ peer, boot }) => {
-      if (peer === env.self) return boot === env.boot
-      const member = membership.get(peer)
-      return member?.boot === boot && env.now - member.since >= env.settings.handOverAfterMs
+      const verdict = this.#parts.membership.verdict(peer)
+      return verdict.boot === boot && verdict.isStable && verdict.link === 'good'
     })
     return new Set(boots.map(({ boot }) => boot))
   }

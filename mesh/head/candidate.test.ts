@@ -132,7 +132,7 @@ describe('C2: what was accepted is adopted', () => {
     })
 })
 
-test('C12 an attempt ends at once if the longest copy turns out to be damaged', () => {
+test('C8 an attempt ends at once if the longest copy turns out to be damaged', () => {
   const campaign = new Campaign()
   const ballot = campaign.begin()
   for (const from of ['a', 'b', 'c']) campaign.sealed(from, ballot, from === 'b' ? 9 : 3)

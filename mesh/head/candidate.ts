@@ -8,20 +8,13 @@
 // C2 if a majority's answers contain an accepted successor, the candidate adopts the one with the highest ballot.
 // C3 (protocol I5) the snapshot is on a majority of the listed keepers before the successor is proposed.
 // C4 a candidate is one boot: a new boot starts with a new ballot, above everything it has seen.
-// C5 its own copy is sealed last, when that decides. So who is cut off, and does not know it yet, seals nothing, and comes back as a
-//    keeper with which the head goes on.
+// C5 the candidate seals its own copy last, when that vote decides. So a peer that is partitioned without knowing it seals
+//    nothing, and is still a usable replica when it returns.
 // C6 a peer with bad links to most keepers seals nothing: it would stop the head, and hold up the candidates that can
 //    succeed. It tries only when nobody else has succeeded for a while.
 // C7 a slow step goes on while the peers that it waits for are there and cannot be replaced. A new attempt would only
 //    give their disks the same work again. Meanwhile the candidate tells everybody that it is at work (rivals Q1).
-// C8 if nobody has enough good links to become head, slow ones count: on distant or overloaded machines, all links are slow.
-//    Only links between possible keepers decide that, and slow ones count only for the registry.
-// C9 a term that needs slow links is not given up for a link that looks better for a moment, as a lossy one does. Its keepers
-//    protect the head (promises K11).
-// C10 a head begins no term for the sake of a peer that does not answer it at present.
-// C11 once it has sealed a majority, the head can commit nothing more. It then counts the head as gone, even if the head
-//    answers pings or an old confirmation arrives late. So an attempt that fails after its seals is soon followed by another.
-// C12 (guarantees R7) it continues the longest copy only if no longer one can have been committed. A damaged copy is no
+// C8 (guarantees R7) it continues the longest copy only if no longer one can have been committed. A damaged copy is no
 //    witness for that, so the candidate then waits for more answers, or for the repair of that copy.
 
 import type { Env } from '../env.ts'
@@ -79,7 +72,7 @@ export interface CandidateOwner {
   chooseKeepers(table: RegistryTable, avoid: ReadonlySet<StoreId>): readonly Keeper[]
   /** It has good links to a majority of those. */
   isWellLinked(state: RegistryState): boolean
-  /** As far as known here it is dead, or left. An opinion: nothing but a wait depends on it. */
+  /** The link to it is down. Only waiting depends on this, never safety. */
   isGone(peer: PeerId): boolean
   /**
    * Blocks of that registry log are about to come into this store, whether it is a keeper or not. Calls `then` once
@@ -115,7 +108,6 @@ export class Candidate {
   /** Logs to which this peer wrote snapshots. It may find its own successor accepted under a later ballot. */
   readonly #written = new Map<LogKey, number>()
   readonly #slow = new Set<StoreId>()
-  #hasStoppedHead = false
 
   constructor(env: Env, pointers: PointerStore, follower: Follower, owner: CandidateOwner) {
     this.#env = env
@@ -127,11 +119,6 @@ export class Candidate {
 
   get active(): boolean {
     return this.#state.kind !== 'idle'
-  }
-
-  /** It has sealed a majority of the present term's keepers (C11). */
-  get hasStoppedHead(): boolean {
-    return this.#hasStoppedHead
   }
 
   /** The length of the snapshot that this peer wrote to that log, if it did. */
@@ -189,7 +176,6 @@ export class Candidate {
     this.#waitUntil = 0
     this.#failures = 0
     this.#rivals.reset()
-    this.#hasStoppedHead = false
   }
 
   handle(from: PeerId, message: LogMessage): void {
@@ -294,7 +280,7 @@ export class Candidate {
   #askToSeal({ peer, store }: Keeper, { answers, ballot, force }: Sealing, pointer: Pointer): void {
     const { key: log, term: order } = pointer
     const isDeciding = decides([...answers.values(), {}], pointer.keepers.length)
-    const isFinal = answers.has(store) && answers.get(store)?.owed === undefined // C12
+    const isFinal = answers.has(store) && answers.get(store)?.owed === undefined // C8
     if (isFinal || (peer === this.#env.self && !isDeciding)) return // C5
     this.#env.send(peer, { kind: 'seal', log, store, order, ballot, registry: true, force })
   }
@@ -310,12 +296,11 @@ export class Candidate {
     const own = pointer.keepers.find(({ peer }) => peer === this.#env.self)
     if (own && !state.answers.has(own.store)) this.#askToSeal(own, state, pointer)
     if (!decides(answers, pointer.keepers.length)) return
-    this.#hasStoppedHead = true
     const accepted = answers
       .flatMap((answer) => (answer.accepted ? [answer.accepted] : []))
       .sort((a, b) => compareBallots(b.ballot, a.ballot))[0]
     if (accepted) return this.#propose(state.ballot, accepted.successor)
-    if (!coversAcknowledged(answers, pointer.keepers.length)) return // C12
+    if (!coversAcknowledged(answers, pointer.keepers.length)) return // C8
     const best = answers.reduce((longest, answer) => (answer.length > longest.length ? answer : longest))
     const holder = pointer.keepers.find((keeper) => keeper.store === best.store)?.peer ?? from
     const { ballot } = state

@@ -1,21 +1,17 @@
 import { expect, test } from 'vitest'
 import { bootId, peerId } from '../ids.ts'
 import { Reach } from '../membership/reach.ts'
+import type { Verdict } from '../membership/verdict.ts'
 import { CutOffHosts } from './cut-off.ts'
 
-function isCutOff(keepersAnswer: boolean): boolean {
+/** Whether the head recovers a host that has lacked links to some of its replicas `a` and `b` for `ms`. */
+function isRecovered(unreached: string[], verdicts: Record<string, Partial<Verdict>>, ms = 1000): boolean {
   const boot = bootId(peerId('host'), '1')
-  const keepers = [
-    { peer: 'host', liveness: 'alive', unreached: ['a', 'b'] },
-    { peer: 'a', liveness: 'suspect' },
-    { peer: 'b', liveness: 'suspect' },
-  ]
-  const env = { now: 0, self: 'head', reaches: () => true }
+  const keepers = [{ peer: 'host', unreached }, { peer: 'a' }, { peer: 'b' }]
+  const env = { now: 0 }
   const membership = {
-    get: (peer: string) => keepers.find((keeper) => keeper.peer === peer),
     reach: () => new Reach(keepers as never),
-    isGone: () => false,
-    asks: () => keepersAnswer,
+    verdict: (peer: string) => ({ peer: 'good', link: 'good', isStable: true, ...verdicts[peer] }),
   }
   const plan = { homes: () => ({ betterFor: () => 'a' }) }
   const state = {
@@ -24,11 +20,22 @@ function isCutOff(keepersAnswer: boolean): boolean {
   }
   const hosts = new CutOffHosts({ env, membership, plan } as never)
   hosts.has(state as never, boot)
-  env.now = 1000
+  env.now = ms
   return hosts.has(state as never, boot)
 }
 
 test('a host without links to its suspect keepers is cut off only if they answer the head', () => {
-  expect(isCutOff(true)).toBe(true)
-  expect(isCutOff(false)).toBe(false)
+  const answering = { isStable: false }
+  const silent = { isStable: false, link: 'degraded' } as const
+  expect(isRecovered(['a', 'b'], { a: answering, b: answering })).toBe(true)
+  expect(isRecovered(['a', 'b'], { a: silent, b: silent })).toBe(false)
+})
+
+test('a replica that is down does not count towards the quorum of a host', () => {
+  expect(isRecovered(['a'], {})).toBe(false)
+  expect(isRecovered(['a'], { b: { peer: 'down', link: 'down', isStable: false } })).toBe(true)
+})
+
+test('a host gets a moment for its other links when a partition heals', () => {
+  expect(isRecovered(['a', 'b'], {}, 200)).toBe(false)
 })

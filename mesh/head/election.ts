@@ -25,7 +25,7 @@ export class Election {
     this.#parts = parts
   }
 
-  /** Forgets its doubts about the head: there is another one, or this peer did not listen. */
+  /** Restarts the election timer, after a change of head or a stall of this peer. */
   reset(): void {
     this.#writerGone = undefined
   }
@@ -37,7 +37,7 @@ export class Election {
     if (head.sealed) return candidate.campaign('consent')
     if (head.writing) return
     // A peer that is cut off hears no head, and cannot be one.
-    if (membership.reach().isCutOff(env.self)) return this.reset()
+    if (membership.verdict(env.self).peer === 'degraded') return this.reset()
     const { gone, force } = this.#absence(pointer.writer)
     if (!gone) this.#writerGone = undefined
     else if (this.#writerGone?.writer !== pointer.writer)
@@ -51,17 +51,16 @@ export class Election {
   }
 
   #absence(writer: BootId): { gone: boolean; force: Force } {
-    const { env, membership, candidate } = this.#parts
-    const peer = peerOfBoot(writer)
-    const member = membership.get(peer)
-    const speaks = env.connected.get(peer) === writer
-    const newer = peer === env.self || (member !== undefined && member.boot !== writer && !speaks)
-    if (newer) return { gone: true, force: 'newer-boot' }
-    if (membership.hasEnded(writer)) return { gone: true, force: 'refused' }
-    if (membership.reach().isCutOff(peer)) return { gone: true, force: 'cut-off' }
-    const isDown = membership.isGone(peer)
-    // A head whose log is sealed commits nothing, even if it answers (candidate C11).
-    return { gone: isDown || candidate.hasStoppedHead, force: 'none' }
+    const { env, membership } = this.#parts
+    const id = peerOfBoot(writer)
+    const { peer, cause, boot } = membership.verdict(id)
+    // After its own start, this peer waits for the head's time-out.
+    if (cause === 'unknown') return { gone: false, force: 'none' }
+    const hasRestarted = id === env.self || (boot !== writer && env.connected.get(id) !== writer)
+    if (hasRestarted) return { gone: true, force: 'newer-boot' }
+    if (cause === 'exited' && boot === writer) return { gone: true, force: 'refused' }
+    if (peer === 'degraded') return { gone: true, force: 'cut-off' }
+    return { gone: peer === 'down', force: 'none' }
   }
 
   /** The number of live peers with a lower ID that may lead. */

@@ -45,15 +45,12 @@ export class Leadership {
     this.#owner = owner
     const candidateOwner: CandidateOwner & RescueOwner = {
       chooseKeepers: (table, avoid) => {
-        const without = new Set([...avoid, ...plan.silentStores(table)])
-        const keepers = plan.registryKeepers(table, pointers.current?.keepers ?? [], without)
-        // In a mesh with a single copy, and nobody in its table who can keep that, the candidate's own store is what there is.
+        const keepers = plan.registryKeepers(table, pointers.current?.keepers ?? [], avoid)
+        // If the registry has one copy and no member can store it, the candidate stores it itself.
         return keepers.length > 0 ? keepers : [{ peer: env.self, store: env.store }]
       },
-      // Silence does not count here: on slow machines, everybody is silent for a moment.
       isWellLinked: (state) => plan.isWellLinked(state, pointers.current?.keepers ?? []),
-      // Its stream may be open still: that of a frozen process, or of a cable that was pulled.
-      isGone: (peer) => membership.isGone(peer) || !plan.canUseLink(peer),
+      isGone: (peer) => membership.verdict(peer).link === 'down',
       hearsHead: () => this.hearsHead,
       holds: (log, term, then) => logs.hold(log, 'registry', term, then),
       chosen: (log, length) => this.#chosen(log, length),
@@ -84,9 +81,10 @@ export class Leadership {
   get hearsHead(): boolean {
     const { follower, membership } = this.#parts
     const { writer, hearsHead } = follower
-    // Its last messages may be read, or passed on, after its end.
-    const hasEnded = writer && membership.isGone(peerOfBoot(writer)) && membership.hasEnded(writer)
-    return hearsHead && !hasEnded
+    if (!writer || !hearsHead) return hearsHead
+    // Its last heartbeats may arrive after it has exited.
+    const { boot, cause } = membership.verdict(peerOfBoot(writer))
+    return boot !== writer || cause !== 'exited'
   }
   /** The copies of the registry that are behind. Only the head knows. */
   get behind(): Head['behind'] {
@@ -96,7 +94,7 @@ export class Leadership {
   recoveries(): ReadonlyMap<BootId, WaitingRecovery> {
     return this.#steward.waiting()
   }
-  /** Why nobody may give up what is missing of a boot; loss.ts. */
+  /** Why the loss of a boot's data cannot be accepted; see loss.ts. */
   lossRefusal(state: RegistryState, boot: BootId): string | null | undefined {
     return this.#steward.lossRefusal(state, boot)
   }
@@ -192,7 +190,7 @@ export class Leadership {
     this.#steward.reset()
   }
 
-  /** There is a newer log, which ends all that belonged to the one before. */
+  /** A newer registry log was chosen. Ends all work of the previous term. */
   moved(pointer: Pointer, before: Pointer | undefined): void {
     const { env, pointers, follower } = this.#parts
     this.#rescue.reset()
@@ -226,7 +224,7 @@ export class Leadership {
     this.#steward.touch()
   }
 
-  /** `stalled`: this peer did not listen, so it knows nothing against the head. */
+  /** `stalled`: this peer's event loop was blocked, so missing heartbeats say nothing about the head. */
   tick(stalled: boolean): void {
     this.#candidate.tick()
     this.#rescue.tick()

@@ -3,7 +3,6 @@
 import type { Env } from '../env.ts'
 import { type BootId, peerOfBoot } from '../ids.ts'
 import type { Keeper } from '../log-types.ts'
-import { isLost } from '../membership/facts.ts'
 import type { Membership } from '../membership/membership.ts'
 import { majority } from '../quorum.ts'
 import { journalsOf } from '../registry/recover.ts'
@@ -31,8 +30,8 @@ export function lossRefusal(state: RegistryState, boot: BootId, parts: LossParts
     return 'it is being recovered without loss at this moment. Run "mesh reports" in a few seconds'
   }
   if (entry.status !== 'dead') {
-    const member = membership.get(peerOfBoot(boot))
-    const isHere = member?.boot === boot && !isLost(member.liveness)
+    const verdict = membership.verdict(peerOfBoot(boot))
+    const isHere = verdict.boot === boot && (verdict.peer !== 'down' || verdict.cause === 'silent')
     return isHere ? 'it is not lost. Its peer is here, and needs no recovery' : undefined
   }
   const journals = journalsOf(state, boot)

@@ -46,7 +46,7 @@ function planWith({ unreached = [] as readonly PeerId[], link = boot(far) }) {
       get: (id: PeerId) => members.find(({ peer }) => peer === id),
       reach: () => new Reach(members),
       hasWrongClock: () => false,
-      isShaky: () => false,
+      verdict: (id: PeerId) => ({ peer: 'good', link: 'good', boot: boot(id) }),
     } as never,
     { head } as never,
   )

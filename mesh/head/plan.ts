@@ -1,4 +1,4 @@
-// Derives the candidates for keepers.ts and hosts.ts from the registry and the view. Only the head plans, and a plan
+// Derives the candidates for keepers.ts and hosts.ts from the registry and the health verdicts. Only the head plans, and a plan
 // counts only once it is committed.
 
 import { hasMethod, versionAt } from '../abilities.ts'
@@ -6,6 +6,7 @@ import type { Env } from '../env.ts'
 import { type ActorKey, type BootId, type LogKey, type PeerId, type StoreId, typeOfActor } from '../ids.ts'
 import type { JournalClass, Keeper } from '../log-types.ts'
 import type { Membership } from '../membership/membership.ts'
+import type { Verdict } from '../membership/verdict.ts'
 import { namesOf } from '../peer-names.ts'
 import { areSameKeepers, canKeepNow, isAmong, keyIdsOf, withAbsent } from '../placement/candidates.ts'
 import { isOpen, suits } from '../placement/fit.ts'
@@ -62,29 +63,25 @@ export class Plan {
     }))
   }
 
-  #isHere(peer: PeerId, patienceMs: number): boolean {
-    if (peer === this.#env.self) return true
-    const member = this.#membership.get(peer)
-    if (!member) return false
-    // A link to another boot proves nothing about this one, or about its disk.
-    if (member.liveness === 'alive' || member.liveness === 'suspect')
-      return this.#env.connected.get(peer) === member.boot || patienceMs > 0
-    return member.liveness !== 'left' && this.#env.now - member.since < patienceMs
-  }
-
   /** `away`: it still counts as present, but gets nothing new meanwhile. */
   #presence(
     { peer, store, leaving }: PeerEntry,
     patienceMs: number,
   ): Pick<KeeperCandidate, 'live' | 'away' | 'stopping'> {
-    const live = this.#isHere(peer, patienceMs) && this.#hasStore(peer, store)
-    const away = live && !this.#isHere(peer, 0)
+    const verdict = this.#membership.verdict(peer)
+    const isUp = verdict.peer !== 'down'
+    // A bad link will do, because a slow copy is better than none. A link to another boot says nothing about this disk.
+    const isConnected = isUp && (peer === this.#env.self || this.#env.connected.get(peer) === verdict.boot)
+    const awayMs = isUp ? 0 : this.#env.now - verdict.since
+    const mayReturn = verdict.cause !== 'left' && awayMs < patienceMs
+    const live = (isConnected || mayReturn) && this.#hasStore(peer, store)
+    const away = live && !isConnected
     return leaving ? { live: false, stopping: live && !away } : { live, away }
   }
 
   /**
-   * Whether the peer still has that store. If it returned with another disk, it keeps nothing under the old store's name.
-   * Nor does it with a torn copy, which waits for a head: no term may wait for it in turn.
+   * Whether the peer still runs on that store. A torn copy does not count: it answers only after a head has admitted it,
+   * so a term that waited for it would deadlock.
    */
   #hasStore(peer: PeerId, store: StoreId): boolean {
     if (peer === this.#env.self) return store === this.#env.store && this.#env.copied !== 'torn'
@@ -130,14 +127,19 @@ export class Plan {
     return reached.filter(({ live, canKeep }) => live && canKeep).length > 1 ? reached : candidates
   }
 
-  /** Slow links count only for the registry (candidate C8). A journal would wait for them at every write. */
+  /** Candidates for the registry. Unlike a journal, it uses a link that is reported as slow if the verdict allows that. */
   #usable(candidates: readonly KeeperCandidate[]): readonly KeeperCandidate[] {
-    return this.#reachedBy(this.#env.self, candidates, (peer) => this.canUseLink(peer))
+    const { self } = this.#env
+    const reach = this.#membership.reach()
+    return this.#reachedBy(
+      self,
+      candidates,
+      (peer) => !reach.areApart(self, peer) || this.#link(peer) === 'good',
+    )
   }
 
-  /** Whether this peer's link to it works, or is slow but needed for the registry (candidate C8). */
-  canUseLink(peer: PeerId): boolean {
-    return !this.#membership.reach().areApart(this.#env.self, peer) || this.#membership.isSlowButNeeded(peer)
+  #link(peer: PeerId): Verdict['link'] {
+    return this.#membership.verdict(peer).link
   }
 
   /** For each journal: why it should continue in a new one, or false. */
@@ -149,7 +151,7 @@ export class Plan {
     }
   }
 
-  /** The archives that should have other keepers, with those. */
+  /** Each archive that needs other replicas, with its new replica set. */
   *rekeeping(
     state: RegistryState,
     ofRegistry: readonly Keeper[],
@@ -236,13 +238,16 @@ export class Plan {
     return next.length === 0 || worse || same ? false : reason
   }
 
+  /** The replicas of the next term. It prefers peers with good links whose stores are not in `avoid`. */
   registryKeepers(
     state: RegistryState,
     current: readonly Keeper[],
-    avoid: ReadonlySet<string>,
+    avoid: ReadonlySet<string> = new Set(),
   ): readonly Keeper[] {
     const candidates = this.#usable(this.#keeperCandidates(state, 0)).map((candidate) =>
-      avoid.has(candidate.store) ? { ...candidate, live: false } : candidate,
+      avoid.has(candidate.store) || this.#link(candidate.peer) !== 'good'
+        ? { ...candidate, live: false }
+        : candidate,
     )
     return chooseRegistryKeepers({ ...this.#sizes(state), candidates, current, head: this.#env.self })
   }
@@ -256,8 +261,8 @@ export class Plan {
   registryNeedsChange(state: RegistryState, current: readonly Keeper[]): boolean {
     const all = this.#keeperCandidates(state, this.#env.settings.keeperLostAfterMs)
     if (!this.#needsChange(state, this.#usable(all), current)) return false
-    // A peer that would not be chosen for the new term is no reason to begin one (candidate C10).
-    return !areSameKeepers(this.registryKeepers(state, current, new Set(this.silentStores(state))), current)
+    // A term with the same replicas would change nothing.
+    return !areSameKeepers(this.registryKeepers(state, current), current)
   }
 
   /**
@@ -274,7 +279,8 @@ export class Plan {
 
   #mayBeRunning(state: RegistryState, peer: PeerId): boolean {
     const { boot, leaving } = state.peers.get(peer)!
-    const isGone = this.#membership.isGone(peer) && this.#isPresentBoot(peer, boot)
+    const verdict = this.#membership.verdict(peer)
+    const isGone = verdict.peer === 'down' && verdict.boot === boot
     return state.boots.get(boot)?.status === 'live' && !isGone && !leaving
   }
 
@@ -288,31 +294,20 @@ export class Plan {
   }
 
   /**
-   * Whether a majority of the next term's keepers answers at present, and all that it would grow by. Until they have
-   * the snapshot, nobody can commit anything. So a head that works does not begin a term that may have to wait.
+   * Whether this peer has good links to a majority of the next term's replicas, or to all if their number grows.
+   * Nothing commits until they have the snapshot, so a working head does not risk a term without that.
    */
   isTermPossible(state: RegistryState, current: readonly Keeper[]): boolean {
-    const next = this.registryKeepers(state, current, new Set())
+    const next = this.registryKeepers(state, current)
     const needed = next.length > current.length ? next.length : majority(next.length)
-    return next.filter(({ peer }) => this.#answers(peer)).length >= needed
+    return next.filter(({ peer }) => this.#link(peer) === 'good').length >= needed
   }
 
-  /** Whether this peer has good links to a majority of the next term's keepers (candidate C6). */
+  /** Whether this peer has working links to a majority of the next term's keepers (candidate C6). */
   isWellLinked(state: RegistryState, current: readonly Keeper[]): boolean {
-    const next = this.registryKeepers(state, current, new Set())
-    const linked = next.filter(({ peer }) => this.#env.reaches(peer) && this.canUseLink(peer))
+    const next = this.registryKeepers(state, current)
+    const linked = next.filter(({ peer }) => this.#link(peer) !== 'down')
     return next.length <= 1 || linked.length >= majority(next.length)
-  }
-
-  /** Stores of peers that left the last ping unanswered: who has to begin a term does not wait for them. */
-  silentStores(state: RegistryState): readonly StoreId[] {
-    return [...state.peers.values()].flatMap(({ peer, store }) => (this.#answers(peer) ? [] : store))
-  }
-
-  #answers(peer: PeerId): boolean {
-    const boot = this.#env.connected.get(peer)
-    if (peer === this.#env.self || this.#membership.isSlowButNeeded(peer)) return true
-    return boot !== undefined && this.#membership.asks(boot)
   }
 
   /**
@@ -367,7 +362,6 @@ export class Plan {
   }
 
   #hostCandidates(state: RegistryState): HostCandidate[] {
-    const reach = this.#membership.reach()
     return [...state.peers.values()].map((entry) => ({
       boot: entry.boot,
       peer: entry.peer,
@@ -378,21 +372,19 @@ export class Plan {
       ...keyIdsOf(entry),
       canHost: entry.canHost,
       leaving: entry.leaving,
-      live:
-        this.#isHere(entry.peer, 0) &&
-        !reach.areApart(this.#follower.head ?? this.#env.self, entry.peer) &&
-        !reach.isCutOff(entry.peer) &&
-        this.#isPresentBoot(entry.peer, entry.boot) &&
-        state.boots.get(entry.boot)?.status === 'live',
+      live: this.#mayOwn(entry) && state.boots.get(entry.boot)?.status === 'live',
       hasWrongClock: this.#membership.hasWrongClock(entry.boot),
-      shaky: this.#membership.isShaky(entry.peer),
+      shaky: this.#link(entry.peer) === 'degraded',
       head: entry.peer === this.#follower.head,
       occupancy: state.actors.at(entry.boot),
     }))
   }
 
-  #isPresentBoot(peer: PeerId, boot: BootId): boolean {
-    return peer === this.#env.self ? boot === this.#env.boot : this.#membership.get(peer)?.boot === boot
+  /** An owner needs a fast link to the head, which opens its journals. */
+  #mayOwn(entry: PeerEntry): boolean {
+    const { peer, link, boot } = this.#membership.verdict(entry.peer)
+    if (boot !== entry.boot || peer !== 'good' || link === 'down') return false
+    return !this.#membership.reach().areApart(this.#follower.head ?? this.#env.self, entry.peer)
   }
 
   /** Peers that keep the newest journal with the actor's state, and can load it without a transfer. */

@@ -34,6 +34,7 @@ const REGISTRY_GROWTH = 2
 
 const CUT_OFF = 'its peer has no working link to most of its keepers'
 const STARTED_AGAIN = 'its peer started again'
+const DEAD = 'its peer is dead'
 const LEFT = 'its peer left'
 const EXPELLED = 'its peer was expelled'
 const LOSS_ACCEPTED = 'the loss of its missing copies was accepted'
@@ -58,7 +59,7 @@ export class Steward {
   readonly #offers = new Map<PeerId, { at: number; count: number }>()
   /** For each reader, until when it needs journals that are otherwise unneeded. */
   readonly #readers = new Map<string, number>()
-  /** The change of the key whose data this peer found all written again, and the term in which it did. */
+  /** The key rotation whose data is fully re-encrypted, and the term in which this peer noticed that. */
   #rewritten: (KeyChange & { readonly term: number }) | undefined
   /** Since when this peer has worked as head without a break. A compaction begins a new term, but is no break. */
   #workingSince = 0
@@ -87,7 +88,7 @@ export class Steward {
     this.#dirty = true
   }
 
-  /** Peers that are leaving wait for the journals that they keep, so none is kept for longer than somebody reads it. */
+  /** A reader's lease on all journals. It expires, because leaving peers wait until their journals are retired. */
   keepJournals({ by, ms }: { readonly by: string; readonly ms: number }): void {
     this.#readers.set(by, this.#parts.env.now + ms)
     this.touch()
@@ -290,27 +291,22 @@ export class Steward {
     { boot, status, lossAccepted }: BootEntry,
   ): { cause: string; force: Force } | undefined {
     const { env, membership } = this.#parts
-    const peer = peerOfBoot(boot)
     if (lossAccepted) return { cause: LOSS_ACCEPTED, force: 'newer-boot' }
     if (status === 'superseded') return { cause: this.#cause(boot), force: 'newer-boot' }
     if (boot === env.boot) return undefined
-    const member = membership.get(peer)
-    if (!member) {
+    const verdict = membership.verdict(peerOfBoot(boot))
+    if (verdict.boot === undefined) {
       const waited = env.now - this.#workingSince >= env.settings.absentPeerGraceMs
       return waited
         ? { cause: 'the head has not heard from its peer since it took over', force: 'none' }
         : undefined
     }
-    // A boot that the registry has never heard of is newer than all that it knows. An older one is only old news.
-    if (member.boot !== boot && !state.boots.has(member.boot))
-      return { cause: STARTED_AGAIN, force: 'newer-boot' }
-    if (member.liveness === 'busy') return undefined
-    if (member.liveness === 'dead') {
-      const hasEnded = membership.hasEnded(boot)
-      if (!hasEnded && !membership.isSurelyDead(peer)) return undefined
-      return { cause: 'its peer is dead', force: hasEnded ? 'refused' : 'none' }
-    }
-    if (member.liveness === 'left') return { cause: LEFT, force: 'consent' }
+    // A boot that the registry does not list is a newer one. If it is listed, the membership is merely behind.
+    if (!state.boots.has(verdict.boot)) return { cause: STARTED_AGAIN, force: 'newer-boot' }
+    if (verdict.cause === 'silent') return undefined
+    if (verdict.cause === 'left') return { cause: LEFT, force: 'consent' }
+    if (verdict.cause === 'exited' && verdict.boot === boot) return { cause: DEAD, force: 'refused' }
+    if (verdict.peer === 'down') return { cause: DEAD, force: 'none' }
     if (this.#cutOff.has(state, boot)) return { cause: CUT_OFF, force: 'cut-off' }
     return undefined
   }
@@ -335,7 +331,7 @@ export class Steward {
     }
   }
 
-  /** Its peer is back after a time without a head. Its admission is about to say whether the end was planned (recover E2). */
+  /** The peer restarted while there was no head. Wait for its admission, which says whether the stop was planned (recover E2). */
   #mayExplainItself(boot: BootId): boolean {
     const { env, follower, head } = this.#parts
     const isEarly = env.now - head.startedAt < env.settings.headTimeoutMs
@@ -345,12 +341,14 @@ export class Steward {
   }
 
   /**
-   * If a whole mesh is stopped, its last peers have no majority to which they could say so. One that has not been heard
-   * of since then may be among them.
+   * When a whole mesh shuts down, its last peers have no quorum to record their planned stop. So a peer that has not
+   * been seen since does not count as crashed.
    */
   #isNoCrash(boot: BootId, cause: string): boolean {
     const { follower, membership } = this.#parts
-    const isUnheard = follower.state?.boots.get(boot)?.status === 'live' && !membership.get(peerOfBoot(boot))
+    const isUnheard =
+      follower.state?.boots.get(boot)?.status === 'live' &&
+      membership.verdict(peerOfBoot(boot)).cause === 'unknown'
     return isUnheard || cause === LEFT || cause === EXPELLED
   }
 
@@ -360,10 +358,9 @@ export class Steward {
     if (entry?.lossAccepted) return LOSS_ACCEPTED
     if (follower.state && isExpelled(follower.state, peerOfBoot(boot))) return EXPELLED
     if (entry?.status === 'superseded') return STARTED_AGAIN
-    const member = membership.get(peerOfBoot(boot))
-    if (member?.liveness === 'left') return LEFT
-    if (member?.liveness !== 'alive') return 'its peer is dead'
-    return member.boot === boot ? CUT_OFF : STARTED_AGAIN
+    const verdict = membership.verdict(peerOfBoot(boot))
+    if (verdict.peer === 'down') return verdict.cause === 'left' ? LEFT : DEAD
+    return verdict.boot === boot ? CUT_OFF : STARTED_AGAIN
   }
 
   #assignHomeless(state: RegistryState): void {
@@ -379,8 +376,10 @@ export class Steward {
 
   /** Moves all of them at once: they cannot work where they are. */
   #moveMisplaced(state: RegistryState): void {
-    const reach = this.#parts.membership.reach()
-    const cutOff = [...state.boots.keys()].filter((boot) => reach.isCutOff(peerOfBoot(boot)))
+    const { membership } = this.#parts
+    const cutOff = [...state.boots.keys()].filter(
+      (boot) => membership.verdict(peerOfBoot(boot)).peer === 'degraded',
+    )
     const areAnyCutOff = cutOff.some((boot) => state.actors.at(boot).load > 0)
     const misplaced = (areAnyCutOff ? [...state.actors.values()] : state.actors.unusual()).filter(
       (actor) =>
@@ -448,7 +447,8 @@ export class Steward {
   #rekeepArchives(state: RegistryState): void {
     const { env, head, plan, membership } = this.#parts
     const isEarly = env.now - this.#workingSince < env.settings.keeperLostAfterMs
-    if (isEarly && [...state.peers.keys()].some((peer) => !membership.get(peer))) return
+    if (isEarly && [...state.peers.keys()].some((peer) => membership.verdict(peer).cause === 'unknown'))
+      return
     // The size is unknown here. Without one, the next host of these actors copies them out.
     for (const journal of plan.stranded(state))
       this.#issue(`archive ${journal}`, { kind: 'archive', journal, bytes: 0 })
@@ -501,28 +501,23 @@ export class Steward {
     const { env, head, membership } = this.#parts
     const leaving = this.#isLeaving(state)
     // It may be head because the peer with the lowest ID could not continue.
-    if (!leaving && env.now - head.startedAt < env.settings.handOverAfterMs) return undefined
-    const reach = membership.reach()
-    const [next] = membership
-      .members()
-      .filter(({ peer, liveness, boot }) => {
-        const entry = state.peers.get(peer)
-        return (
-          peer !== env.self &&
-          liveness === 'alive' &&
-          entry?.boot === boot &&
-          !entry.leaving &&
-          mayLead(entry) &&
-          env.isHost(peer) &&
-          env.connected.get(peer) === boot &&
-          !reach.isCutOff(peer)
-        )
+    if (!leaving && env.now - head.startedAt < env.settings.membership.holdDownMs) return undefined
+    const able = [...state.peers.values()]
+      .filter(
+        (entry) => entry.peer !== env.self && !entry.leaving && mayLead(entry) && env.isHost(entry.peer),
+      )
+      .flatMap(({ peer: id, boot }) => {
+        const verdict = membership.verdict(id)
+        return verdict.boot === boot && verdict.peer === 'good' && verdict.link !== 'down'
+          ? { id, ...verdict }
+          : []
       })
-      .sort((one, other) => compareIds(one.peer, other.peer))
-    if (!next || leaving) return next?.peer
-    // Wait until the lowest peer is stable, so that the head does not change twice.
-    const isStable = env.now - next.since >= env.settings.handOverAfterMs
-    return isStable && compareIds(next.peer, env.self) < 0 ? next.peer : undefined
+      .sort((one, other) => compareIds(one.id, other.id))
+    const [lowest] = able
+    if (leaving) return (able.find(({ link }) => link === 'good') ?? lowest)?.id
+    // Wait for the lowest peer even if another is ready, so that the head does not change twice.
+    const isReady = lowest?.isStable && lowest.link === 'good'
+    return isReady && compareIds(lowest.id, env.self) < 0 ? lowest.id : undefined
   }
 
   #offerHead(state: RegistryState, next: PeerId): void {
@@ -531,7 +526,7 @@ export class Steward {
     const { at, count } = this.#offers.get(next) ?? { at: Number.NEGATIVE_INFINITY, count: 0 }
     const patience = this.#isLeaving(state)
       ? env.settings.headTimeoutMs
-      : env.settings.handOverAfterMs * 2 ** Math.min(count, 8)
+      : env.settings.membership.holdDownMs * 2 ** Math.min(count, 8)
     if (env.now - at < patience) return
     this.#offers.set(next, { at: env.now, count: count + 1 })
     env.send(next, { kind: 'offer', log: follower.log })

@@ -25,7 +25,7 @@ export interface PromisesOwner {
   /** This store has given its promise to a ballot. */
   promised(log: LogKey, ballot: Ballot): void
   /**
-   * The writer of that log answers this peer in time, or is a head that needs slow links (candidate C9). Also asks the writer
+   * The writer of that log answers this peer in time, or is a head that needs slow links (verdict.ts). Also asks the writer
    * again, because its last answer may be old.
    */
   reachesWriter(log: LogKey): boolean

@@ -17,6 +17,11 @@ export class MembershipEnv {
     this.random = random
   }
 
+  /** Whether the hold-down time since that moment is still running. */
+  isHeldDown(since = Number.NEGATIVE_INFINITY): boolean {
+    return this.now - since < this.settings.holdDownMs
+  }
+
   emit(effect: MembershipEffect): void {
     this.#effects.push(effect)
   }

@@ -8,7 +8,7 @@
 import type { BootId, PeerId } from '../ids.ts'
 import type { MembershipEnv } from './env.ts'
 import { LinkQuality } from './link-quality.ts'
-import { DEAD_LINK_MS, MAX_UNREACHED, NEVER_REACHED_MS, SHAKY_MS, UNREACHED_MS } from './settings.ts'
+import { DEAD_LINK_MS, MAX_UNREACHED, NEVER_REACHED_MS, UNREACHED_MS } from './settings.ts'
 import type { Table } from './table.ts'
 import type { Fact, RelayedPeer } from './types.ts'
 
@@ -25,7 +25,7 @@ export class Links {
   readonly #env: MembershipEnv
   readonly #table: Table
   readonly #owner: LinksOwner
-  /** Of links that left a ping unanswered a while ago. */
+  /** The quality of each link that has missed a ping recently. */
   readonly #doubtful = new Map<PeerId, LinkQuality>()
   /** The last link to each peer, and when it was made. */
   readonly #linked = new Map<PeerId, { readonly boot: BootId; readonly at: number }>()
@@ -37,7 +37,7 @@ export class Links {
   readonly #badAt = new Map<PeerId, number>()
   /** When each silent peer last seemed busy, unless it has answered since. */
   readonly #busyAt = new Map<PeerId, number>()
-  /** From when on live peers count as unreached that have no link to this one, or a bad one. */
+  /** For each live peer with a missing or bad link: the time from which it is reported as unreached. */
   #unreached: ReadonlyMap<PeerId, number> = new Map()
 
   constructor(env: MembershipEnv, table: Table, owner: LinksOwner) {
@@ -99,9 +99,9 @@ export class Links {
     return this.has(peer) && quality?.isBad === true && !quality.isSilent
   }
 
-  /** It was bad a moment ago. A lossy link often works well for a few pings. */
-  isShaky(peer: PeerId): boolean {
-    return this.#env.now - (this.#badAt.get(peer) ?? Number.NEGATIVE_INFINITY) < SHAKY_MS
+  /** It was bad within the hold-down time. A lossy link often works well for a few pings. */
+  wasBad(peer: PeerId): boolean {
+    return this.#env.isHeldDown(this.#badAt.get(peer))
   }
 
   /** The link did not bring an answer in time. */
@@ -171,7 +171,7 @@ export class Links {
       if (connected && this.#mayBeBusy(peer)) continue // L1
       const patienceMs =
         this.#linked.get(peer)?.boot === boot ? UNREACHED_MS * health.multiplier : NEVER_REACHED_MS
-      // A bad link is closed to make it anew: what it was known for then is not waited for again.
+      // A bad link stays reported while it is closed and redialled.
       if (this.isBad(peer)) unreached.set(peer, this.#badFrom(peer))
       else if (!connected) unreached.set(peer, this.#unreached.get(peer) ?? now + patienceMs)
     }
@@ -190,7 +190,7 @@ export class Links {
   /** If the link was bad only before the peer's death, it gets a moment to prove itself. */
   #badFrom(peer: PeerId): number {
     const { now } = this.#env
-    return this.isShaky(peer) ? now : (this.#unreached.get(peer) ?? now + UNREACHED_MS)
+    return this.wasBad(peer) ? now : (this.#unreached.get(peer) ?? now + UNREACHED_MS)
   }
 
   /** Forgets peers that are no members any more. */

@@ -287,11 +287,11 @@ test('a peer that fell silent with its relay gets time to return when the relay 
     { ...hidden, liveness: 'dead', by: a },
     fact('c', { liveness: 'dead', by: a }),
   )
-  expect(bench.machine.isSurelyDead(b)).toBe(true)
+  expect(bench.machine.verdict(b).cause).toBe('dead')
   bench.hear(firstFact('c', '2', 2000))
-  expect(bench.machine.isSurelyDead(b)).toBe(false)
+  expect(bench.machine.verdict(b).cause).not.toBe('dead')
   bench.run(2100, ['d'])
-  expect(bench.machine.isSurelyDead(b)).toBe(true)
+  expect(bench.machine.verdict(b).cause).toBe('dead')
 })
 
 test('who was wrong about one peer looks for the others again, once, before they are surely dead', () => {
@@ -302,17 +302,17 @@ test('who was wrong about one peer looks for the others again, once, before they
     fact('b', { liveness: 'dead', by: c }),
     fact('c', { liveness: 'dead', by: a }),
   )
-  expect(bench.machine.isSurelyDead(b)).toBe(true)
+  expect(bench.machine.verdict(b).cause).toBe('dead')
   bench.now = 1000
   bench.hear(fact('c', { incarnation: 1 }))
-  expect(bench.machine.isSurelyDead(b)).toBe(false)
+  expect(bench.machine.verdict(b).cause).not.toBe('dead')
   // Another one that comes and goes changes nothing.
   bench.hear(fact('c', { incarnation: 1, liveness: 'dead', by: a }))
   bench.now = 2500
   bench.hear(fact('c', { incarnation: 2 }))
   bench.run(600, ['d'])
-  expect(bench.machine.isSurelyDead(b)).toBe(true)
-  expect(bench.machine.isSurelyDead(c)).toBe(false)
+  expect(bench.machine.verdict(b).cause).toBe('dead')
+  expect(bench.machine.verdict(c).cause).not.toBe('dead')
 })
 
 describe('a link that carries nothing', () => {
@@ -346,13 +346,13 @@ describe('a link that carries nothing', () => {
     expect(relinked(effects)).toContainEqual({ type: 'relink', peer: b, boot: bBoot })
   })
 
-  test('stays shaky for a while after it works again', () => {
+  test('stays degraded for the hold-down time after it works again', () => {
     const bench = connectedTo('b', 'c')
     detoured(bench)
     bench.run(2000, ['b', 'c'])
-    expect([bench.machine.isShaky(b), bench.machine.isShaky(c)]).toEqual([true, false])
+    expect([bench.machine.verdict(b).link, bench.machine.verdict(c).link]).toEqual(['degraded', 'good'])
     bench.run(2000, ['b', 'c'])
-    expect(bench.machine.isShaky(b)).toBe(false)
+    expect(bench.machine.verdict(b).link).toBe('good')
   })
 
   test('counts as missing also while there is no other one yet', () => {

@@ -1,6 +1,6 @@
-// One peer's part in the membership protocol: who is there, who seems alive. Gossip spreads what changed, probes find
-// who fell silent, views exchanged on connect and now and then repair what gossip lost. All of it is opinion (types.ts);
-// nothing here ever makes anything safe (guarantees R8). Each of these has a file of its own; here is when they act.
+// The failure detector of one peer (SWIM with Lifeguard). Gossip spreads changes, probes find silent peers, and an exchange
+// of views repairs what gossip has lost. This file schedules those parts; verdict.ts sums up what they find.
+// Safety never depends on any of it (guarantees R8).
 //
 // M4 What a step sends is bounded by a constant, whatever the mesh's size; only views are as long as the table.
 // M5 No input can make a step throw.
@@ -22,7 +22,6 @@ import {
   NUDGE_MS,
   PROMPT_PROBERS,
   REPUBLISH_MS,
-  SHAKY_MS,
   SWEEP_MS,
 } from './settings.ts'
 import type { Table } from './table.ts'
@@ -34,6 +33,7 @@ import type {
   MembershipMessage,
   MembershipSettings,
 } from './types.ts'
+import { type Verdict, Verdicts } from './verdict.ts'
 import { View } from './view.ts'
 import { ViewExchange } from './view-exchange.ts'
 
@@ -60,12 +60,12 @@ export class Membership {
   readonly #exchange: ViewExchange
   readonly #rotation: Rotation
   readonly #prober: Prober
+  readonly #verdicts: Verdicts
   #reach: { readonly live: readonly Member[]; readonly reach: Reach } | undefined
   /** When a peer that seems gone was last told so. */
   readonly #nudged = new Map<PeerId, number>()
   #started = false
   #lateAt = Number.NEGATIVE_INFINITY
-  #lackedLinksAt = Number.NEGATIVE_INFINITY
   #nextProbeAt = 0
   #nextViewAt = 0
   #nextGreetAt = 0
@@ -99,6 +99,7 @@ export class Membership {
       relayed: (links) => this.#own.relayed(links),
     })
     this.#prober = new Prober(env, this.#view, this.#links)
+    this.#verdicts = new Verdicts(env, this.#view, this.#links, () => this.reach())
   }
 
   /** Everybody known, this peer included (always connected), sorted by peer ID. The same array until it changes. */
@@ -111,7 +112,7 @@ export class Membership {
     return this.#table.live()
   }
 
-  /** Who of them has no working link to whom. */
+  /** The links that live peers report as down or relayed. */
   reach(): Reach {
     const live = this.live()
     if (this.#reach?.live !== live) this.#reach = { live, reach: new Reach(live) }
@@ -122,20 +123,15 @@ export class Membership {
     return this.#table.get(peer)
   }
 
-  /** It is busy or dead, or has left: nothing should wait for it that others can do. */
+  /** The health of a peer, and of this peer's link to it. */
+  verdict(peer: PeerId): Verdict {
+    return this.#verdicts.of(peer)
+  }
+
+  /** It is known to be down, so no message is forwarded to it. */
   isGone(peer: PeerId): boolean {
-    const fact = this.#table.fact(peer)
-    return fact !== undefined && !isLive(fact.liveness)
-  }
-
-  /** Its process is gone, as this peer found out itself; of others that are dead only silence is known. */
-  hasEnded(boot: BootId): boolean {
-    return this.#view.hasEnded(boot)
-  }
-
-  /** It is dead, and this peer has no reason to doubt its own judgement. */
-  isSurelyDead(peer: PeerId): boolean {
-    return this.#view.isSurelyDead(peer)
+    const { cause } = this.verdict(peer)
+    return cause !== undefined && cause !== 'unknown'
   }
 
   /** That boot answers over its own link, in time. It is asked again, for its last answer may be old. */
@@ -144,24 +140,6 @@ export class Membership {
     if (fact?.boot !== boot || !this.#links.answers(fact) || this.#links.isBad(fact.peer)) return false
     this.#prober.start(fact)
     return true
-  }
-
-  /**
-   * The mesh has too few good links to have a head, or had a moment ago: a lossy link often works well for a few pings
-   * (candidate C9).
-   */
-  get lacksLinks(): boolean {
-    return this.#env.now - this.#lackedLinksAt < SHAKY_MS || this.reach().lacksLinks
-  }
-
-  /** The link to it is slow, but the mesh has too few better ones to have a head without it (candidate C8). */
-  isSlowButNeeded(peer: PeerId): boolean {
-    return this.#links.isSlow(peer) && this.lacksLinks
-  }
-
-  /** This peer's link to it was bad a moment ago. */
-  isShaky(peer: PeerId): boolean {
-    return this.#links.isShaky(peer)
   }
 
   /** That boot says that its wall clock is wrong (clocks W2). */
@@ -209,7 +187,7 @@ export class Membership {
     this.#own.publishAt(now)
   }
 
-  /** Whatever waited while this peer did not listen must not be held against others. Each stall counts once. */
+  /** Extends the time-outs by a stall of this peer's own event loop. Each stall counts once. */
   #noticeStall(): void {
     const { now, health } = this.#env
     const lateness = health.notice(now, Math.max(this.nextTickAt(), this.#lateAt))
@@ -290,7 +268,7 @@ export class Membership {
   #message(from: PeerId, message: MembershipMessage): void {
     switch (message.kind) {
       case 'view':
-        // Its sender's own fact is news; the rest of a view was news once, and is not told all over again.
+        // Only the sender's own fact is gossiped on. The rest of its view has been gossiped before.
         for (const fact of message.facts) this.#view.learn(fact, { from, spread: fact.peer === from })
         this.#exchange.heard(from, message.facts, message.reply)
         break
@@ -324,7 +302,7 @@ export class Membership {
     for (const fact of facts) this.#view.learn(fact, { from, spread: true })
   }
 
-  /** Who speaks while thought suspect, busy or dead is told so, and refutes. */
+  /** Tells a sender that it is considered suspect, busy or dead, so that it can refute that. */
   #nudge(peer: PeerId): void {
     const known = this.#table.fact(peer)
     if (known === undefined || known.liveness === 'alive' || known.liveness === 'left') return
@@ -348,7 +326,7 @@ export class Membership {
       this.#probeNext()
       this.#links.check()
       this.#links.renewDead()
-      if (this.reach().lacksLinks) this.#lackedLinksAt = now
+      this.#verdicts.tick()
     }
     if (this.#nextViewAt <= now) {
       this.#nextViewAt = now + ANTI_ENTROPY_MS * (0.5 + random())

@@ -28,6 +28,7 @@ export const defaultMembershipSettings: MembershipSettings = {
   indirectProbes: 3,
   suspicionMinMs: 1000,
   suspicionMaxMs: 2000,
+  holdDownMs: 3000,
   // Gossip is at most seconds old, a partition lasts minutes. A peer that was away longer returns through a new connection.
   forgetAfterMs: 600_000,
 }
@@ -61,9 +62,6 @@ export const LOOK_AGAIN_MS = 2000
 export const UNREACHED_MS = 1000
 /** …or after this time if there never was a link, because the first one takes longer on a busy machine. */
 export const NEVER_REACHED_MS = 5000
-
-/** For this long after its link was bad, a peer is the head's last choice as a home. */
-export const SHAKY_MS = 3000
 
 /**
  * The number of unreached peers in every ping, at 60 bytes each. A peer that is left out of one list has its own list,

@@ -107,6 +107,8 @@ export interface MembershipSettings {
   readonly suspicionMinMs: number
   /** …and at most this long when nobody does. */
   readonly suspicionMaxMs: number
+  /** A peer or link must work for this long before it is fully trusted, so that one that flaps does not move work around. */
+  readonly holdDownMs: number
   /** A dead or departed member is remembered this long, so that old gossip cannot revive it. */
   readonly forgetAfterMs: number
 }

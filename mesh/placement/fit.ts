@@ -15,7 +15,7 @@ export interface HostCandidate extends KeyIds {
   readonly boot: BootId
   readonly peer: PeerId
   readonly live: boolean
-  /** The link to it was bad a moment ago. */
+  /** The head's link to it is degraded. */
   readonly shaky?: boolean
   /** Methods that read the time would get a wrong one there. */
   readonly hasWrongClock?: boolean
