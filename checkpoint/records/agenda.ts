@@ -44,6 +44,12 @@ export interface Origin {
   readonly workflow?: readonly [id: string, key: string] | undefined
   /** Names its first attempt, from which its idempotency key follows. */
   readonly first?: string | undefined
+  /** Its name, if it was a call that its actor could not finish. */
+  readonly call?: string | undefined
+  /** The key of that call. */
+  readonly key?: CallKey | undefined
+  /** The ID of its last run, if that was interrupted. The calls of the next run follow from it, too (ADR 0051). */
+  readonly resumes?: CallId | undefined
 }
 
 /** What few sends have. */
@@ -195,6 +201,9 @@ const origin = object<Origin>({
   from: optional(text<ActorKey>()),
   alarm: optional(name),
   first: optional(name),
+  call: optional(name),
+  key: optional(callKey),
+  resumes: optional(callId),
   workflow: optional(tuple<readonly [string, string]>(name, name)),
 })
 const sendExtras = optional(

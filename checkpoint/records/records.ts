@@ -298,18 +298,8 @@ const slices = (body: Uint8Array, bytes: number): readonly Uint8Array[] =>
         body.subarray(n * bytes, (n + 1) * bytes),
       )
 
-function lineOf({
-  actor,
-  incarnation,
-  epoch,
-  sequence,
-  kind,
-  part,
-  parts,
-  bytes,
-  note,
-  tags,
-}: RecordPart): HeaderLine {
+function lineOf(record: RecordPart): HeaderLine {
+  const { actor, incarnation, epoch, sequence, kind, part, parts, bytes, note, tags } = record
   const line: HeaderLine = [
     actor,
     incarnation,

@@ -120,9 +120,10 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
     this.#note()
   }
 
-  /** The actor has replaced or removed the failed workflow with that key. */
+  /** The actor has replaced or removed the failed workflow with that key, or a repeat has taken over that call. */
   withdraw(key: string): void {
-    for (const letter of this.#all()) if (letter.origin.workflow?.[1] === key) this.#remove(letter)
+    for (const letter of this.#all())
+      if ((letter.origin.workflow?.[1] ?? letter.origin.call) === key) this.#remove(letter)
     this.#note()
   }
 
@@ -130,8 +131,9 @@ class DeadLetterStore extends Actor<State> implements BuiltInActor {
   retryWith(boot: BootId): void {
     const peer =
       [...(this.#around.mesh.registry?.peers.values() ?? [])].find((each) => each.boot === boot) ?? {}
-    const isBack = ({ code, target, method }: Letter): boolean =>
-      code === 'UNKNOWN_METHOD' && hasMethod(peer, typeOfActor(target), method)
+    // The caller of an unfinished call may be about to repeat it.
+    const isBack = ({ origin, code, target, method }: Letter): boolean =>
+      origin.call === undefined && code === 'UNKNOWN_METHOD' && hasMethod(peer, typeOfActor(target), method)
     const sent = this.#all().filter((letter) => isBack(letter) && this.#trySend(letter))
     for (const letter of sent) this.#remove(letter)
     this.#note()
@@ -216,11 +218,11 @@ const isSameAlarm = (a: FailedWork, b: FailedWork): boolean =>
   a.method === b.method &&
   Buffer.compare(a.args, b.args) === 0
 
-const kindOf = ({ alarm, workflow }: FailedWork['origin']): DeadLetter['kind'] =>
-  workflow ? 'workflow' : alarm === undefined ? 'send' : 'alarm'
+const kindOf = ({ alarm, workflow, call }: FailedWork['origin']): DeadLetter['kind'] =>
+  workflow ? 'workflow' : call ? 'call' : alarm === undefined ? 'send' : 'alarm'
 
 function noticeOf(count: number, { origin, target, method, cause }: Letter, isSecret: boolean): string {
-  const what = `${{ send: 'a send to', alarm: 'an alarm of', workflow: 'a workflow of' }[kindOf(origin)]} ${target}`
+  const what = `${{ call: 'an interrupted call to', send: 'a send to', alarm: 'an alarm of', workflow: 'a workflow of' }[kindOf(origin)]} ${target}`
   const which = count === 1 ? '1 dead letter:' : `${count} dead letters. The newest:`
   const why = isSecret ? '' : ` (${cause})`
   return `${which} ${what} failed for good in ${method.slice(0, 200)}${why}. "mesh dead-letters" lists, retries and drops them`.toWellFormed()
@@ -265,9 +267,20 @@ export class DeadLetters {
     if (mesh.registry?.actors.has(DEAD_LETTERS) !== true) return []
     const letters = (await call('list', [query], timeoutMs)) as readonly Letter[]
     return letters.map(
-      ({ id, origin: { from, alarm, workflow }, target, method, args, cause, code, attempts, runs, at }) => ({
+      ({
         id,
-        kind: kindOf({ alarm, workflow }),
+        origin: { from, alarm, workflow, call },
+        target,
+        method,
+        args,
+        cause,
+        code,
+        attempts,
+        runs,
+        at,
+      }) => ({
+        id,
+        kind: kindOf({ alarm, workflow, call }),
         ...nameOf(target),
         method,
         args: argumentsIn(args, makeRef),

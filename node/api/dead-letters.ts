@@ -2,11 +2,12 @@
 
 import type { ActorName } from './status.ts'
 
-/** A send, an alarm or a workflow that has failed for good. `type` and `name` are those of the actor whose method should have run. */
+/** Work that has failed for good. `type` and `name` are those of the actor whose method should have run. */
 export interface DeadLetter extends ActorName {
   /** For `retryDeadLetters` and `dropDeadLetters`. */
   readonly id: number
-  readonly kind: 'send' | 'alarm' | 'workflow'
+  /** `call`: one with a key or below a step. It was interrupted after it had called others, and its actor could not finish it. */
+  readonly kind: 'send' | 'alarm' | 'workflow' | 'call'
   readonly method: string
   readonly args: readonly unknown[]
   /** The actor that sent or scheduled it; undefined if the app sent it. */

@@ -25,6 +25,13 @@ class Account extends Actor<{ book: string[] }> {
   begin(attempts: number, hasKey = false): void {
     this.workflows.start('order', this._run, attempts, hasKey)
   }
+  later(how: string): void {
+    if (how === 'send') void this.context.actor(Account, 'ada').send.pay(['bank', 'shop'])
+    else this.schedule.after(1, this.pay, ['bank', 'shop'])
+  }
+  refund(): void {
+    void this.context.actor(Account, 'ada').send.undo()
+  }
   async _run(flow: Workflow, attempts: number, hasKey: boolean): Promise<void> {
     const ada = this.context.actor(Account, 'ada')
     const pay = ({ key }: Step) =>
@@ -54,12 +61,13 @@ async function books(mesh: Mesh): Promise<string[]> {
 }
 
 /** Begins the only attempt of a payment, whose first runs hang in that account. */
-async function hangingIn(account: string, times: number, hasKey = false) {
+async function hangingIn(account: string, times: number, hasKey = false, how = 'step') {
   const mesh = await createTestMesh(options)
   onTestFinished(() => mesh.close())
   let runs = 0
   halfway = (name) => name === account && ++runs <= times && new Promise(() => {})
-  await mesh.actor(Account, 'ada').begin(1, hasKey)
+  const ada = mesh.actor(Account, 'ada')
+  await (how === 'step' ? ada.begin(1, hasKey) : ada.later(how))
   const crashIn = async (run: number): Promise<void> => {
     for (let calls = 0; runs < run && calls < 2000; calls++) await mesh.actor(Account, 'clock').undo()
     expect(runs).toBe(run)
@@ -91,6 +99,13 @@ test.each([
   expect(await books(mesh)).toEqual(FINISHED)
 })
 
+test('nor can a send overtake it', async () => {
+  const { mesh, crashIn } = await hangingIn('ada', 3)
+  for (const run of [1, 2, 3]) await crashIn(run)
+  await mesh.actor(Account, 'ada').refund()
+  expect(await books(mesh)).toEqual(['paid,undone,undone', 'paid', 'paid'])
+})
+
 test('it is finished after a termination and a deployment, without a call that wakes its actor', async () => {
   const { mesh, crashIn, runs } = await hangingIn('ada', 3)
   for (const run of [1, 2, 3]) await crashIn(run)
@@ -107,5 +122,61 @@ test('the next attempt gets the error of a call that has ended without it', asyn
   await everyCrash(options, async (mesh) => {
     await mesh.actor(Account, 'ada').begin(5)
     expect(await books(mesh)).toEqual(['', 'paid', 'paid'])
+    expect(await mesh.node.deadLetters()).toEqual([])
   })
+})
+
+async function retryLetter(mesh: Mesh, expected: object): Promise<void> {
+  const letters = await mesh.node.deadLetters()
+  expect(letters).toMatchObject([{ name: 'ada', method: 'pay', ...expected }])
+  halfway = () => {}
+  await mesh.node.retryDeadLetters([letters[0]!.id])
+}
+
+test.each([
+  ['throws', false, 'paid,paid'],
+  ['throws', true, 'paid'],
+  ['hangs', false, 'paid'],
+])('a call that cannot be finished is a dead letter: it %s, key %s', async (how, hasKey, others) => {
+  const { mesh, crashIn, runs } = await hangingIn('ada', 2, hasKey)
+  const hang = halfway
+  if (how === 'throws')
+    halfway = (name) => (name === 'ada' && runs() > 0 ? Promise.reject(new Error('broken')) : hang(name))
+  await crashIn(1)
+  await mesh.advance('6 minutes')
+  await retryLetter(mesh, { kind: 'call' })
+  expect(await books(mesh)).toEqual(['undone,paid', others, others])
+  expect(await mesh.node.deadLetters()).toEqual([])
+})
+
+test('the repeat of a call with a key withdraws its letter', async () => {
+  halfway = (name) => name === 'ada' && Promise.reject(new Error('declined'))
+  await everyCrash(options, async (mesh) => {
+    await mesh.actor(Account, 'ada').begin(5, true)
+    await mesh.advance('2 minutes')
+    expect(await mesh.node.deadLetters()).toEqual([])
+  })
+})
+
+test.each(['send', 'alarm'])(
+  'the letter of work that was set aside finds its calls again: %s',
+  async (kind) => {
+    const { mesh, crashIn } = await hangingIn('ada', 3, false, kind)
+    for (const run of [1, 2, 3]) await crashIn(run)
+    expect(await books(mesh)).toEqual(['', 'paid', 'paid'])
+    await retryLetter(mesh, { kind, code: 'SET_ASIDE' })
+    expect(await books(mesh)).toEqual(['paid', 'paid', 'paid'])
+  },
+)
+
+test('if their results are gone, the letter comes back and says so', async () => {
+  const { mesh, crashIn } = await hangingIn('ada', 3, false, 'send')
+  for (const run of [1, 2, 3]) await crashIn(run)
+  await mesh.advance('2 minutes')
+  await mesh.actor(Account, 'ada').later('send')
+  const before = await books(mesh)
+  await retryLetter(mesh, { code: 'SET_ASIDE' })
+  expect(await books(mesh)).toEqual(before)
+  await retryLetter(mesh, { cause: expect.stringContaining('another retry repeats its calls') })
+  expect((await books(mesh))[0]).toBe('paid,paid')
 })

@@ -8,8 +8,7 @@ import { kept } from '../../../checkpoint/records/kept.ts'
 import type { CallerId } from '../../../mesh/ids.ts'
 import { CallExpiredError } from '../../api/errors.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
-import { errorAnswer } from '../messages/frames.ts'
-import { attemptOf, errorIdOf } from './callers.ts'
+import { attemptOf, errorAnswer } from '../messages/frames.ts'
 import type { ActorParts } from './live-actor-init.ts'
 import { OPEN, type OutputGate } from './output-gate.ts'
 
@@ -46,11 +45,6 @@ export class AnsweredCalls {
 
   /** False if the call is new. */
   answer(frame: CallFrame, reply: Reply): boolean {
-    const threw = frame.ofStep && this.#log.calls.lookup(errorIdOf(frame.id))
-    if (threw?.kind === 'settled') {
-      this.#gate.answer(answerIn(threw.result, frame), this.#gate.written(threw.sequence), reply)
-      return true
-    }
     const unrecorded = this.#log.unrecorded?.lookup(attemptOf(frame))
     if (unrecorded?.kind === 'settled') {
       // A copy must not run after its caller had an answer (live-actor L4).
@@ -86,7 +80,7 @@ export class AnsweredCalls {
 }
 
 /** Decodes an answer, which may come from another peer's disk. */
-function answerIn(bytes: Uint8Array, { id, actor }: CallFrame): Answer {
+export function answerIn(bytes: Uint8Array, { id, actor }: CallFrame): Answer {
   try {
     return decode(bytes) as Answer
   } catch {

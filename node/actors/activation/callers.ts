@@ -11,7 +11,6 @@ import { actorOfCaller, type CallerId, isBoot } from '../../../mesh/ids.ts'
 import { isReplaced } from '../../../mesh/registry/life-numbers.ts'
 import type { RegistryState } from '../../../mesh/registry/types.ts'
 import { FROM_AGENDA } from '../agenda/finisher.ts'
-import type { CallFrame } from '../messages/frames.ts'
 
 export type Standing = 'live' | 'over' | 'unknown'
 
@@ -37,10 +36,6 @@ export const isFromAgenda = ({ path }: CallId): boolean => path === FROM_AGENDA
 
 /** The table of calls has the error of a call under this ID (keyed-calls U8). */
 export const errorIdOf = (id: CallId): CallId => ({ ...id, path: `${id.path}!` })
-
-/** The ID of one attempt of a call. Unrecorded answers, and the calls that its method makes, go by it (outbox S7). */
-export const attemptOf = ({ id, failures = 0 }: Pick<CallFrame, 'id' | 'failures'>): CallId =>
-  failures === 0 ? id : { ...id, path: `${id.path}#${failures}` }
 
 /**
  * Whether a caller in a call table is refused for ever. A host's registry is at least as new as the one that its

@@ -22,11 +22,11 @@ import {
 } from '../execute/executor.ts'
 import { explain } from '../execute/method-errors.ts'
 import { withNewFields } from '../execute/new-fields.ts'
-import type { Answer } from '../messages/frames.ts'
+import { type Answer, attemptOf } from '../messages/frames.ts'
 import { type ErrorFrame, textOf, toFrame } from '../messages/remote-error.ts'
 import { BECOME, RESOLVE_WORKFLOW, TERMINATE } from '../type/reserved.ts'
 import type { AnsweredCalls } from './answered-calls.ts'
-import { attemptOf, isFromAgenda, isSend } from './callers.ts'
+import { isFromAgenda, isSend } from './callers.ts'
 import { type Hook, type HookLife, type HookParts, runHook } from './hooks.ts'
 import { GRACE_MS, type Job } from './jobs.ts'
 import type { Ending, KeyedCalls } from './keyed-calls.ts'
@@ -243,8 +243,8 @@ export class Execution {
   ): Outcome | Promise<Outcome> {
     const { isOver, services, executor, info, log } = this.#init
     const { deadline, cancellation } = job
-    const { floors, method, args, chain: callers, actor, key, ofStep } = job.frame
-    const id = attemptOf(job.frame)
+    const { floors, method, args, chain: callers, actor, key, ofStep, resumes } = job.frame
+    const id = resumes ?? attemptOf(job.frame)
     const chain = [...callers, actor]
     const goesOn = (): boolean => !isOver() && job.runsSince !== undefined
     const waits = services.waits(actor)
@@ -253,7 +253,7 @@ export class Execution {
     const lists = kind === 'read' && !info.localReads ? listsOf(log.agenda, services.makeRef) : undefined
     const scope = {
       id,
-      floors,
+      floors: resumes ? { own: 0, all: 0 } : floors, // those of the frame are about another caller
       chain,
       deadline,
       cancellation,

@@ -17,7 +17,10 @@
 //  U8 U3 and U4 also hold for a write without a key that stems from a step, which may get no further attempt. If it
 //     has entered, the table of calls gets its result or its error, whoever has run it. It has no line.
 //  U9 An entered call that stems from a step is postponed if its caller's time ends, or it fails for an outage. Later
-//     calls from steps of the same caller wait for it.
+//     sends and calls from steps of the same caller wait for it.
+//
+// No failure goes unheard: if a run from the agenda fails, the record that says so makes a dead letter. A repeat takes
+// the call over, and withdraws the letter.
 
 import type { AgendaChange, CallEntry } from '../../../checkpoint/records/agenda.ts'
 import type { CallId, SettledCall } from '../../../checkpoint/records/call-table.ts'
@@ -31,15 +34,24 @@ import {
   placeOf,
   type SettledKey,
 } from '../../../checkpoint/records/key-table.ts'
-import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
+import { actorCaller, actorOfCaller, type CallerId } from '../../../mesh/ids.ts'
 import { CallExpiredError, KeyReusedError, TooManyKeysError } from '../../api/errors.ts'
 import type { AgendaRunner } from '../agenda/agenda-runner.ts'
+import { causeOf } from '../agenda/failed-work.ts'
 import { FINISH_MS, Finisher, type Receive } from '../agenda/finisher.ts'
 import { hashOf, nameOfCall } from '../call/keys.ts'
 import type { CallScopeInit, KeyedScope } from '../call/scope.ts'
-import { type Answer, type CallFrame, errorAnswer, type Reply, refusal } from '../messages/frames.ts'
-import type { ErrorFrame } from '../messages/remote-error.ts'
-import { attemptOf, errorIdOf, isFromAgenda } from './callers.ts'
+import {
+  type Answer,
+  attemptOf,
+  type CallFrame,
+  errorAnswer,
+  type Reply,
+  refusal,
+} from '../messages/frames.ts'
+import { type ErrorFrame, fromFrame } from '../messages/remote-error.ts'
+import { answerIn } from './answered-calls.ts'
+import { errorIdOf, isFromAgenda } from './callers.ts'
 import type { Job } from './jobs.ts'
 import type { LiveActorInit } from './live-actor-init.ts'
 import { type OutputGate, once } from './output-gate.ts'
@@ -68,6 +80,15 @@ export interface Ending {
   readonly changes: readonly AgendaChange[]
 }
 
+/** What keyed calls ask of their live actor. */
+interface Owner {
+  readonly receive: Receive
+  /** Drops the work if the actor leaves first. */
+  inTurn(work: () => void): void
+  /** Only in a turn, because sends must be recorded in the order of their numbers. */
+  commit(changes: readonly AgendaChange[]): void
+}
+
 const entryIdOf = (key: CallKey): string => `${placeOf(key)} ${key.digest}`
 
 /** The name of the line with the error of this very call (U5). */
@@ -81,9 +102,11 @@ export class KeyedCalls {
   readonly #init: LiveActorInit
   readonly #gate: OutputGate
   readonly #agenda: AgendaRunner
+  readonly #owner: Owner
 
-  constructor(init: LiveActorInit, gate: OutputGate, agenda: AgendaRunner, receive: Receive) {
-    this.finisher = new Finisher(init, receive)
+  constructor(init: LiveActorInit, gate: OutputGate, agenda: AgendaRunner, owner: Owner) {
+    this.finisher = new Finisher(init, owner.receive, (entry, error) => this.#giveUp(entry, error))
+    this.#owner = owner
     this.#init = init
     this.#gate = gate
     this.#agenda = agenda
@@ -129,6 +152,16 @@ export class KeyedCalls {
     return true
   }
 
+  /** For a call that has its turn. False unless an earlier run of it has thrown (U8). */
+  answerWithError(frame: CallFrame, reply: Reply): boolean {
+    const { log } = this.#init
+    const threw = log.calls.lookup(errorIdOf(frame.id))
+    if (threw.kind !== 'settled') return false
+    this.#owner.commit([this.#withdrawal(nameOfCall(frame.id))])
+    this.#gate.answer(answerIn(threw.result, frame), this.#gate.written(log.sequence), reply)
+    return true
+  }
+
   /** What is different in the scope of a keyed read (U7). */
   scopeOfRead({ frame }: Job, key: CallKey): Partial<CallScopeInit> {
     return { id: this.#idOf(key), keyed: { root: attemptOf(frame), ofRead: key, isInterrupted: false } }
@@ -145,12 +178,13 @@ export class KeyedCalls {
     const deadline = key ? Math.max(job.deadline, services.clock.now() + FINISH_MS) : job.deadline
     const keyed: KeyedScope = { root: { caller: this.#self, n, path: '' }, isInterrupted: false }
     job.keyed = keyed
+    const takeover = this.#takeover(entry)
     const gate = async (): Promise<void> => {
       if (!goesOn()) return
       job.isEntered = true // U4
       job.deadline = Math.max(job.deadline, deadline)
       const id = key ? entryIdOf(key) : nameOfCall(by!)
-      const changes = [['entered', id, n, key, method, args, this.#until(key), by] as const]
+      const changes = [['entered', id, n, key, method, args, this.#until(key), by] as const, ...takeover]
       await this.#agenda.record(changes, () => log.commitAgenda(changes)) // which proves that this is still its home
     }
     // A run that ends without a record may be repeated by this very object (U6).
@@ -181,6 +215,60 @@ export class KeyedCalls {
 
   /** Undefined if it needs no record. */
   threw(job: Job, error: ErrorFrame, isLate: boolean): Ending | undefined {
+    const ending = this.#endingOf(job, error, isLate)
+    const entry = isFromAgenda(job.frame.id) ? this.#entryOf(job.frame) : undefined
+    // A line is for a repeat that waits, or for a session, whose client resends by itself.
+    if (ending === undefined || entry === undefined || ending.line !== undefined) return ending
+    return { ...ending, changes: [...ending.changes, this.#letter(entry, error, ending.call === undefined)] }
+  }
+
+  #giveUp(entry: CallEntry, error: ErrorFrame): void {
+    this.#owner.inTurn(() => {
+      if (this.#init.log.agenda.call(entry.id) !== entry) return
+      this.#owner.commit([['interrupted', entry.id], this.#letter(entry, error, true)])
+    })
+  }
+
+  #letter(
+    { id, n, key, by, method, args }: CallEntry,
+    error: ErrorFrame,
+    isInterrupted: boolean,
+  ): AgendaChange {
+    const { entry, services } = this.#init
+    const from = by && actorOfCaller(by.caller)?.actor
+    const resumes = isInterrupted ? { caller: this.#self, n, path: '' } : undefined
+    return services.agenda.deadLetter(this.#agenda.numberOf(undefined).n, {
+      origin: {
+        from,
+        call: this.#letterName(id),
+        ...(key ? { key, first: nameOfCall(this.#idOf(key)) } : { resumes, first: id }),
+      },
+      target: entry.key,
+      incarnation: entry.incarnation,
+      method,
+      args,
+      init: new Uint8Array(),
+      attempts: 1,
+      ...causeOf(fromFrame(error, services.makeRef)),
+    })
+  }
+
+  /** For the first record of a repeat. */
+  #takeover(entry: CallEntry | undefined): readonly AgendaChange[] {
+    return entry?.isInterrupted ? [this.#withdrawal(entry.id)] : []
+  }
+
+  /** Has no effect if the call has no letter. */
+  #withdrawal(entryId: string): AgendaChange {
+    const { n } = this.#agenda.numberOf(undefined)
+    return this.#init.services.agenda.withdrawLetter(n, this.#letterName(entryId))
+  }
+
+  #letterName(entryId: string): string {
+    return hashOf(`${entryId} ${this.#self}`)
+  }
+
+  #endingOf(job: Job, error: ErrorFrame, isLate: boolean): Ending | undefined {
     const { keyed, cancellation, frame } = job
     const { key } = frame
     if (keyed === undefined) return undefined
@@ -207,7 +295,10 @@ export class KeyedCalls {
   #settle(frame: CallFrame, answerTo: (id: CallId) => Omit<SettledCall, 'floors'>): Ending | undefined {
     const entry = this.#entryOf(frame)
     return (
-      entry?.by && { call: { ...answerTo(entry.by), floors: frame.floors }, changes: [['ended', entry.id]] }
+      entry?.by && {
+        call: { ...answerTo(entry.by), floors: frame.floors },
+        changes: this.#change('ended', frame),
+      }
     )
   }
 
@@ -234,7 +325,7 @@ export class KeyedCalls {
 
   #change(kind: 'ended' | 'interrupted', frame: CallFrame): readonly AgendaChange[] {
     const entry = this.#entryOf(frame)
-    return entry === undefined ? [] : [[kind, entry.id]]
+    return entry === undefined ? [] : [[kind, entry.id], ...(kind === 'ended' ? this.#takeover(entry) : [])]
   }
 
   /** `callId` is made of this. */

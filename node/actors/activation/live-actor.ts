@@ -38,7 +38,7 @@ import { checkMethod } from '../type/type-info.ts'
 import type { WatchWork } from '../watch/watched-actor.ts'
 import { WorkflowRuns } from '../workflow/runs.ts'
 import { AnsweredCalls } from './answered-calls.ts'
-import { isFromAgenda } from './callers.ts'
+import { isFromAgenda, isSend } from './callers.ts'
 import { Execution, type Later } from './execution.ts'
 import type { Hook, HookLife } from './hooks.ts'
 import { type Job, type Jobs, MOVING, TOO_LATE } from './jobs.ts'
@@ -105,9 +105,11 @@ export class LiveActor {
   }
 
   get #keyed(): KeyedCalls {
-    this.#knownKeyed ??= new KeyedCalls(this.#init, this.#gate, this.agenda, (frame, reply) =>
-      this.receive(frame, reply),
-    )
+    this.#knownKeyed ??= new KeyedCalls(this.#init, this.#gate, this.agenda, {
+      receive: (frame, reply) => this.receive(frame, reply),
+      inTurn: (work) => this.#takeTurn(async () => (this.#accepts === 'everything' ? work() : undefined)),
+      commit: (changes) => this.#execution.recordOwn(undefined, changes, '#dead letter'),
+    })
     return this.#knownKeyed
   }
 
@@ -418,9 +420,11 @@ export class LiveActor {
     const { frame } = job
     const reply: Reply = (answer) => this.#jobs.answer(job, answer)
     if (frame.key && this.#keyed.answerInTurn(frame, frame.key, reply)) return undefined
-    if (frame.ofStep || isFromAgenda(frame.id)) {
+    const mayUndo = this.log.agenda.callCount > 0 && job.alarm === undefined && isSend(frame.id)
+    if (frame.ofStep || mayUndo || isFromAgenda(frame.id)) {
       // A run from the agenda may have finished it while it waited (keyed-calls U8).
-      if (this.#answeredCalls.answer(frame, reply)) return undefined
+      if (this.#answeredCalls.answer(frame, reply) || this.#keyed.answerWithError(frame, reply))
+        return undefined
       const why = this.#keyed.obstacleOf(frame)
       if (why !== undefined) return void reply({ kind: 'retry', why })
     }

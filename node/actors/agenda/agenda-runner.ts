@@ -50,6 +50,12 @@ export const changesWorkflows = (changes: readonly AgendaChange[]): boolean =>
 export const changesAlarms = (changes: readonly AgendaChange[]): boolean =>
   changes.some(([kind]) => OF_ALARMS.has(kind))
 
+/** The addresses of a call that an actor's agenda makes to the actor itself. */
+export function ownCall({ key: actor, incarnation, epoch }: ActorEntry, n: number, path: string) {
+  const id = { caller: actorCaller(actor, incarnation), n, path }
+  return { kind: 'call', token: '', id, chain: [], actor, incarnation, epoch } as const
+}
+
 export class AgendaRunner {
   readonly #init: AgendaOwner
   readonly #run: AlarmRun
@@ -135,9 +141,9 @@ export class AgendaRunner {
   /** Interrupted calls that nobody has repeated while their keys lasted. Their numbers would keep the floors down. */
   *#expiredCalls(): Iterable<AgendaChange> {
     const wall = this.#services.clock.wall()
-    for (const { id, until } of this.#init.log.agenda.calls()) {
+    for (const { id, until, by, isInterrupted } of this.#init.log.agenda.calls()) {
       if (until > wall) return
-      yield ['ended', id]
+      if (isInterrupted || by === undefined) yield ['ended', id] // a step's call outlasts any outage
     }
   }
 
@@ -286,7 +292,7 @@ export class AgendaRunner {
 
   /** The alarm's run as a call of the actor to itself. */
   #frameOf({ n, firstN, method, args, trace }: AlarmEntry): CallFrame {
-    const { key, incarnation, epoch } = this.#init.entry
+    const call = ownCall(this.#init.entry, n, '')
     const open = this.#neededNumbers
     // Evaluated when the method has its turn: until then, an earlier call may have taken numbers that are not recorded
     // yet (outbox S3).
@@ -296,17 +302,10 @@ export class AgendaRunner {
         return open.lowest()
       },
     }
-    const id = { caller: actorCaller(key, incarnation), n, path: '' }
     return {
-      kind: 'call',
-      token: '',
-      id,
-      ...(firstN !== undefined && { first: nameOfCall({ ...id, n: firstN }) }),
+      ...call,
+      ...(firstN !== undefined && { first: nameOfCall({ ...call.id, n: firstN }) }),
       floors,
-      chain: [],
-      actor: key,
-      incarnation,
-      epoch,
       method,
       args,
       leftMs: NO_LIMIT_MS,

@@ -20,7 +20,7 @@ import { nameOfCall } from '../call/keys.ts'
 import type { Answer } from '../messages/frames.ts'
 import { fromFrame } from '../messages/remote-error.ts'
 import { pauseAfter, type RetryPolicy } from '../type/retry-policy.ts'
-import { causeOf, retryInMs } from './failed-work.ts'
+import { causeOf, isSetAside, retryInMs } from './failed-work.ts'
 import { MAX_SENDS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import { nextTime } from './rhythm.ts'
@@ -135,8 +135,9 @@ export class Alarms {
     const { services, actor, incarnation, log } = this.#init
     if (every !== 0 && log.agenda.sendCount >= MAX_SENDS) return []
     const call = { target: actor, incarnation, method, args, init: new Uint8Array() }
-    const first = nameOfCall({ caller: actorCaller(actor, incarnation), n: firstN, path: '' })
-    const origin = { from: actor, alarm: id, first }
+    const run = { caller: actorCaller(actor, incarnation), n, path: '' }
+    const first = nameOfCall({ ...run, n: firstN })
+    const origin = { from: actor, alarm: id, first, ...(isSetAside(error) && { resumes: run }) }
     return [services.deadLetter(n, { origin, ...call, attempts: failures + 1, ...causeOf(error) })]
   }
 

@@ -35,6 +35,9 @@ export const causeOf = (error: unknown): Pick<FailedWork, 'cause' | 'code'> => (
   code: error instanceof MeshError ? error.code : undefined,
 })
 
+/** Such work has not thrown, so it has undone none of its calls (ADR 0051). */
+export const isSetAside = (error: unknown): boolean => causeOf(error).code === 'SET_ASIDE'
+
 /** These do not pass by themselves, or leave open whether the method has run. Later sends must not wait for them. */
 const FOR_GOOD: ReadonlySet<string | undefined> = new Set([
   'UNKNOWN_METHOD',

@@ -5,8 +5,8 @@ import { actorCaller, type CallerId } from '../../../mesh/ids.ts'
 import type { Clock } from '../../ports.ts'
 import { Backoff } from '../../timing.ts'
 import type { Answer, CallFrame, Reply } from '../messages/frames.ts'
-import { plainError } from '../messages/remote-error.ts'
-import type { AgendaOwner } from './agenda-runner.ts'
+import { type ErrorFrame, plainError } from '../messages/remote-error.ts'
+import { type AgendaOwner, ownCall } from './agenda-runner.ts'
 
 /** The path of a call that its actor finishes by itself (keyed-calls U4). No nested call has such a path. */
 export const FROM_AGENDA = 'agenda'
@@ -28,13 +28,18 @@ interface Pending {
 
 export type Receive = (frame: CallFrame, reply: Reply) => void
 
+/** The call cannot run, as after a release that has removed its method. */
+type Refused = (entry: CallEntry, error: ErrorFrame) => void
+
 export class Finisher {
   readonly #init: Owner
   readonly #receive: Receive
+  readonly #refused: Refused
   /** By the number of the entry. */
   readonly #pending = new Map<number, Pending>()
 
-  constructor(init: Owner, receive: Receive) {
+  constructor(init: Owner, receive: Receive, refused: Refused) {
+    this.#refused = refused
     this.#init = init
     this.#receive = receive
   }
@@ -96,25 +101,20 @@ export class Finisher {
     const { entry: actor, services } = this.#init
     const { n, method } = pending.entry
     if (answer.kind === 'waiting' || !this.#pending.has(n)) return
-    const goesOn = this.entryOf(n) !== undefined && isTemporary(answer)
+    const unfinished = this.entryOf(n)
+    const goesOn = unfinished !== undefined && isTemporary(answer)
     if (goesOn) this.#runLater(pending)
     else this.#pending.delete(n)
     if (answer.kind !== 'error') return
+    if (unfinished !== undefined && !goesOn) this.#refused(unfinished, answer.error)
     const next = goesOn ? 'will be retried' : 'may stay half done'
     services.warn(actor, `an interrupted call of ${method} failed, and ${next}`, plainError(answer.error))
   }
 
   #frameOf({ n, key, method, args, by }: CallEntry): CallFrame {
-    const { key: actor, incarnation, epoch } = this.#init.entry
     return {
-      kind: 'call',
-      token: '',
-      id: { caller: this.#self, n, path: FROM_AGENDA },
+      ...ownCall(this.#init.entry, n, FROM_AGENDA),
       floors: { own: 0, all: 0 },
-      chain: [],
-      actor,
-      incarnation,
-      epoch,
       method,
       args,
       key,

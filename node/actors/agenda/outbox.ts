@@ -22,8 +22,9 @@ import type { CallFloors } from '../../../checkpoint/records/call-table.ts'
 import { type ActorCaller, type ActorKey, nameOfActor, typeOfActor } from '../../../mesh/ids.ts'
 import { Backoff, Debounce, NO_LIMIT_MS, Signal } from '../../timing.ts'
 import { nameOfCall } from '../call/keys.ts'
+import { attemptOf } from '../messages/frames.ts'
 import { DEFAULT_RETRY, pauseAfter } from '../type/retry-policy.ts'
-import { causeOf, DEAD_LETTERS, retryInMs } from './failed-work.ts'
+import { causeOf, DEAD_LETTERS, isSetAside, retryInMs } from './failed-work.ts'
 import { DELIVERY_PAUSE_FIRST_MS, DELIVERY_PAUSE_MOST_MS, MAX_UNDER_WAY, SETTLE_MS } from './limits.ts'
 import type { OpenNumbers } from './open-numbers.ts'
 import { type Deliver, SendQueue } from './send-queue.ts'
@@ -42,6 +43,8 @@ export interface OutboxInit {
   /** Resolves when the record is acknowledged. Throws or rejects if the actor has ended here. */
   readonly commit: (changes: readonly AgendaChange[]) => Promise<void>
 }
+
+const CALLS_AGAIN = 'It may be half done, and another retry repeats its calls to other actors.'
 
 /** The entries of a line wait for each other. */
 type Line = ActorKey | number
@@ -114,7 +117,9 @@ export class Outbox {
   async #carryOut(queue: SendQueue, entry: SendEntry): Promise<void> {
     const { services, actor } = this.#init
     const { n, target, init, method, origin = { from: actor } } = entry
-    const policy = services.target(target, init).info?.retry ?? DEFAULT_RETRY
+    const ofClass = services.target(target, init).info?.retry ?? DEFAULT_RETRY
+    // The first results of a resumed run may be gone. Only a person can decide to make its calls again then.
+    const policy = origin.resumes ? { ...ofClass, attempts: 1 } : ofClass
     let { failures = 0, retryAt } = entry
     for (;;) {
       // The time may be that of another clock.
@@ -172,6 +177,8 @@ export class Outbox {
       trace,
       failures, // S7
       first: origin?.first ?? (failures ? nameOfCall({ caller, n, path: '' }) : undefined),
+      resumes: origin?.resumes,
+      key: origin?.key,
       after, // S8
       ...((origin?.alarm ?? origin?.workflow) !== undefined && { alarm: true as const }),
     }
@@ -195,16 +202,22 @@ export function deadLetterOf(
   attempts: number,
   error: unknown,
 ): AgendaChange {
-  const life = (origin.alarm ?? origin.workflow) === undefined ? {} : { incarnation }
-  const first = origin.first ?? nameOfCall({ caller, n, path: '' })
+  const life = (origin.alarm ?? origin.workflow ?? origin.call) === undefined ? {} : { incarnation }
+  const id = { caller, n, path: '' }
+  const first = origin.first ?? nameOfCall(id)
+  const resumes = isSetAside(error)
+    ? (origin.resumes ?? attemptOf({ id, failures: attempts - 1 }))
+    : undefined
+  const { cause, code } = causeOf(error)
   return services.deadLetter(n, {
-    origin: { ...origin, first },
+    origin: { ...origin, first, resumes },
     target,
     ...life,
     method,
     args,
     init,
     attempts,
-    ...causeOf(error),
+    cause: origin.resumes && !resumes ? `${CALLS_AGAIN} ${cause}` : cause,
+    code,
   })
 }

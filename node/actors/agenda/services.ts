@@ -33,7 +33,7 @@ export interface AgendaServices {
   readonly holdAlarm?: HoldAlarm | undefined
   /** The change that makes a dead letter of the send, the run of an alarm, or the workflow, under that number. */
   readonly deadLetter: (n: number, work: FailedWork) => AgendaChange
-  /** The change that removes the dead letter of the workflow with that key. */
+  /** The change that removes the dead letter of the workflow with that key, or of the call with that name. */
   readonly withdrawLetter: (n: number, key: string) => AgendaChange
   readonly places: StepPlaces
   readonly meshId: () => string

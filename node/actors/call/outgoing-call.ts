@@ -106,6 +106,7 @@ export interface OutgoingCallInit extends Outgoing {
   /** As in {@link CallFrame}. */
   readonly failures?: number | undefined
   readonly ofStep?: true | undefined
+  readonly resumes?: CallFrame['resumes']
   readonly first?: string | undefined
   /** As in {@link CallFrame}. If the host cannot take such a call, it ends: its outbox sends it again in its turn. */
   readonly after?: number | undefined
@@ -521,6 +522,7 @@ export class OutgoingCall implements Waiting, Listener {
       ...(durability && { durability }),
       ...(key && { key }),
       ...(this.#init.ofStep && { ofStep: true }),
+      ...(this.#init.resumes && { resumes: this.#init.resumes }),
       ...(trace && { trace }),
       ...(failures ? { failures } : {}),
       ...(after !== undefined && { after }),

@@ -54,6 +54,8 @@ export interface CallFrame extends ActorVersion {
   readonly failures?: number | undefined
   /** In a retry of a send or an alarm: names its first attempt. */
   readonly first?: string | undefined
+  /** In the retry of a dead letter: the ID of the interrupted run, from which the IDs of its calls follow. */
+  readonly resumes?: CallId | undefined
   /** The number of the caller's send that must have taken effect before this one begins (outbox S8). */
   readonly after?: number | undefined
   /** It comes from the dead letter of an alarm or a workflow, so the method may be one that only the actor itself can call. */
@@ -174,6 +176,7 @@ const frame = variants<Frame, 'kind'>('kind', {
     durability: optional(oneOf('synced')),
     key: optional(callKey),
     ofStep: yes,
+    resumes: optional(id),
     failures: optional(count),
     first: optional(text()),
     after: optional(count),
@@ -199,3 +202,7 @@ export const errorAnswer = (error: unknown): Answer => ({ kind: 'error', error: 
 export const refusal = (error: unknown): Answer => ({ ...errorAnswer(error), isRefusal: true }) as Answer
 
 export type Reply = (answer: Answer) => void
+
+/** The ID of one attempt of a call. Unrecorded answers, and the calls that its method makes, go by it (outbox S7). */
+export const attemptOf = ({ id, failures = 0 }: Pick<CallFrame, 'id' | 'failures'>): CallId =>
+  failures === 0 ? id : { ...id, path: `${id.path}#${failures}` }
