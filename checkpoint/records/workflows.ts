@@ -50,6 +50,8 @@ export interface StepEntry {
   readonly attempts: number
   /** The number for its calls to actors (agenda Q2). 0 while it can make none. */
   readonly n: number
+  /** The number that it had when it was given up after an interruption. The retry of its workflow takes that again. */
+  readonly interruptedN?: number | undefined
   /** The last attempt has no outcome. */
   readonly isRunning: boolean
   /** The time of its next attempt, or of the end of its wait. */
@@ -89,6 +91,7 @@ export const stepEntry = object<StepEntry>({
   tick: count,
   attempts: count,
   n: number,
+  interruptedN: optional(number),
   isRunning: flag,
   dueAt: optional(number),
   errors: list(setback),

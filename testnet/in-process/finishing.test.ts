@@ -27,10 +27,22 @@ class Account extends Actor<{ book: string[] }> {
   }
   later(how: string): void {
     if (how === 'send') void this.context.actor(Account, 'ada').send.pay(['bank', 'shop'])
+    else if (how === 'workflow') this.workflows.start('order', this._payOrFail)
     else this.schedule.after(1, this.pay, ['bank', 'shop'])
   }
   refund(): void {
     void this.context.actor(Account, 'ada').send.undo()
+  }
+  async _payOrFail(flow: Workflow): Promise<void> {
+    await flow.step(
+      'pay',
+      () =>
+        this.context
+          .actor(Account, 'bank')
+          .pay(['shop'])
+          .then(() => halfway('step')),
+      { attempts: 2, timeoutMs: 5000 },
+    )
   }
   async _run(flow: Workflow, attempts: number, hasKey: boolean): Promise<void> {
     const ada = this.context.actor(Account, 'ada')
@@ -180,3 +192,18 @@ test('if their results are gone, the letter comes back and says so', async () =>
   await retryLetter(mesh, { cause: expect.stringContaining('another retry repeats its calls') })
   expect((await books(mesh))[0]).toBe('paid,paid')
 })
+
+test.each([false, true])(
+  'so does the retry of a workflow whose step was interrupted: results gone %s',
+  async (areGone) => {
+    const { mesh } = await hangingIn('step', 2, false, 'workflow')
+    await mesh.advance('2 minutes')
+    if (areGone) await mesh.actor(Account, 'ada').later('send')
+    const before = await books(mesh)
+    await retryLetter(mesh, { method: '_payOrFail', code: 'STEP_TIMEOUT' })
+    expect(await books(mesh)).toEqual(before)
+    expect(await mesh.node.deadLetters()).toMatchObject(
+      areGone ? [{ cause: expect.stringContaining('another retry repeats it') }] : [],
+    )
+  },
+)

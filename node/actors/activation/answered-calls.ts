@@ -55,7 +55,7 @@ export class AnsweredCalls {
     const known = this.#log.calls.lookup(frame.id)
     if (known.kind === 'new') return false
     if (known.kind === 'expired') {
-      const message = `call ${frame.id.n} to ${frame.actor} was already answered or abandoned, and its result is gone. ${frame.id.path === '' ? 'Make a new call' : 'Await it in the method that makes it, or use ref.send'}`
+      const message = `call ${frame.id.n} to ${frame.actor} was already answered or abandoned, and its result is gone. ${frame.id.path === '' ? 'Make a new call' : 'Await it in the method that makes it, or use ref.send. If a dead letter was retried, check whether the call had its effect: another retry repeats it'}`
       reply(errorAnswer(new CallExpiredError(message, { executed: 'unknown' })))
       return true
     }

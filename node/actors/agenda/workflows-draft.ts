@@ -117,14 +117,14 @@ export class WorkflowsDraft implements WorkflowsView {
     if (workflow.head.isUnfit) return
     const steps = [...workflow.steps.values()]
     const lastBegun = Math.max(...steps.filter((step) => !isSkipped(step)).map(({ tick }) => tick))
-    for (const step of steps) {
+    for (const { interruptedN: n = 0, ...step } of steps) {
       // If a name has begun after an error, the code has reacted to it, perhaps by undoing the steps before.
       const isStuck = step.end ? step.end.how === 'failed' && step.end.tick > lastBegun : step.kind === 'step'
       if (isStuck || isSkipped(step))
         this.#changes.push([
           'step',
           id,
-          { ...step, attempts: 0, isRunning: false, dueAt: undefined, end: undefined },
+          { ...step, n, attempts: 0, isRunning: false, dueAt: undefined, end: undefined },
         ])
     }
   }

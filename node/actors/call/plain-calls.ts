@@ -14,8 +14,8 @@ export const isCallOf = (peer: PeerId, { id: { caller } }: Pick<CallFrame, 'id'>
   isBoot(caller) && peerOfBoot(caller) === peer
 
 export function isPlainCall(peer: PeerId, frame: CallFrame): boolean {
-  const { system, alarm, chain, id, actor } = frame
-  if (system || alarm || chain.length > 0 || id.path !== '' || !isCallOf(peer, frame)) return false
+  const { system, alarm, resumes, chain, id, actor } = frame
+  if (system || alarm || resumes || chain.length > 0 || id.path !== '' || !isCallOf(peer, frame)) return false
   if (typeOfActor(actor) === LIMITS_TYPE) return false
   return typeOfActor(actor) !== DEAD_LETTERS_TYPE || isFailedSend(frame)
 }

@@ -428,11 +428,14 @@ export class WorkflowRun {
     const { attempts } = this.#stored(open)!
     open.attempt = undefined
     if (attempt?.isAtWork) this.#overdue = [...this.#overdue.filter(({ isAtWork }) => isAtWork), attempt]
+    if (attempt?.isInterrupted === false) this.#put(open, { n: 0 }) // F4
     if (request.kind !== 'step' || 'result' in ending || isMistake(ending)) return this.#settle(open, ending)
     if (this.#isCancelled(open)) return this.#noteError(open, ending.error, undefined)
     const error = this.#errorOf(ending.error)
-    if (attempts >= request.retry.attempts || error instanceof PublicError) return this.#settle(open, ending)
-    if (attempt?.isInterrupted === false) this.#put(open, { n: 0 }) // F4
+    // The result of an earlier call is gone. Only a person can decide to make that call again.
+    const isExpired = (ending.error.cause ?? ending.error).code === 'CALL_EXPIRED'
+    if (attempts >= request.retry.attempts || error instanceof PublicError || isExpired)
+      return this.#settle(open, ending)
     // An attempt that was lost with its host says nothing about the service.
     const pauseMs = attempt === undefined ? 0 : pauseAfter(request.retry, attempts)
     this.#noteError(open, ending.error, this.#now + pauseMs)
@@ -453,6 +456,8 @@ export class WorkflowRun {
   }
 
   #end(open: Open, how: StepEnd['how'], value: Uint8Array): void {
+    const n = this.#stored(open)?.n
+    if (how === 'failed' && n) this.#put(open, { interruptedN: n })
     this.#put(open, { n: 0, isRunning: false, dueAt: undefined })
     this.#put(open, { end: { how, value, at: Math.floor(this.#now), tick: ++this.#ticks } })
     this.wake()
@@ -531,7 +536,8 @@ export class WorkflowRun {
     // But a step that unfit code has only interrupted must find its calls again.
     const steps = [...new Map([...this.#steps, ...this.#changedSteps]).values()]
     for (const step of steps)
-      if (step.n > 0 && !this.#isUnfit) this.#changedSteps.set(step.name, { ...step, n: 0 })
+      if (step.n > 0 && !this.#isUnfit)
+        this.#changedSteps.set(step.name, { ...step, n: 0, interruptedN: step.n })
     const error = this.#errorOf(frame)
     const { key: actor, incarnation } = entry
     const letter = services.deadLetter(agenda.numberOf(undefined).n, {

@@ -154,6 +154,7 @@ describe.each(['call', 'keep'] as const)('a peer with the role %s', (role) => {
       () => ({ method: '#restore', system: true, args: encode([1]) }),
       () => ({ method: '_reset', alarm: true }),
       ({ id }) => ({ id: { ...id, caller: host.boot } }),
+      ({ id }) => ({ first: 'any', resumes: { ...id, caller: host.boot } }),
       () => ({ chain: [actorKey('Counter', 'other')] }),
       () => ({ actor: DEAD_LETTERS, method: 'list', args: encode([{}]) }),
       () => ({ actor: DEAD_LETTERS, method: 'adopt', args: encode([alarm, 0]) }),
