@@ -6,13 +6,13 @@
 //   --json       one JSON document instead of the table
 //   --workers n  copies to work in at a time (default 2)
 //
-// Exits with 1 if a bug was not found, if a patch no longer fits, or if a test or a seed fails without any bug.
+// Exits with 1 if a bug was not found, if a patch no longer fits, or if what found it also fails without it.
 
 import { fileURLToPath } from 'node:url'
 import { parseArgs } from 'node:util'
 import { MUTANTS } from './catalogue.ts'
-import { failingSeeds, loads, runTests, type Seen, trySeeds } from './detect.ts'
-import type { Detector, Mutant } from './mutant.ts'
+import { loads, passing, runTests, type Seen, trySeeds, type Witness } from './detect.ts'
+import type { Mutant } from './mutant.ts'
 import { Sandbox } from './sandbox.ts'
 import { type Row, table } from './table.ts'
 
@@ -49,44 +49,33 @@ try {
     sandboxes[0]!.apply(patch)
     sandboxes[0]!.restore()
   }
-  await testsAreGreen()
-  const redSeeds = await redWithoutABug()
-  const rows = await shared(chosen, (mutant, sandbox) => hunt(mutant, sandbox, redSeeds))
+  const rows = await confirmed(await shared(chosen, hunt))
   process.stdout.write(values.json ? `${JSON.stringify(rows, null, 2)}\n` : table(rows))
-  if (rows.some(({ by }) => by === undefined) || redSeeds.size > 0) process.exitCode = 1
+  if (rows.some(({ by }) => by === undefined)) process.exitCode = 1
 } finally {
   clear()
 }
 
-/** A test that fails without any bug proves nothing. */
-async function testsAreGreen(): Promise<void> {
-  const tests = chosen.flatMap((mutant) => mutant.tests)
-  const isTitled = ({ title }: Detector): boolean => title !== undefined
-  for (const group of [tests.filter(isTitled), tests.filter((test) => !isTitled(test))]) {
-    if (group.length === 0) continue
-    const seen = await runTests(sandboxes[0]!, group)
-    if (seen.kind !== 'nothing') throw new Error(`“${seen.by}” fails without any planted bug:\n${seen.what}`)
-    say(`${seen.after} green on the sources as they are`)
-  }
-}
+type Finding = Row & { readonly witness?: Witness }
 
-/** Seeds that fail without any bug. They have found a real one, and prove nothing about planted ones. */
-async function redWithoutABug(): Promise<ReadonlySet<number>> {
-  if (chosen.every(({ beyondSeeds }) => beyondSeeds !== undefined) || seeds === 0) return new Set()
-  const share = Math.ceil(seeds / sandboxes.length)
-  const parts = sandboxes.map((_, part) => part * share + 1)
-  const failed = await shared(parts, (first, sandbox) =>
-    failingSeeds(sandbox, first, Math.min(seeds, first + share - 1)),
+/** A test or seed that also fails without the bug proves nothing. */
+async function confirmed(findings: readonly Finding[]): Promise<readonly Row[]> {
+  say('running what found them on the unchanged sources')
+  const passed = await passing(
+    sandboxes[0]!,
+    findings.flatMap(({ witness }) => witness ?? []),
   )
-  for (const { seed, outcome, problems } of failed.flat())
-    say(`seed ${seed} fails without any planted bug: ${outcome}, ${problems[0]?.split('\n', 1)[0]}`)
-  return new Set(failed.flat().map(({ seed }) => seed))
+  return findings.map(({ witness, ...row }) => {
+    if (witness === undefined || passed.has(witness)) return row
+    const { by, ...rest } = row
+    return { ...rest, why: `“${by}” does not pass without the planted bug either` }
+  })
 }
 
-async function hunt(mutant: Mutant, sandbox: Sandbox, redSeeds: ReadonlySet<number>): Promise<Row> {
+async function hunt(mutant: Mutant, sandbox: Sandbox): Promise<Finding> {
   const began = performance.now()
   const { name, rule, breaks, beyondSeeds } = mutant
-  const row = (rest: Partial<Row>): Row => {
+  const row = (rest: Partial<Finding>): Finding => {
     const seconds = Math.round((performance.now() - began) / 100) / 10
     say(`${name}: ${rest.by ?? 'NOT CAUGHT'} (${rest.after ?? ''}, ${seconds} s)`)
     return { name, rule, breaks, seconds, ...rest }
@@ -95,12 +84,13 @@ async function hunt(mutant: Mutant, sandbox: Sandbox, redSeeds: ReadonlySet<numb
   try {
     const broken = await loads(sandbox, [...new Set(mutant.patch.map(({ file }) => file))])
     if (broken !== undefined) return row({ why: `the patched source does not load: ${broken}` })
-    const attempts = mutant.tests.map((test) => () => runTests(sandbox, [test]))
-    if (beyondSeeds === undefined && seeds > 0) attempts.push(() => trySeeds(sandbox, seeds, redSeeds))
+    const attempts = mutant.tests.map((test) => () => runTests(sandbox, test))
+    if (beyondSeeds === undefined && seeds > 0) attempts.push(() => trySeeds(sandbox, seeds))
     const seen: Seen[] = []
     for (const attempt of attempts) {
       const result = await attempt()
-      if (result.kind === 'violation') return row({ by: result.by, after: result.after, what: result.what })
+      if (result.kind === 'violation')
+        return row({ witness: result.witness, by: result.by, after: result.after, what: result.what })
       seen.push(result)
     }
     const crashes = seen.flatMap((each) => (each.kind === 'crash' ? [`${each.by}: ${each.what}`] : []))

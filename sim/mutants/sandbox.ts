@@ -1,6 +1,6 @@
 // A copy of the sources in its own directory, to which one patch at a time is applied.
 
-import { spawn } from 'node:child_process'
+import { type ChildProcess, fork, spawn } from 'node:child_process'
 import {
   cpSync,
   mkdtempSync,
@@ -14,6 +14,7 @@ import {
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { applyHunk, type Hunk } from './mutant.ts'
+import type { TestReply, TestRequest } from './test-server.ts'
 
 const NOT_COPIED = /^(\..*|node_modules|dist)$/
 
@@ -26,6 +27,7 @@ export interface Ended {
 export class Sandbox {
   readonly root: string
   readonly #originals = new Map<string, string>()
+  #server: ChildProcess | undefined
 
   constructor(project: string) {
     this.root = mkdtempSync(join(realpathSync(tmpdir()), 'mesh-mutants-'))
@@ -51,15 +53,14 @@ export class Sandbox {
   }
 
   remove(): void {
+    this.#stopServer()
     rmSync(this.root, { recursive: true, force: true })
   }
 
   /** Runs Node in the copy. Of a long output, only the last part is kept. */
   node(args: readonly string[], timeoutMs: number): Promise<Ended> {
     const child = spawn(process.execPath, args, {
-      cwd: this.root,
-      // Several processes look for every bug, and half of each start would be spent on compiling unchanged files.
-      env: { ...process.env, NO_COLOR: '1', NODE_COMPILE_CACHE: join(this.root, 'compile-cache') },
+      ...this.#environment(),
       stdio: ['ignore', 'pipe', 'pipe'],
     })
     let output = ''
@@ -76,6 +77,43 @@ export class Sandbox {
         resolve({ code, output })
       })
     })
+  }
+
+  /** Whether a test file replaces modules, which takes a server of its own. */
+  hasMocks(file: string): boolean {
+    return /\bvi\.(mock|doMock)\(/.test(this.#read(file))
+  }
+
+  /** Runs tests in the copy. If they hang, or end the server, the reply has only an error. */
+  async test(request: TestRequest, timeoutMs: number): Promise<TestReply> {
+    const hasMocks = request.files.some((file) => this.hasMocks(file))
+    if (hasMocks) this.#stopServer()
+    this.#server ??= fork('sim/mutants/test-server.ts', hasMocks ? ['--vite'] : [], {
+      ...this.#environment(),
+      detached: true, // so that its workers can be killed with it
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    })
+    const server = this.#server
+    const { promise, resolve } = Promise.withResolvers<TestReply | undefined>()
+    const fail = (): void => resolve(undefined)
+    const timer = setTimeout(fail, timeoutMs)
+    server.once('message', resolve).once('exit', fail).send(request)
+    const reply = await promise
+    clearTimeout(timer)
+    server.off('exit', fail)
+    if (hasMocks || !reply) this.#stopServer()
+    return reply ?? { tests: [], errors: [`vitest crashed, or did not end within ${timeoutMs} ms`] }
+  }
+
+  #stopServer(): void {
+    if (this.#server?.connected) process.kill(-this.#server.pid!, 'SIGKILL')
+    this.#server = undefined
+  }
+
+  #environment(): { cwd: string; env: NodeJS.ProcessEnv } {
+    // Half of each start of a process would be spent on compiling unchanged files.
+    const env = { ...process.env, NO_COLOR: '1', NODE_COMPILE_CACHE: join(this.root, 'compile-cache') }
+    return { cwd: this.root, env }
   }
 
   #read(file: string): string {

@@ -1,5 +1,5 @@
 // Runs seeds of the simulator one after the other in this process, and prints a line of JSON for each failure:
-// node seeds.ts <first> <last> [--all]. Without --all, it ends at the first broken promise.
+// node seeds.ts <first> <last>. It ends at the first broken promise.
 
 import type { SeedResult } from '../swarm/judge.ts'
 import { runSeed } from '../swarm/run-seed.ts'
@@ -9,7 +9,7 @@ export interface FailedSeed extends Pick<SeedResult, 'seed' | 'outcome' | 'probl
   readonly steps: number
 }
 
-const [first, last, mode] = process.argv.slice(2)
+const [first, last] = process.argv.slice(2)
 let steps = 0
 for (let seed = Number(first); seed <= Number(last); seed++) {
   const { outcome, problems, steps: own } = await runSeed(seed)
@@ -17,5 +17,5 @@ for (let seed = Number(first); seed <= Number(last); seed++) {
   if (outcome === 'ok') continue
   const failed: FailedSeed = { seed, outcome, problems, steps }
   process.stdout.write(`${JSON.stringify(failed)}\n`)
-  if (mode !== '--all' && outcome !== 'crash') break
+  if (outcome !== 'crash') break
 }
