@@ -182,3 +182,27 @@ test('of the only two keepers that a class allows, one that has stopped can be r
   await at.mesh.until('it is forgotten', () => !at.registry(A).peers.has(D))
   expect([(await removal).copies, await at.tokens(B, 'a')]).toEqual([3, ['first', 'second']])
 })
+
+test('a peer that leaves while it reaches nobody does not claim a hand-over', async () => {
+  const at = await withData(3)
+  at.split([A], at.ids)
+  await at.mesh.clock.run(4000)
+  const { driver } = at.mesh.peers.get(A)!
+  await at.mesh.await(driver.leave())
+  expect(driver.handedOver).toBe(false)
+})
+
+test('a peer that has restarted, left and been forgotten returns with its store', async () => {
+  const at = await withData(4)
+  const { store } = at.registry().peers.get(D)!
+  const start = async (): Promise<void> => {
+    await at.mesh.start(D)
+    await at.mesh.until('it is admitted', () => at.mesh.peers.get(D)!.driver.admitted)
+  }
+  at.mesh.kill(D)
+  await start()
+  await stop(at, D)
+  await at.mesh.until('it is forgotten', () => !at.registry(A).peers.has(D))
+  await start()
+  expect(at.registry(D).peers.get(D)!.store).toBe(store)
+})

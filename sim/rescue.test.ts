@@ -69,6 +69,17 @@ describe('mesh rescue', () => {
     },
   )
 
+  test('is reported as done only once its pointer is on the disk', async () => {
+    const on = await ActorMesh.of(3)
+    const last = on.others(on.head)[0]!
+    for (const id of on.others(last)) on.mesh.kill(id)
+    await on.mesh.clock.run(8000)
+    const onDisk = driver(on, last)
+      .rescue(true)
+      .then(() => on.mesh.disks.get(last)!.durableFacts!.pointer!.term)
+    expect(generationOf(await on.mesh.await(onDisk))).toBe(1)
+  })
+
   test('is refused while a majority of the keepers is there, even without a head', async () => {
     const on = await ActorMesh.of(5)
     on.mesh.network.fate = (_from, _to, message) => (message.kind === 'seal' && message.registry ? 'lost' : 0)

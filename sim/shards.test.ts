@@ -348,6 +348,15 @@ test('waker U1 U2: each alarm of a sleeper rings once and in time, although its 
   expect(await at.tokens(zero, 'twice')).toEqual(['x', 'y', 'x.rung', 'y.rung'])
 })
 
+test('the metrics count an alarm that waits in an archive', async () => {
+  const { at, zero } = await stage()
+  await at.call(zero, 'late', 'arm', 'x', 600_000)
+  await fill(at)
+  await loseHome(at)
+  await at.mesh.clock.run(3000)
+  expect(at.runtimes.get(at.home('late'))!.agenda.alarms).toBe(1)
+})
+
 test('a new home starts the sleepers whose workflows wait, once and one by one, and no others', async () => {
   const { at, zero } = await stage()
   const names = namesOf('w', 70)

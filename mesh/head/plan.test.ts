@@ -4,6 +4,7 @@ import { Reach } from '../membership/reach.ts'
 import type { Member } from '../membership/types.ts'
 import { applyIssued } from '../registry/apply.ts'
 import { emptyRegistry } from '../registry/state.ts'
+import { defaultMeshSettings } from '../settings.ts'
 import { Plan } from './plan.ts'
 
 const peers = ['head', 'near', 'far'].map(peerId) as [PeerId, PeerId, PeerId]
@@ -11,7 +12,7 @@ const [head, near, far] = peers
 const boot = (peer: PeerId) => bootId(peer, '1')
 
 /** The head's plan for three admitted peers. `link`: the boot at the other end of its link to the far one. */
-function planWith({ unreached = [] as readonly PeerId[], link = boot(far) }) {
+function planWith({ unreached = [] as readonly PeerId[], link = boot(far), down = [] as readonly PeerId[] }) {
   const table = emptyRegistry(logKey('log-0'))
   for (const [index, peer] of peers.entries()) {
     const entry = {
@@ -38,6 +39,8 @@ function planWith({ unreached = [] as readonly PeerId[], link = boot(far) }) {
   const plan = new Plan(
     {
       self: head,
+      now: 60_000,
+      settings: defaultMeshSettings,
       boot: boot(head),
       connected: new Map(peers.map((peer) => [peer, peer === far ? link : boot(peer)])),
       store: storeId(head),
@@ -46,7 +49,12 @@ function planWith({ unreached = [] as readonly PeerId[], link = boot(far) }) {
       get: (id: PeerId) => members.find(({ peer }) => peer === id),
       reach: () => new Reach(members),
       hasWrongClock: () => false,
-      verdict: (id: PeerId) => ({ peer: 'good', link: 'good', boot: boot(id) }),
+      verdict: (id: PeerId) => ({
+        peer: down.includes(id) ? 'down' : 'good',
+        since: 0,
+        link: 'good',
+        boot: boot(id),
+      }),
     } as never,
     { head } as never,
   )
@@ -76,4 +84,14 @@ test('an actor gets no home without a working link to the head, although the con
   }))
   const homes = new Set(plan.homes(table).place(actors).values())
   expect([...homes].sort()).toEqual([boot(head), boot(near)])
+})
+
+test('an archive does not wait for the first copy of a second peer that is gone', () => {
+  const { table, plan } = planWith({ down: [near, far] })
+  const own = { peer: head, store: storeId(head) }
+  const keepers = [own, { peer: near, store: storeId(near) }]
+  const key = logKey('archive')
+  const archive = { wanted: keepers, whole: [own.store] }
+  table.journals.set(key, { key, class: { keepers: 3 }, keepers, archive } as never)
+  expect([...plan.rekeeping(table, [own])]).toEqual([[key, [own]]])
 })

@@ -7,7 +7,7 @@ import { Env } from '../env.ts'
 import { bootId, type LogKey, logKey, peerId, storeId } from '../ids.ts'
 import type { LogFacts } from '../log-types.ts'
 import { defaultMeshSettings } from '../settings.ts'
-import { noOpinions } from '../test-support/role.ts'
+import { Bench, noOpinions } from '../test-support/role.ts'
 import { KeptLogs } from './kept-logs.ts'
 
 const key = (name: string): LogKey => logKey(name.repeat(32))
@@ -112,4 +112,24 @@ test('promises K2: a seal that comes while a log is being given up is not lost w
   if (dropping?.type !== 'drop') throw new Error('it is not being dropped')
   env.completed(dropping.op, undefined)
   expect(env.takeEffects()).toEqual([])
+})
+
+test('an order that arrives while a journal is being recorded is on disk before its blocks are acknowledged', () => {
+  const bench = new Bench('a', [])
+  const kept = new KeptLogs(
+    bench.env,
+    { storeId: bench.env.store, boots: [], peers: {}, logs: {} },
+    new Map(),
+  )
+  const onDisk: unknown[] = []
+  kept.hold(key('aa'), 'journal', -1)
+  kept.hold(key('aa'), 'journal', 7, () => onDisk.push(bench.facts.get(key('aa'))?.order))
+  bench.settle()
+  expect(onDisk).toEqual([7])
+})
+
+test('a start deletes the journals that were created but never opened', () => {
+  const { env, kept } = started([journal('aa', -1), journal('bb', 3)], 0)
+  kept.tidy()
+  expect(env.takeEffects()).toMatchObject([{ type: 'drop', log: key('aa') }])
 })

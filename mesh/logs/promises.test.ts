@@ -15,6 +15,7 @@ const log = pointer.key
 /** The keeper of `c`; with what an earlier one left on its disk, it is the next process there. */
 class Process {
   readonly bench = new Bench('c', ['a', 'b', 'd'])
+  readonly logs: KeptLogs
   readonly #keeper: LogKeeper
   readonly #repairs: Repairs
   /** Whether the writer of the log answers this peer. */
@@ -27,6 +28,7 @@ class Process {
     const facts: Record<LogKey, LogFacts> = { [log]: held, ...Object.fromEntries(before?.bench.facts ?? []) }
     const stored = { storeId: env.store, boots: [], logs: facts, peers: {} }
     const logs = new KeptLogs(env, stored, new Map())
+    this.logs = logs
     this.#repairs = new Repairs(env, logs)
     this.#keeper = new LogKeeper(env, new PointerStore(env, pointer, () => {}), logs, this.#repairs, {
       promised: () => {},
@@ -224,4 +226,14 @@ test('keeper K1: the writer of a sealed log gets no confirmation, also after a r
   keeper.seal(ballot(1))
   for (const each of [keeper, new Process(keeper)])
     expect(each.confirm()).toMatchObject({ kind: 'logSealed' })
+})
+
+test('an acceptance is not answered if its log is retired while it is being written', () => {
+  const replica = new Process()
+  replica.bench.slow = 'persist'
+  replica.accept(ballot(1), 'next')
+  replica.logs.retire(log)
+  replica.bench.slow = undefined
+  replica.bench.settle()
+  expect(replica.bench.take('accepted')).toEqual([])
 })

@@ -676,3 +676,11 @@ describe('a peer that returns from a cut causes little gossip', () => {
     expect(bench.machine.self.unreached).toEqual([b])
   })
 })
+
+test('a peer that has restarted is not stable, and the link to its former boot does not count', () => {
+  const bench = connectedTo('b', 'c')
+  bench.run(4000, ['b', 'c'])
+  expect(bench.machine.verdict(b)).toMatchObject({ peer: 'good', link: 'good', isStable: true })
+  bench.hear(fact('b', { boot: bootId(b, 'next'), startedAt: fact('b').startedAt + 1 }))
+  expect(bench.machine.verdict(b)).toMatchObject({ peer: 'good', link: 'down', isStable: false })
+})

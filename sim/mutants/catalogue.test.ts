@@ -5,7 +5,7 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { expect, test } from 'vitest'
 import { MUTANTS } from './catalogue.ts'
-import { applyHunk } from './mutant.ts'
+import { applyHunk, type Detector } from './mutant.ts'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const read = (file: string): string => readFileSync(join(ROOT, file), 'utf8')
@@ -14,6 +14,12 @@ test.each(MUTANTS)('$name: its patch fits, and the tests that it names exist', (
   for (const hunk of patch) expect(applyHunk(read(hunk.file), hunk)).not.toBe(read(hunk.file))
   // A loop may fill in the part after a comma.
   for (const { file, title } of tests) expect(read(file)).toContain(title?.split(',')[0] ?? '')
+})
+
+test('every bug names a directed test, because any change gives a seed another run', () => {
+  const isDirected = ({ file, title = '' }: Detector): boolean =>
+    !/^sim\/swarm(\.|\/rescue-seed)/.test(file) && !/seed \d/.test(title)
+  expect(MUTANTS.filter(({ tests }) => !tests.some(isDirected)).map(({ name }) => name)).toEqual([])
 })
 
 test('every bug from the description of the protocol is planted, each under its own name', () => {

@@ -28,7 +28,6 @@ export const FAULT_KINDS = [
   'long-pause',
   'slow-disk',
   'slow-loop',
-  'busy',
   'clock-jump',
   'join',
   'join-lower',
@@ -38,6 +37,10 @@ export const FAULT_KINDS = [
   'old-disk',
   'stop-actor',
   'move-actor',
+] as const
+/** In fewer seeds: these take long, or end actors, after which less can be checked. */
+const RARE_FAULT_KINDS = [
+  'busy',
   'kill-actor',
   'end-actor',
   'delete-actor',
@@ -55,6 +58,7 @@ const THREAD_FAULT = 'lose-thread'
 const SHORT_FILE = 'short-file'
 export type FaultKind =
   | (typeof FAULT_KINDS)[number]
+  | (typeof RARE_FAULT_KINDS)[number]
   | (typeof NETWORK_FAULT_KINDS)[number]
   | typeof THREAD_FAULT
   | typeof SHORT_FILE
@@ -299,5 +303,6 @@ function drawFaults(random: () => number): Map<FaultKind, number> {
     faults.set(kind, losesData ? weight / 2 : weight)
     if (kind === 'bit-flip') faults.set(SHORT_FILE, weight / 2)
   }
+  for (const kind of RARE_FAULT_KINDS) if (random() < 0.15) faults.set(kind, 0.2 + random())
   return faults
 }
