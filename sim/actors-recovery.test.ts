@@ -4,7 +4,6 @@ import { describe, expect, test, vi } from 'vitest'
 import type { PeerId } from '../mesh/ids.ts'
 import { LENGTH } from '../node/actors/messages/journal-questions.ts'
 import type { MeshError } from '../node/api/errors.ts'
-import { nameOf } from '../testnet/in-process/mesh.ts'
 import { meshOf } from './actor-stage.ts'
 
 async function withActor() {
@@ -94,17 +93,4 @@ test('a new home reports its journal as empty while the state is on its way', as
   await at.mesh.clock.run(100)
   const { driver } = at.mesh.peers.get(at.others(at.home('a'))[0]!)!
   expect(await at.mesh.await(driver.ask(at.home('a'), LENGTH, at.journals('a')[0]!.key, 100))).toBe(0)
-})
-
-test('a key-value read is answered although its peer is fenced meanwhile', async () => {
-  const at = await meshOf(4, { describe: (id) => ({ canHost: id !== nameOf(3) }) })
-  const reader = nameOf(3)
-  const { kv } = at.runtimes.get(reader)!
-  await at.mesh.await(kv.put('key', 'value'))
-  const read = kv.get('key', { timeoutMs: 60_000 })
-  await at.mesh.clock.run(0) // the request is on its way
-  at.split([reader], at.ids)
-  await at.recovered(at.boot(reader))
-  at.mesh.network.heal()
-  expect(await at.mesh.await(read)).toMatchObject({ value: 'value' })
 })

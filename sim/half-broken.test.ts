@@ -355,6 +355,20 @@ describe('the head', () => {
     expect(waits.longestMs).toBeLessThan(AT_ONCE_MS)
   })
 
+  test('puts off a compaction while its links are degraded', async () => {
+    const at = await meshOf(3, { settings: { registryMaxBlocks: 20 } })
+    const { clock, network, peers } = at.mesh
+    const { head } = at
+    const before = termOf(at)
+    network.fate = (_from, to, { kind }) => (to === head && kind === 'pong' ? 'lost' : 0)
+    await clock.run(800)
+    for (let n = 0; n <= 20; n++) await at.mesh.await(peers.get(head)!.driver.command({ kind: 'noop' }))
+    await clock.run(AT_ONCE_MS)
+    expect(termOf(at)).toBe(before)
+    network.fate = undefined
+    await at.mesh.until('the registry is compacted', () => termOf(at) > before)
+  })
+
   test('changes once if two peers with lower IDs come one after the other', async () => {
     const at = await meshOf(5) // with the greatest number of keepers for a registry
     const before = termOf(at)

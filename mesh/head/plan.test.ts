@@ -11,8 +11,14 @@ const peers = ['head', 'near', 'far'].map(peerId) as [PeerId, PeerId, PeerId]
 const [head, near, far] = peers
 const boot = (peer: PeerId) => bootId(peer, '1')
 
-/** The head's plan for three admitted peers. `link`: the boot at the other end of its link to the far one. */
-function planWith({ unreached = [] as readonly PeerId[], link = boot(far), down = [] as readonly PeerId[] }) {
+/** The head's plan for three admitted peers. All options but `down` describe the far one; `link` is its connected boot. */
+function planWith({
+  unreached = [] as readonly PeerId[],
+  link = boot(far),
+  down = [] as readonly PeerId[],
+  health = 'good',
+  torn = false,
+}) {
   const table = emptyRegistry(logKey('log-0'))
   for (const [index, peer] of peers.entries()) {
     const entry = {
@@ -33,7 +39,7 @@ function planWith({ unreached = [] as readonly PeerId[], link = boot(far), down 
     peer,
     boot: boot(peer),
     liveness: 'alive',
-    description: { store: storeId(peer) },
+    description: { store: storeId(peer), torn: torn && peer === far },
     ...(peer === far && { unreached }),
   })) as unknown as Member[]
   const plan = new Plan(
@@ -52,7 +58,7 @@ function planWith({ unreached = [] as readonly PeerId[], link = boot(far), down 
       verdict: (id: PeerId) => ({
         peer: down.includes(id) ? 'down' : 'good',
         since: 0,
-        link: 'good',
+        link: id === far ? health : 'good',
         boot: boot(id),
       }),
     } as never,
@@ -94,4 +100,24 @@ test('an archive does not wait for the first copy of a second peer that is gone'
   const archive = { wanted: keepers, whole: [own.store] }
   table.journals.set(key, { key, class: { keepers: 3 }, keepers, archive } as never)
   expect([...plan.rekeeping(table, [own])]).toEqual([[key, [own]]])
+})
+
+test('the registry takes no new replica that has a degraded link or a torn copy', () => {
+  const replicas = ({ table, plan }: ReturnType<typeof planWith>) =>
+    plan.registryKeepers(table, [{ peer: head, store: storeId(head) }]).map(({ peer }) => peer)
+  expect(replicas(planWith({}))).toContain(far)
+  expect(replicas(planWith({ health: 'degraded' }))).not.toContain(far)
+  expect(replicas(planWith({ torn: true }))).not.toContain(far)
+})
+
+test('a new journal in a mesh of three copies lists a replica that is down', () => {
+  const { table, plan } = planWith({ down: [far] })
+  const whole = { ...table, copies: 3, keepers: peers.map((peer) => ({ peer, store: storeId(peer) })) }
+  expect(plan.journalKeepers(whole, boot(head), { keepers: 3 }, 'seed')).toHaveLength(3)
+})
+
+test('a journal gets a replica behind a bad link if the only good one leads to a client', () => {
+  const { table, plan } = planWith({ unreached: [head] })
+  table.peers.set(near, { ...table.peers.get(near)!, canKeep: false })
+  expect(plan.journalKeepers(table, boot(head), { keepers: 3 }, 'seed')).toHaveLength(2)
 })

@@ -35,3 +35,15 @@ test('a peer is cut off if it reaches at most half of what the best connected pe
   // One lost link is no reason.
   expect(reachOf({ a: [e] }).isCutOff(a)).toBe(false)
 })
+
+test('links to a client do not count towards a quorum', () => {
+  const ids = ['a', 'b', 'c']
+  const apart = ids.map((peer) => ({
+    peer,
+    unreached: ids.filter((id) => id !== peer),
+    description: { canKeep: true },
+  }))
+  const lacksLinks = (canKeep: boolean) =>
+    new Reach([...apart, { peer: 'hub', description: { canKeep } }] as never).lacksLinks
+  expect([lacksLinks(true), lacksLinks(false)]).toEqual([false, true])
+})

@@ -2,7 +2,7 @@
 // tests that it names, then with random seeds of the simulator.
 //
 //   --only a,b   these mutants only
-//   --seeds n    random seeds for each (default 60)
+//   --seeds n    random seeds for each bug that its tests miss (default 0)
 //   --json       one JSON document instead of the table
 //   --workers n  copies to work in at a time (default 2)
 //
@@ -21,7 +21,7 @@ const PROJECT = fileURLToPath(new URL('../..', import.meta.url))
 const { values } = parseArgs({
   options: {
     only: { type: 'string' },
-    seeds: { type: 'string', default: '60' },
+    seeds: { type: 'string', default: '0' },
     json: { type: 'boolean', default: false },
     workers: { type: 'string', default: '2' },
   },

@@ -1,9 +1,10 @@
-import { expect, test } from 'vitest'
+import { expect, test, vi } from 'vitest'
 import { type RuntimeMesh, runtimeMesh } from '../../../testnet/in-process/test-support/runtime-mesh.ts'
 import { Actor } from '../../api/actor.ts'
-import type { MeshError } from '../../api/errors.ts'
+import { CallExpiredError, type MeshError } from '../../api/errors.ts'
 import type { KeyValueStore, KvChange } from '../../api/kv.ts'
 import { Counter } from '../test-support/types.ts'
+import { KeyValue } from './kv.ts'
 import { KV_KEY_BYTES, KV_VALUE_BYTES, shardOf } from './limits.ts'
 
 async function peers(names: string, types = [Counter] as const): Promise<RuntimeMesh> {
@@ -302,4 +303,11 @@ test('a watch ends with its signal, and with its node', async () => {
   await mesh.untilTrue(() => cancelled.error !== undefined && closed.error !== undefined)
   expect([cancelled.error?.code, closed.error?.code]).toEqual(['CALL_CANCELLED', 'MESH_UNAVAILABLE'])
   expect(mesh.node('a').runtime.pending).toBe(0)
+})
+
+test('a read that expired because its peer was fenced is repeated', async () => {
+  const call = vi.fn().mockRejectedValueOnce(new CallExpiredError('fenced', { executed: 'unknown' }))
+  const kv = new KeyValue({ call, clock: { now: () => 0 } } as never)
+  await expect(kv.get('key')).resolves.toBeUndefined()
+  expect(call).toHaveBeenCalledTimes(2)
 })
