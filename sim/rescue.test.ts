@@ -7,6 +7,7 @@ import type { BootId, PeerId } from '../mesh/ids.ts'
 import { recoverBoot } from '../node/peer/giving-up.ts'
 import { ActorMesh } from './actor-mesh.ts'
 import { code } from './actor-stage.ts'
+import { commands } from './waits.ts'
 
 const driver = (on: ActorMesh, id: PeerId) => on.mesh.peers.get(id)!.driver
 const rescue = (on: ActorMesh, at: PeerId, acceptLoss = true): Promise<RescueResult> =>
@@ -68,6 +69,18 @@ describe('mesh rescue', () => {
       expect(await rescue(on, one, false)).toMatchObject({ ok: true, done: false })
     },
   )
+
+  test('ends although the registry is due for compaction all the time', async () => {
+    const on = await ActorMesh.of(3, { settings: { registryMaxBlocks: 20 } })
+    const last = on.others(on.head)[0]!
+    await on.place('a', on.head, 'before')
+    for (const id of on.others(last)) on.mesh.kill(id)
+    await on.mesh.clock.run(8000)
+    await rescue(on, last)
+    commands(on, [last])
+    await settled(on, 1)
+    expect(await on.tokens(last, 'a')).toEqual(['before'])
+  })
 
   test('is reported as done only once its pointer is on the disk', async () => {
     const on = await ActorMesh.of(3)

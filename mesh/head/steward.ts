@@ -488,7 +488,9 @@ export class Steward {
     const age = env.now - head.startedAt
     if (age < (head.idle ? env.settings.heartbeatMs : env.settings.headTimeoutMs)) return
     const needsKeepers = plan.registryNeedsChange(state, head.keepers)
-    const isDue = this.#hasGrown() || this.#keepsOldKey() || needsKeepers
+    // A new term restarts each recovery, and one with loss first waits for absent replicas. Compaction must not starve it.
+    const isRecovering = this.#recoveries.size > 0 && age < 2 * env.settings.absentPeerGraceMs
+    const isDue = (this.#hasGrown() && !isRecovering) || this.#keepsOldKey() || needsKeepers
     if (isDue && plan.isTermPossible(state, head.keepers)) candidate.campaign('consent')
   }
 
